@@ -90,9 +90,9 @@ def test_asyncio_programs_count_on_when_the_host_is_told_to_end(tmp_path):
     try:
         programs.start(str(tmp_path / "ada.db"))
         _, ticket = programs.wait_for(lambda number, line: line.startswith("failover1-"))
-        for name in ("ben", "cyn"):
+        for number, name in enumerate(("ben", "cyn"), 1):
             programs.start(str(tmp_path / f"{name}.db"), ticket)
-        programs.wait_for(counts(2))
+            programs.wait_for(counts(number))  # the ticket names only Ada: both must be in before she ends
         programs.running[0].terminate()
         assert programs.running[0].wait(60) == 0
         for other in (1, 2) * 10:
