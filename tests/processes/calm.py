@@ -146,7 +146,10 @@ def watch(
         beside(what, hogs) as worker,
         Cluster(members, Path(folder), worker=worker, folder_=folder, **(game or {})) as cluster,
     ):
-        time.sleep(5 + learn_s)  # votes are given in the first seconds
+        time.sleep(5)  # votes are given in the first seconds
+        for child in cluster.members if what == "game" else ():
+            child.ask("begin")
+        time.sleep(learn_s)
         known = {child: len(events_of(child, "HostChanged")) for child in cluster.members}
         changes: dict[str, float] = {}
         """Which epoch began when: each change is heard by all members."""
@@ -158,10 +161,8 @@ def watch(
                     if change["epoch"] not in changes:
                         changes[change["epoch"]] = change["at"]
                         tell(change, time.monotonic() - began)
-        answered = []
-        if what == "game":
-            measures = [child.ask("measures") for child in cluster.members]
-            answered = sorted(seconds for each in measures for seconds in each["answered_s"])
+        measures = [child.ask("measures") for child in cluster.members] if what == "game" else []
+        answered = sorted(seconds for each in measures for seconds in each["answered_s"])
         frames = [child.ask("frames")["frames"] for child in cluster.members] if what == "window" else []
         gaps = kill_hosts(cluster, kills)
     excused = [at for at in changes.values() if any(abs(at - stall.at) < NEAR_S for stall in stalls)]
@@ -174,6 +175,7 @@ def watch(
         "longest_stall_ms": round(max((stall.seconds for stall in stalls), default=0.0) * 1_000, 1),
         "frames": frames,
         "kill_ms": [round(gap * 1_000) for gap in gaps],
+        "times_busy": sum(each["worked"] for each in measures),
         "answers": len(answered),
         "answered_p50_ms": round(answered[len(answered) // 2] * 1_000, 1) if answered else None,
         "answered_longest_ms": round(answered[-1] * 1_000) if answered else None,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import sys
 import time
 from typing import Any
@@ -39,12 +40,13 @@ class BusyGame(Worker):
     """Where it is busy, for how long, and how often, is among its options."""
 
     def __init__(self, options: dict[str, Any]) -> None:
-        super().__init__(options)
+        # By default a digest would be due only three times a minute.
+        super().__init__(options | {"settings": "digest_every = 3"} if options["where"] == "digest" else options)
         self.machine = BusyLedger(self)
         self._where, self._every_s = options["where"], options["every_s"]
         self._busy_s = options["busy_s"]
         """0 = for as long as it takes to write a large state as JSON."""
-        self._due = time.monotonic() + self._every_s
+        self._due = math.inf
         self._state = (
             [{"name": f"player {n}", "at": n} for n in range(JSON_SIZE // 36)] if self._busy_s == 0 else []
         )
@@ -80,8 +82,14 @@ class BusyGame(Worker):
             await self.member.request(f"{self.options['name']} {number}".encode(), 30.0)
             self.answered_s.append(time.monotonic() - began)
 
+    async def do_begin(self) -> dict[str, Any]:
+        """Be busy from now on: the very first time is watched, too."""
+        self._due = time.monotonic() + self._every_s
+        return {}
+
     async def do_measures(self) -> dict[str, Any]:
-        """How long answers took, and how often the game was busy."""
+        """How long answers took, and how often the game was busy; it is not any more."""
+        self._due = math.inf
         return {"answered_s": self.answered_s, "worked": self.worked}
 
 
