@@ -152,7 +152,7 @@ class LeaderRole:
         progress = self.replication.progress.get(sender)
         if progress is None:
             return
-        state, measured = self._state, self._state.promise_length
+        measured = self._state.promise_length
         progress.heartbeat_due, progress.heartbeat_repeats = math.inf, 0
         self.voter_care.heard(progress, message)
         progress.log_reaches = message.last_log_index
@@ -161,7 +161,7 @@ class LeaderRole:
         sent = self.lease.answered(sender, message.round, message.promise_s)
         if sent is not None:
             progress.heartbeat_round_trip.add(now - sent)
-            measured.missed_rounds.reached(self.lease.reached(self.membership), state.timing.heartbeat_s)
+            measured.quorum_answered(self.lease.reached(self.membership), now)
         progress.is_alive_again(now)
         measured.false_alarms.end(sender, now)
         if sent is not None and self.lease.until(self.membership) > before:

@@ -44,8 +44,8 @@ FIRST_OUTLASTED_MAX_S = 0.110
 """Promises do not grow beyond this for a first false alarm: a real failover would have to wait for their end. One
 shows no habit: the role has moved, and whoever has it now may never be late."""
 ALARM_HEADROOM = 2
-"""After another one while the first is remembered, promises outlast this many times the delay, however long: where
-leaders are late again and again, a late failover is better than one that nobody needs."""
+"""Promises outlast this many times the delay: the same stall may begin later between two heartbeats. After another
+one while the first is remembered, however long: a late failover is then better than one that nobody needs."""
 ALARM_HALF_LIFE_S = 600.0
 HABIT_S = 2 * ALARM_HALF_LIFE_S
 
@@ -87,6 +87,15 @@ class PromiseLength:
         """Count missed rounds from the start: between two leaderships none were sent."""
         self.missed_rounds = MissedRounds()
 
+    def quorum_answered(self, sent_at: float, now: float) -> None:
+        """The newest heartbeat that a quorum has answered was sent at that moment."""
+        timing, before = self._timing, self.missed_rounds.reached_at
+        if not before < sent_at < math.inf:
+            return
+        self.missed_rounds.reached(sent_at, timing.heartbeat_s)
+        if LEASE_FRACTION * timing.promise_s - timing.margin_s < now - before < timing.promise_max_s:
+            self.false_alarms.outlasted(now - before, now)
+
     def lease_ran_out(self, reached_at: float, now: float) -> None:
         """No quorum answered in time what was sent after `reached_at`: ask for more the next time.
 
@@ -110,7 +119,7 @@ class MissedRounds:
     """How often a round of heartbeats finds no quorum, forgotten by halves; and for how many in a row to allow."""
 
     def __init__(self) -> None:
-        self._reached_at = -math.inf
+        self.reached_at = -math.inf
         self._rounds = 0.0
         self._gaps = 0.0
 
@@ -118,7 +127,7 @@ class MissedRounds:
         """A quorum has now answered what was sent at that moment; rounds are sent at this interval."""
         if sent_at == math.inf:
             return  # a leader alone is a quorum at all times
-        gap_s, self._reached_at = sent_at - self._reached_at, max(sent_at, self._reached_at)
+        gap_s, self.reached_at = sent_at - self.reached_at, max(sent_at, self.reached_at)
         if not 0.0 < gap_s < math.inf:
             return
         kept = math.exp2(-gap_s / MISSED_HALF_LIFE_S)
@@ -172,8 +181,17 @@ class FalseAlarms:
         if delay_s >= self._promise_max_s:
             return  # no promise could outlast it: that machine slept
         is_habit = now - self._last_at < HABIT_S
-        self._delays.add(ALARM_HEADROOM * delay_s if is_habit else min(delay_s, FIRST_OUTLASTED_MAX_S), now)
+        self._delays.add(min(ALARM_HEADROOM * delay_s, math.inf if is_habit else FIRST_OUTLASTED_MAX_S), now)
         self._last_at = now
+
+    def outlasted(self, delay_s: float, now: float) -> None:
+        """With the shortest promise this delay would have been a false alarm; after a real one it counts as one.
+
+        Else a game that saves itself every minute would lose its host each time that the last loss is forgotten.
+        """
+        if now - self._last_at < HABIT_S:
+            self._delays.add(ALARM_HEADROOM * delay_s, now)
+            self._last_at = now
 
     def to_outlast_s(self, now: float) -> float:
         """The delay that promises should outlast for what was seen, forgotten by halves; 0 if nothing was."""

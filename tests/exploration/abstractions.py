@@ -34,8 +34,8 @@ class Chosen:
 class NoneMissed:
     """Stands for a `MissedRounds`: promises need to outlast one heartbeat."""
 
-    def reached(self, sent_at: float, interval_s: float) -> None:
-        """Measure nothing."""
+    reached_at = math.inf
+    """No answer is news, so nothing is measured."""
 
     def to_allow_for(self) -> float:
         """No more than there must be."""

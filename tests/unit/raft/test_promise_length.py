@@ -10,6 +10,7 @@ from cluster import Cluster
 from harness import A, B, Bench, C, log_of
 
 from failover.ids import MemberId
+from failover.raft import promise_length
 from failover.raft.lease import Lease
 from failover.raft.member_state import Role
 from failover.raft.membership import Membership
@@ -201,6 +202,38 @@ def test_where_leaders_are_late_again_and_again_the_role_comes_to_rest():
         terms.append(cluster[leader].core.term)
     assert len(set(terms)) > 1, "the first stalls cost the role"
     assert len(set(terms[3:])) == 1, terms
+
+
+def test_a_stall_that_keeps_coming_is_not_forgotten_until_it_stops(monkeypatch):
+    monkeypatch.setattr(promise_length, "ALARM_HALF_LIFE_S", 60.0)
+    cluster = three_with_a_leader()
+    terms = []
+    for _ in range(12):
+        leader = leader_of(cluster)
+        stall(cluster, leader, 0.065)
+        cluster.until(lambda: leader_of(cluster)).run(10.0)
+        terms.append(cluster[leader].core.term)
+    assert len(set(terms)) == 1, f"only the first stall costs the role: {terms}"
+    cluster.run(180.0)
+    assert cluster[leader].core.leader_role.promise_s(cluster.now) == Timing().promise_s
+
+
+def test_promises_stay_ahead_of_a_stall_that_grows_with_the_game():
+    cluster = three_with_a_leader()
+    terms = []
+    for seconds in (0.070, 0.075, 0.110, 0.170, 0.260, 0.400):
+        leader = leader_of(cluster)
+        stall(cluster, leader, seconds)
+        cluster.until(lambda: leader_of(cluster)).run(10.0)
+        terms.append(cluster[leader].core.term)
+    assert len(set(terms)) == 1, f"only the first stall costs the role: {terms}"
+
+
+def test_a_delay_that_never_cost_the_role_is_not_remembered_for_long():
+    length = PromiseLength(A, Timing())
+    length.quorum_answered(0.0, 0.001)
+    length.quorum_answered(0.2, 0.201)
+    assert length.seconds(1.0, is_busy=False) == Timing().promise_s
 
 
 def test_who_slept_for_longer_than_any_promise_teaches_nothing():
