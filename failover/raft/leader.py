@@ -15,7 +15,7 @@ from failover.raft.lease import Lease
 from failover.raft.membership import Membership
 from failover.raft.messages import AppendResponse, Entry, Heartbeat, HeartbeatResponse
 from failover.raft.progress import Progress, Sending
-from failover.raft.promise_length import BLOCKED_S, is_bulk
+from failover.raft.promise_length import FRAME_S, is_bulk
 from failover.raft.reads import Reads
 from failover.raft.replication import Replication
 from failover.raft.stuck_leader import StuckCheck
@@ -193,7 +193,7 @@ class LeaderRole:
         """How long a promise to ask for."""
         state = self._state
         is_busy = self._has_bulk() or self.replication.is_sending_snapshot(now)
-        is_blocked = now - state.application_busy_since > BLOCKED_S
+        is_blocked = now - state.application_busy_since > FRAME_S
         return state.promise_length.seconds(now, is_busy=is_busy or is_blocked)
 
     def _has_bulk(self) -> bool:

@@ -37,9 +37,11 @@ BULK_ENTRIES = 64
 BULK_DELAY_S = 0.100
 """... and answers later, before the measured delays say so. A crash meanwhile is noticed that much later. With 500
 entries the first burst of a new cluster cost the role in 8 of 24 runs beside one busy program, with 64 in none."""
+FRAME_S = 0.016
+"""An application that keeps the main loop's thread for longer than a frame blocks it. Another thread goes on with
+heartbeats, and is late where all members are as busy on few cores."""
 BLOCKED_S = 0.080
-"""An application that keeps the main loop's thread for longer blocks it. Another thread goes on with heartbeats,
-and is late where all members are as busy on few cores."""
+"""One that has done so for this long is expected to do it again."""
 FIRST_OUTLASTED_MAX_S = 0.110
 """Promises do not grow beyond this for a first false alarm: a real failover would have to wait for their end. One
 shows no habit: the role has moved, and whoever has it now may never be late."""

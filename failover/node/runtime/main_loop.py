@@ -30,7 +30,7 @@ from failover.node.runtime.surroundings import Clock
 from failover.node.runtime.turn_lock import TurnLock
 from failover.raft.core import Core
 from failover.raft.effects import Effects, SnapshotMeta
-from failover.raft.messages import InstallSnapshot, Message
+from failover.raft.messages import Heartbeat, InstallSnapshot, Message
 
 _T = TypeVar("_T")
 
@@ -92,7 +92,7 @@ class MainLoop:
         self._left: deque[Callable[[], None]] = deque()
         """What the parts above are to be told, since another thread stood in when it happened."""
         self._stands_in = False
-        self._turned_at = -math.inf
+        self._turned_at = self._heartbeat_at = -math.inf
         self._busy_since: float | None = None
         """When somebody first stood in for this loop, since it had a turn itself."""
         self._unreliable_waiting: deque[tuple[tuple[MemberId, ...], bytes]] = deque(maxlen=UNRELIABLE_WAITING_MAX)
@@ -176,7 +176,7 @@ class MainLoop:
         """How long until this loop must have a turn: for what is due, or for the next heartbeat of the host."""
         core = self.core
         is_follower = core.leader_role is None and core.leader is not None
-        heartbeat = core.leader_heard_at + core.timing.heartbeat_s if is_follower else math.inf
+        heartbeat = self._heartbeat_at + core.timing.heartbeat_s if is_follower else math.inf
         return max(min(self._due, heartbeat), self._turned_at) - self.clock()
 
     def stand_in(self, busy_s: float, busy_max_s: float) -> float | None:
@@ -313,11 +313,8 @@ class MainLoop:
                 self.handler.departed_message(sender, message)
             elif not self._is_taken_by_core(sender, message, now):
                 self.handler.message(sender, message)
-        if peers.guest_inbox:
-            guests = tuple(peers.guest_inbox)
-            peers.guest_inbox.clear()
-            for sender, message in guests:
-                self.handler.guest_message(sender, message)
+        for sender, message in _taken(peers.guest_inbox):
+            self.handler.guest_message(sender, message)
         for sender, header, received in _taken(peers.snapshot_inbox):
             is_near = isinstance(header, InstallSnapshot) and header.term <= self.core.term + TERMS_AHEAD_MAX
             if isinstance(header, InstallSnapshot) and is_near and sender not in self.departed:
@@ -342,6 +339,8 @@ class MainLoop:
             self.peers.counters["message: term far ahead"] += 1
         else:
             self.core.receive(sender, message, now)
+            if type(message) is Heartbeat and sender == self.core.leader:  # nothing else renews its lease
+                self._heartbeat_at = now
         return True
 
     def _carry_out(self, effects: Effects, now: float) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 
 import pytest
+import trio
 from world import host_of, in_virtual_time, settled, until
 
 import failover
@@ -66,6 +67,17 @@ async def test_all_that_a_member_does_it_does_in_its_turn(world, without_turn):
     await until(lambda: players[0].events(failover.GenerationBegan))
     await settled(players[:1])
     assert without_turn == set()
+
+
+@pytest.mark.trio(run=in_virtual_time)
+async def test_a_follower_is_stood_in_for_when_the_next_heartbeat_is_due_whatever_came_since_the_last(world):
+    host, follower, _ = await world.cluster(3)
+    loop, heartbeat_s = follower.member._parts.loop, failover.Timing().heartbeat_s
+    await until(lambda: loop.turn_due_s() > heartbeat_s / 2)
+    due_at = trio.current_time() + loop.turn_due_s()
+    await host.member.request(b"its apply may take long")
+    await trio.sleep(heartbeat_s / 4)
+    assert trio.current_time() + loop.turn_due_s() == pytest.approx(due_at)
 
 
 def test_while_the_application_works_others_have_their_turn():
