@@ -60,7 +60,7 @@ class Guests:
         answer = JoinAccepted(
             cluster_info.secrets[:1],
             cluster_info.generation,
-            tuple(info for info in cluster_info.members.values() if info.member != guest),
+            tuple(info for info in self._context.active_members().values() if info.member != guest),
             cluster_info.version,
             cluster_info.level,
         )

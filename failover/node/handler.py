@@ -128,8 +128,8 @@ class NodeHandler:
                 self._removed(message.index)
             case AskIntroduction():
                 if parts.replica.cluster_info is not None:
-                    members = tuple(parts.replica.cluster_info.members.values())
-                    parts.loop.send(sender, Introduction(members))
+                    parts.loop.send(sender, Introduction(tuple(parts.context.active_members().values())))
+                    parts.changes.hears_no_host(sender)
             case Introduction():
                 parts.other_members.introduced(message.members)
 

@@ -63,7 +63,7 @@ class LanSearch:
         self._open_board = open_board
         self._is_loopback = is_loopback = transport.is_on_loopback
         self._announcements = AnnouncementListener(
-            me, self._entry_keys, lambda: other_members.members, allow_loopback=is_loopback
+            me, self._entry_keys, lambda: other_members.active, allow_loopback=is_loopback
         )
         self._tried: dict[MemberId, float] = {}
         self._due: set[MemberId] = set()
@@ -94,7 +94,7 @@ class LanSearch:
                 since = self._clock()
 
     def _is_somebody_missing(self) -> bool:
-        return not all(self._peers.is_connected(member) for member in self._other_members.members)
+        return not all(self._peers.is_connected(member) for member in self._other_members.active)
 
     async def _look(self, board: Board) -> None:
         posted: tuple[object, ...] = ()

@@ -146,7 +146,7 @@ class Node:
             parts.context.events.put(parts.opened.rejoined)
         with parts.loop.turns:
             parts.other_members.sync()
-            for other in parts.other_members.members:
+            for other in parts.other_members.active:
                 parts.peers.connect(other, parts.loop.clock())
             parts.loop.round(is_due=True)
 

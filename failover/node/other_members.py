@@ -51,6 +51,7 @@ class OtherMembers:
     """Keeps the net and the note in step with the cluster info and the membership in force."""
 
     def __init__(self, context: NodeContext, opened: Opened, stored: Iterable[Entry], names: NameBook) -> None:
+        self._context = context
         self._id = context.me
         self._opened = opened
         self._loop = loop = context.loop
@@ -60,6 +61,7 @@ class OtherMembers:
         """By the stored log, applied or not. The note may know less: it follows what is applied, and a crash may
         come before it is written."""
         self._cluster_info_seen: ClusterInfo | None = None
+        self._active_seen: dict[MemberId, MemberInfo] = {}
         self._secrets_seen: tuple[Secrets, ...] = ()
         self._members_seen: dict[MemberId, Addresses] = {}
         self._departures = Departures(loop.clock)
@@ -100,7 +102,7 @@ class OtherMembers:
         if is_behind:
             for noted in self._opened.known.members:  # the note is newer than the cluster info of a snapshot
                 members[noted.member] = (*noted.parsed_addresses(), *members.get(noted.member, ()))[:ADDRESSES_MAX]
-        for member in self._in_the_log():
+        for member in self._context.in_the_log():
             info = self._stored_records.infos.get(member)
             members.setdefault(member, info.parsed_addresses() if info is not None else ())
         members.pop(self._id, None)
@@ -116,16 +118,19 @@ class OtherMembers:
             if self._loop.core.leader_role is not None:
                 self.say_farewell(member)
         self._sync_secrets(cluster_info)
-        if cluster_info is None or is_replaying or is_behind or cluster_info is self._cluster_info_seen:
+        if cluster_info is None or is_replaying or is_behind:
             return  # invites of old times may be closed by now, and the note knows better
-        self._cluster_info_seen = cluster_info
+        active = self._context.active_members()
+        if cluster_info is self._cluster_info_seen and active == self._active_seen:
+            return
+        self._cluster_info_seen, self._active_seen = cluster_info, active
         self._loop.peers.set_invites({invite.invite: invite.secret for invite in cluster_info.invites.values()})
         if cluster_info.generation != self._loop.peers.generation:
             return  # of old times, too
         known = JoinAccepted(
             self._secrets_seen,
             cluster_info.generation,
-            tuple(info for info in cluster_info.members.values() if info.member != self._id),
+            tuple(info for info in active.values() if info.member != self._id),
             cluster_info.version,
             cluster_info.level,
         )
@@ -154,9 +159,7 @@ class OtherMembers:
 
     def names_of_missing(self) -> dict[MemberId, tuple[HostName, ...]]:
         """The names of machines of members that are not heard."""
-        cluster_info = self._replica.cluster_info
-        infos = {info.member: info for info in self._opened.known.members}
-        infos |= {} if cluster_info is None else dict(cluster_info.members)
+        infos = {info.member: info for info in self._opened.known.members} | self._context.active_members()
         missing = (info for info in infos.values() if not self._loop.peers.is_connected(info.member))
         return {info.member: info.parsed_names() for info in missing if info.member != self._id}
 
@@ -184,14 +187,10 @@ class OtherMembers:
         """Everybody that the net takes for a member, by id."""
         return sorted(self._members_seen)
 
-    def _in_the_log(self) -> frozenset[MemberId]:
-        """The members by the membership in force, and by the one before until the change is known to be committed.
-
-        Until then the votes of departing members may be needed: nobody may tell them yet that they have left.
-        """
-        core = self._loop.core
-        memberships = core.log.possible_memberships(core.commit_index)
-        return frozenset(member for each in memberships for member in each.members)
+    @property
+    def active(self) -> list[MemberId]:
+        """Those of them that are looked for; an inactive member comes by itself."""
+        return sorted(self._members_seen.keys() - set(self._context.inactive_members()))
 
     def say_farewell(self, member: MemberId) -> None:
         """Tell a former member so, over a channel that is there: what waits for one may come too late."""
@@ -244,7 +243,7 @@ class OtherMembers:
         assert cluster_info is not None
         others = [
             contact_of(info)
-            for info in cluster_info.members.values()
+            for info in self._context.active_members().values()
             if info.member != self._id and (info.parsed_addresses() or info.parsed_names())
         ]
         return Ticket(

@@ -47,10 +47,10 @@ class StateCheck:
             self.compare(*reported)
 
     def _report(self, report: DigestReport) -> None:
-        loop, cluster_info = self._context.loop, self._context.replica.cluster_info
+        loop = self._context.loop
         membership = loop.core.log.membership
         witnesses = membership.witnesses if membership else frozenset()
-        for member in cluster_info.members if cluster_info else ():
+        for member in self._context.active_members():
             if member != self._context.me and member not in witnesses:
                 loop.send(member, report)
 

@@ -80,7 +80,7 @@ class Status:
     digest: bytes
     """Of the application's state at `applied_index`."""
     members: tuple[MemberStatus, ...]
-    """All members, this one included."""
+    """All members but the inactive ones, this one included."""
     left_behind: tuple[MemberId, ...]
     """Members of the generation that this one came from, which did not come along; each may rejoin."""
     failures_survived: int | None
@@ -108,6 +108,9 @@ class Status:
     or one over 50. Heartbeats wait for it. 0 if all is well."""
     is_compiled: bool = IS_COMPILED
     """Whether the core runs as compiled code. Pure Python does the same, and takes more processor time."""
+    inactive: tuple[MemberId, ...] = ()
+    """Members that made room for others while they were away. Each may come back with its storage, unless it is
+    removed."""
 
 
 HEARD_S = 2.0
@@ -143,6 +146,7 @@ def status_of(parts: Parts, epoch: Epoch | None) -> Status:
         level=cluster_info.level if cluster_info else 0,
         trouble=parts.lifetime.trouble,
         slow_snapshot_ms=parts.snapshots.watch.slow_ms,
+        inactive=parts.context.inactive_members(),
     )
 
 
@@ -156,12 +160,12 @@ def _survivable(parts: Parts, now: float) -> int | None:
 
 
 def _members(parts: Parts, now: float) -> tuple[MemberStatus, ...]:
-    core, cluster_info = parts.core, parts.replica.cluster_info
+    core = parts.core
     hints = {**core.fitness.hints(), parts.context.me: core.fitness.hint}
     links = parts.peers.links(now)
     return tuple(
         _member(parts, info, hints.get(member, 0), links.get(member), now)
-        for member, info in sorted(cluster_info.members.items() if cluster_info else ())
+        for member, info in sorted(parts.context.active_members().items())
     )
 
 

@@ -3,8 +3,7 @@
 Changes of membership go one after another, each when the last one is complete and applied here: it may have used
 up the invite of the next. What a change must not do is refused, and what cannot begin now waits.
 
-Whoever closes stays a member, and whoever comes with a new storage is a new one. So where there are `MEMBERS_MAX`,
-the one without a vote that was away for longest makes room for the next.
+Where there are `MEMBERS_MAX`, one that is away makes room for the next: `absent_members` says which.
 
 A member that departs knows the secrets, and gets the log for as long as the change needs its vote. So new secrets
 are drawn, and appended behind the entry after which it gets nothing more; that is due until done, whoever hosts.
@@ -13,7 +12,7 @@ An invite holds a secret, too, and waits for the same entry.
 
 from __future__ import annotations
 
-import math
+import logging
 from dataclasses import dataclass
 
 from failover.errors import MalformedBytes
@@ -21,9 +20,11 @@ from failover.ids import LogIndex, MemberId, SecretKey
 from failover.net.crypto.handshake import INVITE_ID_SIZE
 from failover.net.crypto.noise import is_usable
 from failover.net.secrets import Secrets
+from failover.node.hosting.absent_members import AbsentMembers
 from failover.node.hosting.join_approval import JoinApproval, Verdict
 from failover.node.hosting.request_intake import RequestIntake
 from failover.node.runtime.context import NodeContext
+from failover.raft.membership import Membership
 from failover.state.cluster_info import ADMITTED, MEMBERS_MAX, ClusterInfo
 from failover.state.log_records import (
     ACTIONS,
@@ -44,14 +45,10 @@ from failover.state.log_records import (
 )
 from failover.state.versions import why_not, why_not_yet
 
+log = logging.getLogger("failover")
+
 CHANGES_MAX = 16
 """Changes of membership that wait for the one in progress."""
-HERE_S = 5.0
-"""Who was heard so lately is here."""
-AWAY_S = 20.0
-"""Who was not heard for this long, and has no vote, makes room where there is none left."""
-CLOSED_S = 1.0
-"""The same for who said that it closes: it may only start again."""
 
 
 @dataclass(slots=True)
@@ -69,6 +66,7 @@ class MembershipChanges:
         intake: RequestIntake,
         approval: JoinApproval,
     ) -> None:
+        self._context = context
         self._me = context.me
         self._loop = context.loop
         self._replica = context.replica
@@ -80,8 +78,11 @@ class MembershipChanges:
     def clear(self) -> None:
         """The tenure is over; members that asked for something ask the next host."""
         self._approval.clear()
-        self._hosts_since = self._loop.clock()
-        """Or earlier: before it, this member may not have known who is here."""
+        self._absent = AbsentMembers(self._context)
+        self._back: list[MemberId] = []
+        """Inactive members that are here again."""
+        self._kept_out: MemberId | None = None
+        """The last of them for which there was no room: the log says so once."""
         self._changes: list[_Change] = []
         self._closing: dict[bytes, LogIndex] = {}
         """Invites whose end is appended, and where: nobody comes in behind that."""
@@ -90,7 +91,7 @@ class MembershipChanges:
         self._raised_at = LogIndex(0)
         """Where this tenure raised the version or the level last: joiners behind that are judged by it."""
         self._looked_at: ClusterInfo | None = None
-        """In which nothing is to be raised."""
+        """In which nothing is to be raised, and nobody to be forgotten."""
 
     # --- requests of members ---
 
@@ -124,11 +125,19 @@ class MembershipChanges:
         else:
             self._intake.let_ask_again(caller)
 
+    def hears_no_host(self, member: MemberId) -> None:
+        """A member says so, twice a second. If it is inactive, it is to get the log again."""
+        if self._intake.is_hosting and member not in self._back and member in self._context.inactive_members():
+            self._back.append(member)
+            self.go_on()
+
     # --- what is due ---
 
     def go_on(self) -> None:
         """Begin what can begin now: the next change of membership, the secrets that a departure made due, what all
         members know by now."""
+        if self._back and self._is_free() and self._activate(self._back[0]):
+            del self._back[0]
         for change in tuple(self._changes):
             if not self._is_free():
                 return
@@ -141,9 +150,18 @@ class MembershipChanges:
         if cluster_info.are_new_secrets_due and not self._replica.only_made_room and self._is_free():
             self._renew_secrets(cluster_info)
         if cluster_info is not self._looked_at and self._is_free():
-            self._raise(cluster_info)
-        if len(cluster_info.members) > MEMBERS_MAX and self._is_free():  # an older version let them in
-            self._make_room()
+            if (forgotten := self._absent.next_forgotten(cluster_info)) is not None:
+                self._change_learners(self._membership.learners, self._record(None, Depart(forgotten)))
+            else:
+                self._raise(cluster_info)
+        if self._is_free() and len(self._membership.members) > MEMBERS_MAX:
+            self._make_room()  # an older version let them in
+
+    @property
+    def _membership(self) -> Membership:
+        membership = self._loop.core.log.membership
+        assert membership is not None
+        return membership
 
     def _is_free(self) -> bool:
         """Whether this member hosts, and the last change of membership or raise is complete and applied."""
@@ -151,9 +169,8 @@ class MembershipChanges:
         return self._intake.is_hosting and max(core.log.membership_index, self._raised_at) <= core.applied_index
 
     def _renew_secrets(self, cluster_info: ClusterInfo) -> None:
-        membership, version = self._loop.core.log.membership, cluster_info.secrets[0].version + 1
-        assert membership is not None
-        if membership.is_joint or self._secrets_begun >= version:
+        version = cluster_info.secrets[0].version + 1
+        if self._membership.is_joint or self._secrets_begun >= version:
             return
         if why_not_yet(NewSecrets, cluster_info) is not None:
             return  # due until they all know it
@@ -183,9 +200,7 @@ class MembershipChanges:
 
     def _open_invite(self, caller: Caller, invite: OpenInvite) -> bool:
         """Append it where nobody who departs reads its secret."""
-        membership = self._loop.core.log.membership
-        assert membership is not None
-        return not membership.is_joint and self._loop.propose(self._record(caller, invite)) is not None
+        return not self._membership.is_joint and self._loop.propose(self._record(caller, invite)) is not None
 
     def _is_settled(self, caller: Caller, action: Admit) -> bool:
         """Answer a joiner about whom there is nothing to decide; else False."""
@@ -212,9 +227,7 @@ class MembershipChanges:
 
         The joiner itself is one as soon as that is appended, and may ask again before it is applied.
         """
-        membership = self._loop.core.log.membership
-        assert membership is not None
-        return bool(membership.witnesses - {joiner})
+        return bool(self._membership.witnesses - {joiner})
 
     def _is_confirmed(self, caller: Caller, action: Admit) -> bool:
         """Whether the application lets the joiner in. It is asked before the joiner takes a place in the queue."""
@@ -233,53 +246,38 @@ class MembershipChanges:
     def _admit(self, caller: Caller, action: Admit) -> bool:
         if self._is_settled(caller, action):
             return True
-        membership = self._loop.core.log.membership
-        assert membership is not None
+        membership = self._membership
         if len(membership.members) >= MEMBERS_MAX:
             if is_full := self._make_room():
                 self._intake.refuse(caller, is_full)
             return bool(is_full)
         learners = membership.learners | {action.info.member}
         witnesses = frozenset({action.info.member} if isinstance(action, AdmitWitness) else ())
-        return self._change(membership.voters, learners, caller, action, witnesses)
+        return self._change(membership.voters, learners, self._record(caller, action), witnesses)
+
+    def _activate(self, member: MemberId) -> bool:
+        """Give an inactive member the log again; False if that has to wait."""
+        if member not in self._context.inactive_members():
+            return True
+        if len(self._membership.members) < MEMBERS_MAX:
+            return self._change_learners(self._membership.learners | {member})
+        if (is_full := self._make_room()) and member != self._kept_out:
+            self._kept_out = member
+            log.warning("a member is back, and waits: %s", is_full)
+        return bool(is_full)
 
     def _make_room(self) -> str:
-        """End a membership that nobody needs; returns why not, if there is none and will not be soon."""
-        cluster_info, membership = self._replica.cluster_info, self._loop.core.log.membership
-        now = self._loop.clock()
-        assert membership is not None and cluster_info is not None
-        idle = [member for member in cluster_info.members if member in membership.learners - membership.witnesses]
-        if all(now - self._heard_at(member) < HERE_S and not self._has_closed(member) for member in idle):
+        """Make a member inactive that nobody needs; returns why not, if there is none and will not be soon."""
+        if self._absent.are_all_here():
             return f"there are {MEMBERS_MAX} members, and all of them are here: one has to leave first"
-        # Whom this host has not heard at all was here before it was: the last time that each asked for something.
-        asked = self._replica.answered_requests.newest_session
-        gone = [member for member in idle if self._is_gone(member, now)]
-        longest = min(gone, key=lambda member: (self._heard_at(member), asked(member)), default=None)
-        if longest is not None:
-            self._change(membership.voters, membership.learners - {longest}, None, Depart(longest))
+        if (member := self._absent.next_inactive()) is not None:
+            self._looked_at = None
+            self._change_learners(self._membership.learners - {member})
         return ""
 
-    def _is_gone(self, member: MemberId, now: float) -> bool:
-        """Whether it is away for so long that it need not be waited for."""
-        heard_at = self._heard_at(member)
-        return now - max(heard_at, self._hosts_since) >= AWAY_S or (
-            self._has_closed(member) and now - heard_at >= CLOSED_S
-        )
-
-    def _heard_at(self, member: MemberId) -> float:
-        return self._loop.peers.last_heard(member) or -math.inf
-
-    def _has_closed(self, member: MemberId) -> bool:
-        leader_role = self._loop.core.leader_role
-        return leader_role is not None and leader_role.has_closed(member)
-
     def _dismiss(self, caller: Caller, member: MemberId) -> bool:
-        membership = self._loop.core.log.membership
-        assert membership is not None
-        if member not in membership.members:
-            assert self._replica.cluster_info is not None
-            if member in self._replica.cluster_info.members:
-                return False  # it is on its way out already
+        membership = self._membership
+        if member not in membership.members and member not in self._context.inactive_members():
             if member != caller.member:  # else the farewell tells it
                 self._intake.refuse(caller, "that is not a member")
             return True
@@ -290,18 +288,20 @@ class MembershipChanges:
             self._loop.core.hand_over(None, self._loop.clock())
             self._loop.kick()
             return False
-        depart = Depart(member, is_removal=member != caller.member)
-        return self._change(membership.voters - {member}, membership.learners - {member}, caller, depart)
+        depart = self._record(caller, Depart(member, is_removal=member != caller.member))
+        return self._change(membership.voters - {member}, membership.learners - {member}, depart)
+
+    def _change_learners(self, learners: frozenset[MemberId], record: bytes = b"") -> bool:
+        return self._change(self._membership.voters, learners, record)
 
     def _change(
         self,
         voters: frozenset[MemberId],
         learners: frozenset[MemberId],
-        caller: Caller | None,
-        action: SystemAction,
+        record: bytes,
         new_witnesses: frozenset[MemberId] = frozenset(),
     ) -> bool:
-        core, record = self._loop.core, self._record(caller, action)
+        core = self._loop.core
         if core.change_membership(voters, learners, record, self._loop.clock(), new_witnesses) is None:
             return False
         self._loop.kick()

@@ -16,6 +16,7 @@ from failover.node.runtime.main_loop import MainLoop
 from failover.node.runtime.surroundings import Surroundings
 from failover.node.runtime.trio_tools import unbroken
 from failover.settings import Settings
+from failover.state.log_records import MemberInfo
 from failover.state.replica import Replica
 from failover.storage.contract import Storage
 
@@ -78,3 +79,22 @@ class NodeContext:
     events: EventQueue
     """What the application hears."""
     lifetime: Lifetime
+
+    def in_the_log(self) -> frozenset[MemberId]:
+        """The members by the membership in force, and by the one before until the change is known to be committed.
+
+        Until then the votes of departing members may be needed: nobody may tell them yet that they have left.
+        """
+        core = self.loop.core
+        return frozenset().union(*(each.members for each in core.log.possible_memberships(core.commit_index)))
+
+    def active_members(self) -> dict[MemberId, MemberInfo]:
+        """Those of the cluster info that get the log, and this one; in the order in which they joined."""
+        cluster_info, active = self.replica.cluster_info, self.in_the_log()
+        infos = cluster_info.members.items() if cluster_info is not None else ()
+        return {member: info for member, info in infos if member in active or member == self.me}
+
+    def inactive_members(self) -> tuple[MemberId, ...]:
+        """The others: they made room while they were away, and may come back."""
+        cluster_info, active = self.replica.cluster_info, self.active_members()
+        return tuple(each for each in cluster_info.members if each not in active) if cluster_info else ()

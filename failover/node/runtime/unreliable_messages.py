@@ -106,6 +106,7 @@ class UnreliableMessages:
         self._me = context.me
         self._loop = context.loop
         self._replica = context.replica
+        self._active_members = context.active_members
         self._lifetime = context.lifetime
         self._counters = context.loop.peers.counters
         self.hosting: Epoch | None = None
@@ -167,9 +168,7 @@ class UnreliableMessages:
             self._loop.send_unreliable(to, frames.unreliable(way, epoch.generation, epoch.term, body))
 
     def _others(self) -> tuple[MemberId, ...]:
-        cluster_info = self._replica.cluster_info
-        assert cluster_info is not None
-        return tuple(member for member in cluster_info.members if member != self._me)
+        return tuple(member for member in self._active_members() if member != self._me)
 
     # --- in ---
 

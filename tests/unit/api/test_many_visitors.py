@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import pytest
 import trio
-from world import in_virtual_time, settled
+from world import Ledger, in_virtual_time, settled, until
 
 import failover
 from failover.ids import LogIndex, Term
 from failover.messages import WIRE
 from failover.net.frames import HEADER_SIZE_MAX
 from failover.net.transfers.protocol import SNAPSHOT_SIZE_MAX
-from failover.node.hosting import membership_changes
-from failover.node.hosting.membership_changes import AWAY_S, CLOSED_S
+from failover.node.hosting import absent_members, membership_changes
+from failover.node.hosting.absent_members import AWAY_S, CLOSED_S, INACTIVE_MAX
 from failover.raft.membership import Membership
 from failover.raft.messages import InstallSnapshot
 from failover.state.cluster_info import MEMBERS_MAX
@@ -24,8 +24,8 @@ SOON = failover.Settings(timing=failover.Timing(snapshot_entries=30, kept_entrie
 @pytest.mark.trio(run=in_virtual_time)
 async def test_visitors_who_went_make_room_for_the_next_and_the_ticket_stays_good(world, monkeypatch):
     monkeypatch.setattr(membership_changes, "MEMBERS_MAX", 6)
-    monkeypatch.setattr(membership_changes, "AWAY_S", 1.0)
-    monkeypatch.setattr(membership_changes, "HERE_S", 0.5)
+    monkeypatch.setattr(absent_members, "AWAY_S", 1.0)
+    monkeypatch.setattr(absent_members, "HERE_S", 0.5)
     friends = await world.cluster(3, settings=SOON)
     names = {friend.member.id for friend in friends}
     ticket = await friends[0].member.invite(uses=64)
@@ -108,18 +108,108 @@ def info(here, player):
     return next(each for each in here.member.status().members if each.member == player.member.id)
 
 
-@pytest.mark.trio(run=in_virtual_time)
-async def test_whoever_made_room_hears_so_on_coming_back_and_joins_with_a_new_ticket(world, monkeypatch):
+# --- who made room comes back ---
+
+
+@pytest.fixture
+def four_places(monkeypatch):
     monkeypatch.setattr(membership_changes, "MEMBERS_MAX", 4)
-    host = await world.open(found=True)
-    ticket, storage = await host.member.invite(uses=64), MemoryStorage()
-    first = await world.open(ticket=ticket, storage=storage)
-    await first.close()
-    for _ in range(12):
-        visitor = await world.open(ticket=ticket)
+
+
+async def visit(world, host, visitors, **options):
+    for _ in range(visitors):
+        visitor = await world.open(ticket=await host.member.invite(), **options)
         await visitor.member.request(b"hello")
         await visitor.close()
+
+
+async def one_made_room(world, visitors=4, **options):
+    """A host; and the id and the storage of its first visitor, who has paid."""
+    host, storage = await world.open(found=True, **options), MemoryStorage()
+    first = await world.open(ticket=await host.member.invite(), storage=storage)
+    await first.member.request(b"pay", key=b"1")
+    await first.close()
+    await visit(world, host, visitors)
+    return host, first.member.id, storage
+
+
+@pytest.mark.parametrize("settings", [failover.Settings(), SOON], ids=["by the log", "by a snapshot"])
+@pytest.mark.parametrize("has_ticket", [False, True])
+@pytest.mark.trio(run=in_virtual_time)
+async def test_who_made_room_comes_back_and_nothing_is_done_twice(world, four_places, settings, has_ticket):
+    host, first, storage = await one_made_room(world, 12, settings=settings)
+    assert first in host.member.status().inactive
+    with trio.fail_after(3):
+        again = await world.open(storage=storage, ticket=await host.member.invite() if has_ticket else None)
+        assert await again.member.request(b"pay", key=b"1") == b"0"
+        assert await again.member.request(b"more") == b"13"
+    await settled([host, again])
+    assert again.member.id == first and len(host.member.status().members) == 4
+    assert bool(again.machine.restored) == (settings is SOON)
+    assert not host.events(failover.MemberLeft)
+
+
+@pytest.mark.trio(run=in_virtual_time)
+async def test_who_made_room_comes_back_to_a_host_that_it_never_met(world, four_places):
+    founder, _, storage = await one_made_room(world)
+    host = await world.open(ticket=await founder.member.invite())
+    await until(lambda: info(founder, host).votes)
+    await founder.member.hand_over()
     again = await world.open(storage=storage)
-    with trio.fail_after(10):
-        while not again.events(failover.Stopped):  # noqa: ASYNC110 - the player has its events
-            await trio.sleep(0.1)
+    assert await again.member.request(b"more", AWAY_S + 5) == b"5"
+    assert host.member.is_host
+
+
+@pytest.mark.trio(run=in_virtual_time)
+async def test_who_was_cut_off_waits_while_all_are_here_and_then_plays_on(world, four_places, caplog):
+    players = await world.cluster(4)
+    away = next(player for player in players if info(players[0], player).kind == "learner")
+    world.air.cut.add(away.address)
+    await trio.sleep(AWAY_S)
+    late = await world.open(ticket=await players[0].member.invite())
+    world.air.cut.clear()
+    await trio.sleep(10)
+    assert players[0].member.status().inactive == (away.member.id,)
+    assert caplog.text.count("a member is back, and waits: there are 4 members") == 1
+    await late.close()
+    assert await away.member.request(b"here again") == b"0"
+
+
+@pytest.mark.trio(run=in_virtual_time)
+async def test_who_made_room_can_be_removed(world, four_places):
+    host, first, storage = await one_made_room(world)
+    await host.member.remove(first)
+    assert first not in host.member.status().inactive
+    again = await world.open(storage=storage)
+    await until(lambda: again.events(failover.Stopped))
+
+
+@pytest.mark.trio(run=in_virtual_time)
+async def test_who_made_room_keeps_nobody_from_newer_rules(world, four_places):
+    class Newer(Ledger):
+        version, oldest_version = 2, 1
+
+    own = MemoryStorage()
+    host, first, _ = await one_made_room(world, 0, storage=own)
+    await host.close()
+    host = await world.open(storage=own, machine=Newer())
+    await trio.sleep(AWAY_S + 1)
+    for _ in range(3):
+        assert host.member.status().version == 1
+        await visit(world, host, 1, machine=Newer())
+    await until(lambda: host.member.status().version == 2)
+    assert [left.member for left in host.events(failover.MemberLeft)] == [first]
+
+
+@pytest.mark.trio(run=in_virtual_time)
+async def test_only_so_many_are_remembered_and_they_fit_a_snapshot(world):
+    own = MemoryStorage()
+    host, first, storage = await one_made_room(world, MEMBERS_MAX + INACTIVE_MAX + 10, settings=SOON, storage=own)
+    assert host.events(failover.MemberLeft)[0].member == first
+    again = await world.open(storage=storage)
+    await until(lambda: again.events(failover.Stopped))
+    await host.close()
+    host = await world.open(storage=own)
+    await host.member.request(b"next day")
+    status = host.member.status()
+    assert (len(status.members), len(status.inactive)) == (MEMBERS_MAX, INACTIVE_MAX)

@@ -110,6 +110,7 @@ async def test_the_answer_to_a_newcomer_fits_into_a_datagram_however_many_addres
     cluster_info = replace(empty, members={info.member: info for info in infos})
     loop = SimpleNamespace(peers=SimpleNamespace(send_to_guest=send_to_guest), clock=lambda: 0.0, turns=TurnLock())
     context = SimpleNamespace(loop=loop, replica=SimpleNamespace(cluster_info=cluster_info))
+    context.active_members = lambda: cluster_info.members
     guests = Guests(context, requests=None)  # type: ignore[arg-type]
     guests.asks(infos[0].member, JoinRequest(b"", "n", (), Versions()))
     assert isinstance(sent[0], JoinAccepted) and sent[0].members
