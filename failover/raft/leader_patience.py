@@ -16,6 +16,9 @@ VAIN_S = 5.0
 COMMIT_PATIENCE_FIRST_S = 5.0
 """A slow link takes seconds for a full window."""
 COMMIT_PATIENCE_MAX_S = 80.0
+DISK_PATIENCE_FIRST_S = 2.0
+"""A disk that others use, too, takes a second now and then. Players do not feel that, since the others commit
+without it; they feel a change of host."""
 DISK_PATIENCE_MAX_S = 16.0
 DISK_FORGIVEN_S = 600.0
 """After this long without another, a hand-over because of the disk is forgotten."""

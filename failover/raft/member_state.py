@@ -16,7 +16,7 @@ from failover.raft.apply_progress import ApplyProgress
 from failover.raft.disk_progress import DiskProgress
 from failover.raft.effects import HardState, Outbox, SnapshotMeta, StopReason
 from failover.raft.host_ranking import Fitness
-from failover.raft.leader_patience import CommitPatience, DiskPatience, VainAttempts
+from failover.raft.leader_patience import DISK_PATIENCE_FIRST_S, CommitPatience, DiskPatience, VainAttempts
 from failover.raft.lease import Promise
 from failover.raft.log import Log
 from failover.raft.messages import Entry, Message
@@ -73,7 +73,7 @@ class MemberState(ABC):
         """Until then every other voter stands before this member."""
         self.fitness = Fitness()
         self.vain_attempts = VainAttempts()
-        self.disk_patience = DiskPatience(timing.write_stall_s)
+        self.disk_patience = DiskPatience(max(timing.write_stall_s, DISK_PATIENCE_FIRST_S))
         self.commit_patience = CommitPatience()
         self.promise_length = PromiseLength(me, timing)
         self.reads_asked = 0

@@ -53,7 +53,8 @@ class Timing:
     notice_s: float = 0.002
     """How long a moved commit index may wait for entries that carry it along."""
     write_stall_s: float = 0.250
-    """A member whose disk has been writing for longer does not stand, and hands over if it leads."""
+    """A member whose disk has been writing for longer does not stand. If it leads it hands over, but not
+    before two seconds."""
     hand_over_s: float = 1.0
     """How long a hand-over may wait for its target to catch up before it is given up."""
     batch_bytes: int = 64 * 1024

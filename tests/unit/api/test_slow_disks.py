@@ -140,6 +140,17 @@ async def test_where_the_slow_one_is_needed_nothing_is_accepted_but_the_lease_ho
     assert players[0].member.is_host and not players[0].events(failover.StopHost, failover.QuorumLost)
 
 
+async def test_a_host_whose_disk_takes_a_second_stays_host_and_nobody_waits(slow_third):
+    players, writers = slow_third
+    writers[0].takes_s = 1.5
+    for number in range(20):
+        with trio.fail_after(0.05):
+            await players[1].member.request(b"%d" % number)
+        writers[0].takes_s = 0.0
+        await trio.sleep(0.1)
+    assert not players[0].events(failover.StopHost)
+
+
 async def test_a_host_whose_disk_hangs_makes_way_for_one_whose_disk_works(slow_third):
     players, writers = slow_third
     writers[0].takes_s = 20.0

@@ -278,7 +278,7 @@ def test_a_leader_whose_disk_hangs_hands_over_to_one_whose_disk_is_ahead():
     leader.disk_is_slow = True
     leader.propose()
     leader.answer_appends(B, C)
-    leader.keep_lease(0.24, B, C)
+    leader.keep_lease(1.99, B, C)
     assert not leader.stops
     leader.keep_lease(0.06, B, C)
     assert leader.stops == [StopReason.HANDED_OVER] and leader.take(HandOver)
@@ -290,7 +290,7 @@ def test_a_leader_whose_disk_hangs_stays_where_the_others_are_no_quorum():
     leader = Bench(A, log=log_of(1, membership=two)).lead((B,))
     leader.disk_is_slow = True
     leader.propose()
-    leader.answer_appends(B).keep_lease(2.0, B)
+    leader.answer_appends(B).keep_lease(4.0, B)
     assert not leader.stops
 
 
@@ -299,7 +299,7 @@ def test_a_leader_whose_disk_hangs_stays_where_too_few_of_the_others_are_in_reac
     leader.keep_lease(1.1, B)
     leader.disk_is_slow = True
     leader.propose()
-    leader.answer_appends(B).keep_lease(2.0, B)
+    leader.answer_appends(B).keep_lease(4.0, B)
     assert not leader.stops
 
 
@@ -317,7 +317,7 @@ def test_a_leader_whose_disk_hangs_stays_when_no_other_is_better():
     leader = host()
     leader.disk_is_slow = True
     leader.propose()
-    leader.keep_lease(1.0, B, C)
+    leader.keep_lease(4.0, B, C)
     assert not leader.stops
 
 
