@@ -44,7 +44,7 @@ CORE_KINDS: dict[int, type] = {
 """The core's messages have kinds 1 to 63; the layers above add theirs from 64 on. A number is never used again."""
 
 INTRODUCED_MAX = 70
-"""Members in one message: whoever reads it sends something to each address in it. There are `MEMBERS_MAX` at most;
+"""Members in one message; whoever reads it sends something to some of them. There are `MEMBERS_MAX` at most;
 the first release let in 69, 64 of them without a vote."""
 LINE_MAX = 5
 """As many as fit into a datagram."""

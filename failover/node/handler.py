@@ -128,7 +128,7 @@ class NodeHandler:
                 self._removed(message.index)
             case AskIntroduction():
                 if parts.replica.cluster_info is not None:
-                    parts.loop.send(sender, Introduction(tuple(parts.context.active_members().values())))
+                    parts.loop.send(sender, parts.other_members.introduction())
                     parts.changes.hears_no_host(sender)
             case Introduction():
                 parts.other_members.introduced(message.members)

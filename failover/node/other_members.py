@@ -12,7 +12,7 @@ from typing import NoReturn
 import trio
 
 from failover.ids import Generation, MemberId
-from failover.messages import WIRE, AskIntroduction, Farewell, JoinAccepted
+from failover.messages import WIRE, AskIntroduction, Farewell, Introduction, JoinAccepted
 from failover.net.addresses import ADDRESSES_MAX, Address
 from failover.net.host_names import HostName
 from failover.net.secrets import SECRETS_MAX, Secrets
@@ -42,6 +42,10 @@ log = logging.getLogger("failover")
 
 ASK_WHO_S = 0.5
 """A member that hears no leader asks the others this often."""
+TRIED_MAX = 8
+TRIED_S = 3.0
+"""So many of those that another member introduces are tried, and for so long after it last did: their addresses
+may be of somebody who never asked for datagrams."""
 NOBODY_S = 10.0
 """A member that has heard nobody for this long says in the log what may be the matter."""
 
@@ -79,6 +83,7 @@ class OtherMembers:
         """Where the LAN says that a member is."""
         self._introduced: dict[MemberId, MemberInfo] = {}
         """Members that others told of, while no leader was heard: one of them may be the host."""
+        self._introduced_at = -math.inf
 
     def sync(self) -> None:
         """Tell the net who may talk to us, and note it for the next start."""
@@ -197,11 +202,23 @@ class OtherMembers:
         if self._loop.peers.is_connected(member):
             self._loop.send(member, Farewell(self._loop.core.commit_index))
 
+    def introduction(self) -> Introduction:
+        """Who the members are, for one that hears no leader: the leader first, then those that may elect one."""
+        core = self._loop.core
+        voters = core.log.membership.all_voters if core.log.membership else frozenset()
+        infos = list(self._context.active_members().values())
+        infos.sort(key=lambda info: (info.member != core.leader, info.member not in voters))
+        return Introduction(tuple(infos))
+
     def introduced(self, members: tuple[MemberInfo, ...]) -> None:
         """Somebody says who the members are. A leader knows better, if one is heard."""
         if self._loop.core.leader is not None:
             return
-        self._introduced = {info.member: info for info in members if info.member != self._id}
+        known = self._replica.cluster_info.members if self._replica.cluster_info else {}
+        others = [info for info in members if info.member != self._id]
+        new = [info for info in others if info.member not in known][:TRIED_MAX]
+        self._introduced = {info.member: info for info in others if info.member in known or info in new}
+        self._introduced_at = self._loop.clock()
         with self._loop.turns:
             self.sync()
             for member in self._introduced:
@@ -219,9 +236,16 @@ class OtherMembers:
                 self.sync()  # their time, or that of the stored log, may be over
             core, peers = self._loop.core, self._loop.peers
             if core.leader is None:
+                self._forget_silent_introduced()
                 for member in self.members:
                     if peers.is_connected(member):
                         self._loop.send(member, AskIntroduction(core.applied_index))
+
+    def _forget_silent_introduced(self) -> None:
+        if self._introduced and self._loop.clock() - self._introduced_at > TRIED_S:
+            is_connected = self._loop.peers.is_connected
+            self._introduced = {member: info for member, info in self._introduced.items() if is_connected(member)}
+            self.sync()
 
     def _warn_if_nobody_answers(self) -> None:
         """Those whose secrets are too old are not answered, and cannot be told why."""

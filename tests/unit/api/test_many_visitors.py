@@ -150,13 +150,13 @@ async def test_who_made_room_comes_back_and_nothing_is_done_twice(world, four_pl
 
 
 @pytest.mark.trio(run=in_virtual_time)
-async def test_who_made_room_comes_back_to_a_host_that_it_never_met(world, four_places):
-    founder, _, storage = await one_made_room(world)
+async def test_who_made_room_comes_back_to_a_host_that_it_never_met(world):
+    founder, _, storage = await one_made_room(world, MEMBERS_MAX)
     host = await world.open(ticket=await founder.member.invite())
     await until(lambda: info(founder, host).votes)
     await founder.member.hand_over()
     again = await world.open(storage=storage)
-    assert await again.member.request(b"more", AWAY_S + 5) == b"5"
+    assert await again.member.request(b"more", AWAY_S + 5) == b"%d" % (MEMBERS_MAX + 1)
     assert host.member.is_host
 
 

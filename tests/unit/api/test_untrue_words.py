@@ -199,3 +199,18 @@ async def test_nobody_is_introduced_to_more_members_than_a_cluster_can_have(worl
         say(liar, hearer, Introduction(crowd[:count]))
     await trio.sleep(1.0)
     assert [len(each.members) for each in heard if isinstance(each, Introduction)] == [INTRODUCED_MAX]
+
+
+async def test_one_introduction_sends_little_to_an_address_that_never_answers_and_not_for_long(world):
+    liar, hearer = await world.cluster(2)
+    world.air.cut.add(liar.address)
+    await until(lambda: hearer.events(failover.QuorumLost))
+    sent = []
+    world.air.carry = lambda data, source, target: target.ip == "10.0.0.99" and sent.append(len(data))
+    crowd = tuple(MemberInfo(failover.MemberId(os.urandom(32)), "", ("10.0.0.99:1",)) for _ in range(70))
+    hearer.member._parts.loop.handler.message(liar.member.id, Introduction(crowd))
+    await trio.sleep(5)
+    assert 0 < sum(sent) < 100_000
+    sent.clear()
+    await trio.sleep(60)
+    assert not sent
