@@ -299,7 +299,8 @@ class Snapshots:
             copy_more = partial(_copy_some, pieces, file, digest)
             while (size := await self._on_disk(copy_more)) == COPIED_AT_ONCE:
                 pass
-            if size is not None:
+            # One that was stored before the first piece was read raises nothing, and is of another index.
+            if size is not None and await self._on_disk(self._storage.snapshot_meta) == meta:
                 self._copy = _Copy(meta, FileSource(file, file.tell(), digest.digest()))
                 self._nursery.start_soon(self._forget, self._copy)
                 return self._copy

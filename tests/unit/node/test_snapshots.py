@@ -81,6 +81,22 @@ async def test_a_newcomer_begins_with_the_snapshot_and_what_followed_it() -> Non
             assert newcomer.state == founder.state
 
 
+async def test_a_snapshot_that_replaces_the_one_to_be_sent_does_not_travel_under_its_index() -> None:
+    """The newcomer would apply what lies between the two a second time."""
+    storage = MemoryStorage()
+    settings = failover.Settings(timing=failover.Timing(snapshot_entries=16, kept_entries=16))
+    async with member(found=True, storage=storage, settings=settings) as founder:
+        stored, newest = [None], storage.snapshot_meta
+        while len(stored) < 4:
+            await founder.request(b"move")
+            if newest() != stored[-1]:
+                stored.append(newest())
+        just_before = [stored[-2]]
+        storage.snapshot_meta = lambda: just_before.pop() if just_before else newest()
+        async with member(ticket=await founder.invite(), settings=settings) as newcomer:
+            assert not just_before and newcomer.state == founder.state
+
+
 async def test_a_snapshot_that_cannot_be_read_is_not_taken_and_the_next_one_is() -> None:
     async with member(found=True, settings=SOON) as founder:
         for number in range(50):
