@@ -127,9 +127,8 @@ class NodeHandler:
             case Farewell():
                 self._removed(message.index)
             case AskIntroduction():
-                if parts.replica.cluster_info is not None:
-                    parts.loop.send(sender, parts.other_members.introduction())
-                    parts.changes.hears_no_host(sender)
+                parts.loop.send(sender, parts.other_members.introduction())
+                parts.changes.hears_no_host(sender)
             case Introduction():
                 parts.other_members.introduced(message.members)
 

@@ -12,7 +12,7 @@ from typing import NoReturn
 import trio
 
 from failover.ids import Generation, MemberId
-from failover.messages import WIRE, AskIntroduction, Farewell, Introduction, JoinAccepted
+from failover.messages import INTRODUCED_MAX, WIRE, AskIntroduction, Farewell, Introduction, JoinAccepted
 from failover.net.addresses import ADDRESSES_MAX, Address
 from failover.net.host_names import HostName
 from failover.net.secrets import SECRETS_MAX, Secrets
@@ -109,7 +109,7 @@ class OtherMembers:
                 members[noted.member] = (*noted.parsed_addresses(), *members.get(noted.member, ()))[:ADDRESSES_MAX]
         for member in self._context.in_the_log():
             info = self._stored_records.infos.get(member)
-            members.setdefault(member, info.parsed_addresses() if info is not None else ())
+            members[member] = members.get(member) or (info.parsed_addresses() if info is not None else ())
         members.pop(self._id, None)
         newly = (
             self._departures.follow(cluster_info, self._members_seen, members) if cluster_info is not None else ()
@@ -203,19 +203,24 @@ class OtherMembers:
             self._loop.send(member, Farewell(self._loop.core.commit_index))
 
     def introduction(self) -> Introduction:
-        """Who the members are, for one that hears no leader: the leader first, then those that may elect one."""
-        core = self._loop.core
+        """Who the members are, for one that hears no leader: first those by whom it may get one.
+
+        By the log, applied or not: after a restart nothing is applied until there is a leader.
+        """
+        core, is_here = self._loop.core, self._loop.peers.is_connected
         voters = core.log.membership.all_voters if core.log.membership else frozenset()
-        infos = list(self._context.active_members().values())
-        infos.sort(key=lambda info: (info.member != core.leader, info.member not in voters))
-        return Introduction(tuple(infos))
+        members = sorted(self._context.in_the_log() - {self._id})
+        members.sort(key=lambda each: (each != core.leader, not is_here(each), each not in voters))
+        return Introduction(tuple(map(self.info, members[:INTRODUCED_MAX])))
 
     def introduced(self, members: tuple[MemberInfo, ...]) -> None:
         """Somebody says who the members are. A leader knows better, if one is heard."""
         if self._loop.core.leader is not None:
             return
-        known = self._replica.cluster_info.members if self._replica.cluster_info else {}
-        others = [info for info in members if info.member != self._id]
+        cluster_info = self._replica.cluster_info
+        known = cluster_info.members if cluster_info else {info.member for info in self._opened.known.members}
+        departed = cluster_info.departed if cluster_info else ()
+        others = [info for info in members if info.member != self._id and info.member not in departed]
         new = [info for info in others if info.member not in known][:TRIED_MAX]
         self._introduced = {info.member: info for info in others if info.member in known or info in new}
         self._introduced_at = self._loop.clock()

@@ -108,6 +108,24 @@ def info(here, player):
     return next(each for each in here.member.status().members if each.member == player.member.id)
 
 
+@pytest.mark.trio(run=in_virtual_time)
+async def test_after_a_crash_of_all_two_that_never_met_are_introduced_by_a_third(world):
+    storages = [MemoryStorage() for _ in range(5)]
+    players = [await world.open(found=True, storage=storages[0])]
+    ticket = await players[0].member.invite(uses=4)
+    players += [await world.open(ticket=ticket, storage=storage) for storage in storages[1:4]]
+    await settled(players)
+    world.air.cut.add(players[3].address)
+    players.append(await world.open(ticket=ticket, storage=storages[4]))
+    await settled(players[:3] + players[4:])
+    world.air.cut.update(player.address for player in players)
+    for player in players:
+        await player.close()
+    back = [await world.open(storage=storages[number], at=players[number].address) for number in (2, 3, 4)]
+    await until(lambda: back[1].member._parts.peers.is_connected(back[2].member.id), 5)
+    assert back[0].member.status().applied_index == 0, "it knew of them by its stored log alone"
+
+
 # --- who made room comes back ---
 
 
