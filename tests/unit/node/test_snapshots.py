@@ -84,8 +84,7 @@ async def test_a_newcomer_begins_with_the_snapshot_and_what_followed_it() -> Non
 async def test_a_snapshot_that_replaces_the_one_to_be_sent_does_not_travel_under_its_index() -> None:
     """The newcomer would apply what lies between the two a second time."""
     storage = MemoryStorage()
-    settings = failover.Settings(timing=failover.Timing(snapshot_entries=16, kept_entries=16))
-    async with member(found=True, storage=storage, settings=settings) as founder:
+    async with member(found=True, storage=storage, settings=SOON) as founder:
         stored, newest = [None], storage.snapshot_meta
         while len(stored) < 4:
             await founder.request(b"move")
@@ -93,8 +92,11 @@ async def test_a_snapshot_that_replaces_the_one_to_be_sent_does_not_travel_under
                 stored.append(newest())
         just_before = [stored[-2]]
         storage.snapshot_meta = lambda: just_before.pop() if just_before else newest()
-        async with member(ticket=await founder.invite(), settings=settings) as newcomer:
-            assert not just_before and newcomer.state == founder.state
+        peers = founder._parts.peers
+        with patch.object(peers, "send_snapshot", wraps=peers.send_snapshot) as send:
+            async with member(ticket=await founder.invite(), settings=SOON) as newcomer:
+                assert not just_before and newcomer.state == founder.state
+        assert {call.args[1].last_index for call in send.call_args_list} == {stored[-1].last_index}
 
 
 async def test_a_snapshot_that_cannot_be_read_is_not_taken_and_the_next_one_is() -> None:
