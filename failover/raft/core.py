@@ -41,6 +41,7 @@ from failover.raft.messages import (
     VoteRequest,
     VoteResponse,
 )
+from failover.raft.promise_length import BULK_ENTRIES
 from failover.raft.timing import Timing
 
 
@@ -229,6 +230,8 @@ class Core(MemberState):
     def applied(self, index: LogIndex, now: float) -> bool:
         """The state machine has applied everything up to `index`; returns whether a round should follow."""
         self.wake(now)
+        if self.application_busy_since < now and index - self.applied_index > BULK_ENTRIES:
+            self.application_busy_since = now  # it catches up, which says nothing of how long the game blocks
         self.apply_progress.applied(index)
         may_host_now = self.leader_role is not None and not self.leader_role.has_hosted
         return may_host_now or self.apply_progress.has_grown or self.apply_progress.has_more(self.commit_index)

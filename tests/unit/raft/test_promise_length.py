@@ -42,6 +42,17 @@ def test_an_application_that_blocked_its_thread_gets_longer_promises_for_minutes
     assert length.seconds(3600.0, is_busy=False) == timing.promise_s
 
 
+@pytest.mark.parametrize(("entries", "is_longer"), [(1, True), (200, False)])
+def test_catching_up_on_a_long_log_makes_no_later_failover_slower(entries, is_longer):
+    member = Bench(A, log=log_of(*[1] * entries))
+    core, end = member.core, member.now + 2 * BLOCKED_S
+    core.application_busy_since = member.now
+    core.apply_progress.next_entries(entries)
+    core.applied(entries, end)
+    core.application_went_on(end)
+    assert (core.promise_length.seconds(end + 60.0, is_busy=False) > core.timing.promise_s) == is_longer
+
+
 # --- missed rounds ---
 
 
