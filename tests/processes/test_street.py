@@ -28,6 +28,7 @@ def host_by(players):
     return max(heard, key=len, default=[])[-1:]
 
 
+@pytest.mark.alone  # beside other tests members learn to wait longer, as they should
 @pytest.mark.parametrize("languages", TRIOS, ids="-".join)
 def test_three_games_go_on_while_each_host_in_turn_is_killed(tmp_path, require, languages):
     for program in {program for language in languages for program in NEEDED[language]}:
