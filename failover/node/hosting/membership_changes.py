@@ -81,8 +81,8 @@ class MembershipChanges:
         self._absent = AbsentMembers(self._context)
         self._back: list[MemberId] = []
         """Inactive members that are here again."""
-        self._kept_out: MemberId | None = None
-        """The last of them for which there was no room: the log says so once."""
+        self._kept_out: set[MemberId] = set()
+        """Those of them for which there was no room: the log says so once for each."""
         self._changes: list[_Change] = []
         self._closing: dict[bytes, LogIndex] = {}
         """Invites whose end is appended, and where: nobody comes in behind that."""
@@ -261,8 +261,8 @@ class MembershipChanges:
             return True
         if len(self._membership.members) < MEMBERS_MAX:
             return self._change_learners(self._membership.learners | {member})
-        if (is_full := self._make_room()) and member != self._kept_out:
-            self._kept_out = member
+        if (is_full := self._make_room()) and member not in self._kept_out:
+            self._kept_out.add(member)
             log.warning("a member is back, and waits: %s", is_full)
         return bool(is_full)
 

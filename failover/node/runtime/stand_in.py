@@ -77,5 +77,5 @@ class StandIn:
                     with suppress(trio.RunFinishedError):
                         self._token.run_sync_soon(self._loop.kick, idempotent=True)
                     selector.select(min(wait_s, BUSY_S))
-                elif selector.select(BUSY_S):  # no longer: nothing arrives to say that a heartbeat must leave
+                elif selector.select(BUSY_S):  # briefly: nothing arrives to say that a heartbeat must leave
                     self._is_over.wait(GRACE_S)
