@@ -28,6 +28,8 @@ STEADY_S = 0.5
 """A learner that has been ready for this long may vote: one that comes and goes would cost a quorum."""
 HEARTBEATS_MISSED_MAX = 4
 """A learner that has missed more is given no vote, however steady it was: it may have closed."""
+LATE_LEARNER_S = 0.25
+"""A voter that closes keeps its vote so much longer, where a learner that could have it has yet to answer."""
 TELL_S = 0.5
 """The whole order is not told more often."""
 TELL_AGAIN_S = 5.0
@@ -44,7 +46,7 @@ class VoterCare:
         self.ranking = Ranking(state.me, state.fitness.told)
         self._told_at = -math.inf
         self._has_news = False
-        self._swap, self._fitter = Dwell(), Dwell()
+        self._swap, self._fitter, self._late_learner = Dwell(), Dwell(), Dwell()
         self._makes_way_from = now + state.timing.fitter_rest_s
         state.fitness.rank = None
 
@@ -143,9 +145,13 @@ class VoterCare:
         voters = voter_choice.voters_wanted(
             membership, me=me, seen=seen, swap=pair if has_dwelt else None, kept=timing.voters_kept
         )
+        is_early = voters is not None and voter_choice.passes_over_a_late_learner(membership, voters, seen)
+        waited_s = self._late_learner.lasts_s(is_early or None, now)
         if voters is None:
             return
-        if self._leader_role.change_voters(voters, membership.members - voters, b"", now) is None:
+        if is_early and waited_s < LATE_LEARNER_S:
+            self._due = now + AGAIN_S
+        elif self._leader_role.change_voters(voters, membership.members - voters, b"", now) is None:
             self._due = now + AGAIN_S  # before the own no-op is committed, in a change, without a lease under it
 
     def _make_way(self, membership: Membership, seen: Mapping[MemberId, Seen], now: float) -> None:

@@ -65,6 +65,21 @@ def voters_wanted(
     return None
 
 
+def passes_over_a_late_learner(
+    membership: Membership, voters: Collection[MemberId], seen: Mapping[MemberId, Seen]
+) -> bool:
+    """Whether a voter closes and leaves fewer `voters`, while a learner that may be there has yet to answer.
+
+    A leader that was just handed its role hears the members one by one. If it made two voters of three before it
+    heard the fourth player, its own crash would end the game.
+    """
+    return (
+        len(voters) < len(membership.voters)
+        and any(seen[voter].is_leaving for voter in membership.voters)
+        and any(not seen[learner].is_steady and not _is_away(seen[learner]) for learner in membership.learners)
+    )
+
+
 def fitness_swap(
     membership: Membership, *, me: MemberId, seen: Mapping[MemberId, Seen], margin: int
 ) -> Swap | None:

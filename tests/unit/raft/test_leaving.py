@@ -93,6 +93,29 @@ def test_one_crash_after_another_is_survived_as_long_as_two_are_left(players, se
             plays_on(simulation)
 
 
+@pytest.mark.parametrize("who", ["host", "another voter"])
+@pytest.mark.parametrize("seed", slow_after(2, range(10)))
+def test_of_four_one_closes_while_the_warm_member_is_late_and_the_rest_survives_a_crash_at_once(who, seed):
+    simulation = game(4, seed)
+    membership, host = simulation.one_history.membership, simulation.host()
+    simulation.members[min(membership.learners)].pause(0.25)
+    simulation.run(0.1)
+    close(simulation, host if who == "host" else simulation.members[min(membership.voters - {host.me})])
+    plays_on(simulation)
+    simulation.host().crash()
+    plays_on(simulation)
+
+
+def test_who_closes_does_not_wait_long_for_a_warm_member_that_crashed():
+    simulation = game(4)
+    simulation.members[min(simulation.one_history.membership.learners)].crash()
+    host = simulation.host()
+    began = host.clock()
+    close(simulation, host)
+    assert host.clock() - began < 0.45
+    assert host.me not in simulation.one_history.membership.all_voters
+
+
 def test_three_players_and_one_crash():
     simulation = game(3)
     simulation.host().crash()
