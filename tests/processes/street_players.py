@@ -110,11 +110,18 @@ class Program(Player):
     def kill(self) -> None:
         """See `Player`."""
         self.is_killed = True
-        with suppress(ProcessLookupError):
-            os.killpg(self._process.pid, signal.SIGKILL)
+        # Godot starts its sidecar in a session of its own, where it would survive and hand over.
+        for group in (*_children(self._process.pid), self._process.pid):
+            with suppress(ProcessLookupError):
+                os.killpg(group, signal.SIGKILL)
         self._process.wait()
         self._reader.join()
         self._process.stdin.close()
+
+
+def _children(pid: int) -> list[int]:
+    found = subprocess.run(("pgrep", "-P", str(pid)), capture_output=True, text=True, check=False)
+    return [int(child) for child in found.stdout.split()]
 
 
 class Page(Player):
