@@ -96,8 +96,8 @@ def lane(bench: Bench) -> list[Row]:
     others = [cpu(before[member], after[member]) for member in before if member is not host]
     name = f"{MEMBERS} members, {PACE_PER_S} positions a second each"
     return [
-        Row(name="lane: sending a position, processor time", value=sending * 1e6, unit="us"),
-        Row(name="lane: receiving a position that comes alone", value=receiving * 1e6, unit="us"),
+        Row(name="sending a position, processor time", value=sending * 1e6, unit="us"),
+        Row(name="receiving a position that comes alone", value=receiving * 1e6, unit="us"),
         Row(name=f"{name}: CPU of the host", value=cpu(before[host], after[host]), unit="%"),
         Row(name=f"{name}: of that without any positions", value=cpu(*idle), unit="%"),
         Row(name=f"{name}: CPU of the others, mean", value=sum(others) / len(others), unit="%"),

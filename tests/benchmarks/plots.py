@@ -65,7 +65,7 @@ def commits(rows: Rows) -> plt.Figure:
         shares = [(number + 1) / len(took) * 100 for number in range(len(took))]
         plot.plot(took, shares, color=COLOURS[storage], label=storage)
         plot.axvline(row["floor"], color=COLOURS[storage], linestyle=":", label=f"{storage}: the floor, p50")
-    plot.set_xscale("log")
+    plot.set_xlim(left=0)
     plot.xaxis.set_major_formatter("{x:,.0f}")
     plot.set_xlabel("microseconds from host.commit to its reply")
     plot.set_ylabel("% of commits took no longer")
