@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from tests.ui.screen import Screen, Window
+from demo_game.window.member.saved import Saved
+from tests.ui.screen import Screen, Window, until
 from tests.ui.test_story import hosted, joined, joined_by_code, play_on, started
 
 
@@ -12,6 +13,13 @@ def type_code(window: Window, code: str) -> None:
     window.keys("ctrl+u")
     window.type(code)
     window.keys("Return")
+
+
+def has_noted_a_game(window: Window) -> bool:
+    """Whether its menu would offer a running game; a window notes its table once a second."""
+    return any(
+        game.is_running for file in window.folder.rglob("games.json") for game in Saved(file.parent).games()
+    )
 
 
 def test_the_same_command_leads_back_after_a_mistyped_code_and_a_crash(screen: Screen) -> None:
@@ -38,6 +46,7 @@ def test_the_game_that_goes_on_is_on_top_whatever_was_opened_since(screen: Scree
     others = [joined_by_code(screen, "Björn", [ada])]
     others.append(joined_by_code(screen, "Chloé", [ada]))
     started([ada, *others])
+    until(lambda: has_noted_a_game(ada) or None, "Ada never noted her game")
     ada.kill()
     ada = screen.open("Ada", "host")  # in a hurry, and another table is open
     ada.click("back")

@@ -62,7 +62,7 @@ class SavedGame:
     solo: bool = False
     """Against bots alone: nobody is invited when it is opened again."""
     people: tuple[str, ...] = ()
-    """Who else sits there."""
+    """Who else sits there; read in the order of their names, since seats are drawn anew for each game."""
 
     @property
     def is_running(self) -> bool:
@@ -119,7 +119,7 @@ class Saved:
         for each in read if isinstance(read, list) else []:
             try:
                 folder, name, words = (str(each[key]) for key in ("folder", "name", "words"))
-                people = tuple(map(str, each.get("people", ())))
+                people = tuple(sorted(map(str, each.get("people", ())), key=str.casefold))
                 game = SavedGame(folder, name, words, float(each["at"]), each.get("solo") is True, people)
                 if has_game(Path(game.folder)):
                     found.append(game)

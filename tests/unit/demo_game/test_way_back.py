@@ -53,6 +53,12 @@ def test_every_game_that_still_runs_is_on_top_with_its_players_and_its_round(des
     assert [how["folder"] for how in opened] == [with_friends, alone, alone], "Enter hosts no new game now"
 
 
+def test_a_game_reads_the_same_however_its_seats_were_drawn(desk: Desk) -> None:
+    left(desk.game.saved, "one", "round 1", "Chloé", "ben")
+    desk.game.show(Menu(desk.game))
+    assert "with ben and Chloé · just now" in words_on(desk)
+
+
 def test_many_games_are_all_on_a_card_and_can_be_forgotten(desk: Desk) -> None:
     for number in range(6):
         left(desk.game.saved, f"game {number}", f"round {number}", "Björn")
