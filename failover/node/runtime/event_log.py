@@ -33,8 +33,7 @@ def tell(event: Event) -> None:
         case StopHost(epoch, reason, error):
             log.info("this member hosts no more (%s)%s", reason, f": {error}" if error is not None else "")
         case HostChanged():
-            without_ms = event.silence_ms + event.election_ms
-            log.info("%s hosts (%s); %.0f ms without a host", event.name or "somebody", event.reason, without_ms)
+            log.info("%s hosts%s", event.name or "somebody", _how(event))
         case QuorumLost(reachable, voters, missing):
             log.info("no host: %d of %d voters are here; missing: %s", reachable, voters, ", ".join(missing))
         case QuorumRegained():
@@ -54,3 +53,9 @@ def tell(event: Event) -> None:
             log.log(logging.INFO if is_expected else logging.ERROR, "this member has stopped: %s", error)
         case _:
             log.debug("%s", event)
+
+
+def _how(change: HostChanged) -> str:
+    if change.reason == "founded":
+        return ""  # the first host that this member meets may have hosted for days
+    return f" ({change.reason}); {change.silence_ms + change.election_ms:.0f} ms without a host"

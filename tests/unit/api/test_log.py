@@ -34,6 +34,12 @@ async def test_info_has_who_came_who_hosts_and_why(world, caplog):
     assert not any("AppendEntries" in line or "candidate" in line for line in lines)
 
 
+async def test_the_first_host_that_a_member_meets_is_told_as_no_change(world, caplog):
+    caplog.set_level(logging.INFO, "failover")
+    await world.cluster(2)
+    assert [line for line in caplog.messages if line.startswith("member 1 hosts")] == ["member 1 hosts"] * 2
+
+
 async def test_debug_has_elections_and_trace_has_messages(world, caplog):
     caplog.set_level(logging.DEBUG, "failover")
     await an_evening(world)
