@@ -62,7 +62,7 @@ class SavedGame:
     solo: bool = False
     """Against bots alone: nobody is invited when it is opened again."""
     people: tuple[str, ...] = ()
-    """Who else sits there; read in the order of their names, since seats are drawn anew for each game."""
+    """Who else sits there; read in the order of their names, since seats are drawn for each game."""
 
     @property
     def is_running(self) -> bool:
