@@ -42,6 +42,14 @@ def my_turn(window: Window, at_most_s: float = 20.0) -> int:
     return window.see(turn, "its own turn", at_most_s)
 
 
+def move_cursor(window: Window, key: str) -> int:
+    """Press a key and wait until the cursor is on another territory; return that."""
+    before = window.table["cursor"]
+    window.keys(key)
+    window.see(lambda f: f["table"]["cursor"] != before or None, f"the cursor elsewhere after {key}")
+    return window.table["cursor"]
+
+
 def attackable(window: Window) -> tuple[int, int]:
     """Return an attack with many dice against few."""
     from demo_game.rules import rules
@@ -94,19 +102,19 @@ def test_solo_by_keys(screen: Screen) -> None:
     window.keys("Return")
     window.sees_scene("board")
     my_turn(window, 60.0)
-    window.keys("Tab")
-    cursor = window.see(lambda f: f["table"]["cursor"] if f["table"]["cursor"] >= 0 else None, "a cursor")
+    first = move_cursor(window, "Tab")
+    across = [x for x, _ in window.table["spots"]]
+    is_in_left_half = across[first] < (min(across) + max(across)) / 2  # at the map's edge an arrow does nothing
+    second = move_cursor(window, "Right" if is_in_left_half else "Left")
+    assert (across[second] > across[first]) == is_in_left_half
+    cursor = move_cursor(window, "Tab")
     assert window.table["owners"][cursor] == window.table["place"]
     window.keys("Return")
     window.see(lambda f: f["table"]["chosen"] == cursor or None, "the territory chosen")
-    window.keys("Tab")
-    window.see(lambda f: f["table"]["cursor"] != cursor or None, "the cursor on a target")
+    move_cursor(window, "Tab")
     step = window.table["step"]
     window.keys("Return")
     window.see(lambda f: f["table"]["step"] > step or None, "the attack")
-    before = window.table["cursor"]
-    window.keys("Left", "Up", "Left")
-    window.see(lambda f: f["table"]["cursor"] != before or None, "the cursor elsewhere")
     if window.table["chosen"] >= 0:
         window.keys("Escape")
     window.see(lambda f: f["table"]["chosen"] < 0 or None, "nothing chosen")
