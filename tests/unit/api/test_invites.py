@@ -26,6 +26,12 @@ class Calendar:
     def clock(self, wrong_by_s: float = 0.0) -> Callable[[], float]:
         return lambda: self.now + wrong_by_s
 
+    async def advance(self, seconds: int) -> None:
+        """In small steps: a host whose calendar jumps takes that for a pause, and gives up its role."""
+        for _ in range(16 * seconds):
+            await trio.sleep(1 / 16)
+            self.now += 1 / 16
+
 
 def note_invites(player) -> set[bytes]:
     """The secrets of all invites in entries that reach this one from now on."""
@@ -75,13 +81,14 @@ async def test_an_invite_lives_for_as_long_as_was_said_though_the_clock_of_who_i
     await until(lambda: host.member.is_host)
     wrong = await world.open(ticket=await host.member.invite(), unix_time=calendar.clock(wrong_by_s))
     await until(lambda: voters(host) == 2)
-    ticket = await wrong.member.invite(uses=2, expires_s=HOUR_S)
-    assert Ticket.parse(ticket).expires_at == calendar.now + HOUR_S
-    calendar.now += HOUR_S - 1
+    ticket = await wrong.member.invite(uses=2, expires_s=5)
+    assert Ticket.parse(ticket).expires_at == calendar.now + 5
+    await calendar.advance(4)
     await world.open(ticket=ticket)
-    calendar.now += 1
+    await calendar.advance(1)
     with pytest.raises(failover.NotAdmitted, match="expired"):
         await world.open(ticket=ticket)
+    assert not host.events(failover.StopHost)
 
 
 async def test_an_older_host_opens_invites_as_it_always_did(world):

@@ -187,9 +187,9 @@ async def test_from_a_member_that_was_removed_nothing_is_heard(world):
     world.air.cut.clear()
     for _ in range(100):
         three.member.send_unreliable(b"still here", to="all")
+        await trio.sleep(0.001)
         if three.events(failover.Stopped):
             break
-        await trio.sleep(0.001)
     await trio.sleep(0.1)
     assert one.member.poll_unreliable() == []
     assert two.member.poll_unreliable() == []

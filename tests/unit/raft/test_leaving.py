@@ -36,7 +36,7 @@ def plays_on(simulation: CoreSimulation) -> None:
 
 
 def close(simulation: CoreSimulation, member: SimulatedMember) -> None:
-    """As a member closes: hand over, give up the vote, go."""
+    """As a member closes: hand over, give up the vote, tell the leader, go."""
     core = member.core
     core.is_leaving = True
 
@@ -50,6 +50,8 @@ def close(simulation: CoreSimulation, member: SimulatedMember) -> None:
         return False
 
     simulation.run_until(may_go, 1.5)
+    core.close(member.clock())
+    member.carry_out()
     member.crash()
 
 
