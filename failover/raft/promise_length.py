@@ -29,8 +29,8 @@ DELAY_HEADROOM = 2
 """A quorum may take this many times longer than the longest time seen lately, before the lease is lost."""
 MISSED_HALF_LIFE_S = 60.0
 MISSED_RISK = 1e-8
-"""Of losing the lease in any one round because heartbeats or answers are lost: with ten to thirty rounds a second,
-once in a thousand hours or more, if losses are independent."""
+"""Of losing the lease in any one round because heartbeats or answers are lost: with ten to fifty rounds a second,
+once in 500 hours or more, if losses are independent."""
 BULK_BYTES = 64 * 1024
 BULK_ENTRIES = 64
 """Where more than either waits to be committed, or a snapshot is being sent, everybody is busy ..."""

@@ -36,7 +36,7 @@ _BOUNDS: Final = {
 class Timing:
     """Defaults suit a LAN. `Settings.internet()` has the others."""
 
-    heartbeat_s: float = 0.030
+    heartbeat_s: float = 0.020
     """How often a leader asks for new promises."""
     promise_s: float = 0.075
     """The shortest promise asked for; it follows the measured delays up to `promise_max_s`."""

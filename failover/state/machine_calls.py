@@ -17,7 +17,7 @@ from failover.ids import LogIndex
 log = logging.getLogger("failover")
 
 PIECE_S = 0.005
-"""What `StateMachine.snapshot` may take for a piece: with it a heartbeat every 30 ms is still in time."""
+"""What `StateMachine.snapshot` may take for a piece: with it a heartbeat every 20 ms is still in time."""
 IN_A_ROW = 5
 """This many pieces that take longer are no accident of a busy computer."""
 ONCE_S = 0.05

@@ -20,7 +20,7 @@ from failover.node.runtime.stuck_loop import StuckLoop
 
 BUSY_S = 0.006
 """A loop that is late by this much is busy with something else. A lease lasts 50 ms, and the next heartbeat is due
-after 30: the rest is for its answers, maybe from members that are as busy."""
+after 20: the rest is for its answers, maybe from members that are as busy."""
 GRACE_S = 0.003
 """A loop that only slept takes within this time what has arrived."""
 LOOK_S = 0.025

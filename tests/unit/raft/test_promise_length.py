@@ -29,6 +29,16 @@ from failover.raft.timing import LEASE_FRACTION, Timing
 
 EVERY_S = 0.1
 
+# --- a pause without warning ---
+
+
+@pytest.mark.parametrize(("pause_s", "keeps_role"), [(0.030, True), (0.035, False)])
+def test_a_host_outlasts_a_pause_of_30_ms_that_begins_when_a_heartbeat_is_due(pause_s, keeps_role):
+    leader = Bench(A).lead()
+    leader.oversleep(leader.now + Timing().heartbeat_s + pause_s).tick().answer_heartbeats(B, C)
+    assert leader.core.is_leader == keeps_role
+
+
 # --- an application that blocks ---
 
 

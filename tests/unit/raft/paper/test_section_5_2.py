@@ -44,7 +44,7 @@ def test_a_leader_sends_its_heartbeats_to_all_and_at_regular_times():
     for other in table.benches.keys() - {host.core.me}:
         at = [said.at for said in table.said if isinstance(said.message, Heartbeat) and said.to == other]
         assert [later - before for before, later in pairwise(at)] == pytest.approx(
-            [TIMING.heartbeat_s] * 32, abs=1e-6
+            [TIMING.heartbeat_s] * 49, abs=1e-6
         )
 
 
