@@ -59,7 +59,7 @@ def test_positions_of_a_deposed_host_never_overwrite_those_of_the_new_one():
     link = Link(delay_s=(0.0005, 0.01), late=0.05, late_s=2.0, loss=0.02, double=0.05)
     with SimulatedCluster("positions", program(heard), link=link, clock_rates=(0.9, 1.1)) as world:
         computers = play(world, 3)
-        for _ in range(6):
+        for _ in range(12):
             old = host_of(world)
             others = [computer for computer in computers if computer is not old]
             cut_off(world, old, others)
@@ -71,7 +71,7 @@ def test_positions_of_a_deposed_host_never_overwrite_those_of_the_new_one():
         dropped = sum(
             (computer.process.member.status().dropped.get("lane: older epoch", 0) for computer in computers), 0
         )
-    assert len(check(heard)) >= 7
+    assert len(check(heard)) >= 13
     assert dropped > 100
 
 
