@@ -50,6 +50,22 @@ def move_cursor(window: Window, key: str) -> int:
     return window.table["cursor"]
 
 
+def attack_by_key(window: Window, target: int) -> bool:
+    """Attack where the cursor is, and wait until the window is at rest; tell whether the target is chosen now.
+
+    The new position and the attack's answer come in either order, and what is chosen changes with both.
+    """
+    from demo_game.rules import rules
+
+    step = window.table["step"]
+    window.keys("Return")
+    table = window.see(lambda f: f["table"] if f["table"]["step"] > step else None, "the attack")
+    goes_on = any(attack.source == target for attack in rules.attacks(rules.position_of(table["position"])))
+    chosen = target if goes_on else -1
+    window.see(lambda f: f["table"]["chosen"] == chosen and not f["table"]["pending"], f"{chosen} chosen")
+    return goes_on
+
+
 def attackable(window: Window) -> tuple[int, int]:
     """Return an attack with many dice against few."""
     from demo_game.rules import rules
@@ -109,13 +125,10 @@ def test_solo_by_keys(screen: Screen) -> None:
     assert (across[second] > across[first]) == is_in_left_half
     cursor = move_cursor(window, "Tab")
     assert window.table["owners"][cursor] == window.table["place"]
-    window.keys("Return")
-    window.see(lambda f: f["table"]["chosen"] == cursor or None, "the territory chosen")
-    move_cursor(window, "Tab")
-    step = window.table["step"]
-    window.keys("Return")
-    window.see(lambda f: f["table"]["step"] > step or None, "the attack")
-    if window.table["chosen"] >= 0:
+    for key, chosen in (("Return", cursor), ("Escape", -1), ("Return", cursor)):
+        window.keys(key)
+        window.see(lambda f, chosen=chosen: f["table"]["chosen"] == chosen or None, f"{chosen} chosen by {key}")
+    if attack_by_key(window, move_cursor(window, "Tab")):  # with nothing chosen, Escape would pause
         window.keys("Escape")
     window.see(lambda f: f["table"]["chosen"] < 0 or None, "nothing chosen")
     for key, card in (("F1", "rules"), ("F2", "network")):
