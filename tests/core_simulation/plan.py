@@ -153,9 +153,10 @@ class Plan:
             disk_s=(0.0, 0.001),
             clock_rates=CLOCK_RATES,
             entries_lost=dice.choice((0.4, 0.65, 0.65)),
-            crash_after_answer=dice.choice((0.02, 0.1, 0.2)),
+            crash_after_answer=dice.choice((0.05, 0.3, 0.5)),
         )
-        timing = replace(Timing(), batch_bytes=1, window_messages=1, stagger_s=0.003)
+        # The story needs four leaders in a row; promises that grow would leave time for few elections.
+        timing = replace(Timing(), batch_bytes=1, window_messages=1, stagger_s=0.003, promise_max_s=0.1)
         strokes = {"reach one and crash": 3, "crash host": 2, "restart all": 3, "heal": 1, "resign": 2}
         voters = dice.choice((5, 5, 3))
         return cls(voters, 0, timing, faults, calm_s=0.12, propose_s=0.02, kind="half sent", strokes=strokes)
