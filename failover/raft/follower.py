@@ -73,6 +73,7 @@ class FollowerRole:
         state.follow(sender, message.term, now)
         state.promise_length.false_alarms.end(sender, now)
         asked = min(message.promise_s, state.timing.promise_max_s)
+        state.promise_length.leader_asked(asked)
         state.fitness.rank = message.rank
         if state.promise.raise_ceiling(asked, state.timing.promise_max_s):
             state.disk_progress.ceiling_changed()

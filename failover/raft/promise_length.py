@@ -85,6 +85,10 @@ class PromiseLength:
         if for_s > BLOCKED_S:
             self._blocked.add(BULK_DELAY_S, now)
 
+    def leader_asked(self, promise_s: float) -> None:
+        """Another member leads, and asks this one for so long a promise."""
+        self.false_alarms.leader_allows(LEASE_FRACTION * promise_s - self._timing.margin_s)
+
     def leadership_begins(self) -> None:
         """Count missed rounds from the start: between two leaderships none were sent."""
         self.missed_rounds = MissedRounds()
@@ -164,10 +168,22 @@ class FalseAlarms:
         self._last_at = -math.inf
         self._leader: MemberId | None = None
         self._since = -math.inf
+        self._allowed_s = 0.0
+        self._first_max_s = FIRST_OUTLASTED_MAX_S
+
+    def leader_allows(self, delay_s: float) -> None:
+        """The promises that another leader asks for outlast this delay.
+
+        Only the old and the new leader see a false alarm, so the first for this member may not be the cluster's
+        first. Then this delay is long already, and was too short.
+        """
+        self._allowed_s = delay_s
 
     def begin(self, leader: MemberId, since: float) -> None:
         """`leader` is given up (by itself, if it is this member): until that moment all was well with it."""
         self._leader, self._since = leader, since
+        allowed_s = 0.0 if leader == self._me else self._allowed_s
+        self._first_max_s = max(FIRST_OUTLASTED_MAX_S, ALARM_HEADROOM * allowed_s)
 
     def restarted(self, member: MemberId) -> None:
         """`member` is a new process: it was given up for a good reason."""
@@ -183,7 +199,7 @@ class FalseAlarms:
         if delay_s >= self._promise_max_s:
             return  # no promise could outlast it: that machine slept
         is_habit = now - self._last_at < HABIT_S
-        self._delays.add(min(ALARM_HEADROOM * delay_s, math.inf if is_habit else FIRST_OUTLASTED_MAX_S), now)
+        self._delays.add(min(ALARM_HEADROOM * delay_s, math.inf if is_habit else self._first_max_s), now)
         self._last_at = now
 
     def outlasted(self, delay_s: float, now: float) -> None:

@@ -48,6 +48,9 @@ class NobodySuspected:
     def __init__(self, me: MemberId, promise_max_s: float) -> None:
         pass
 
+    def leader_allows(self, delay_s: float) -> None:
+        """Learn nothing."""
+
     def begin(self, leader: MemberId, since: float) -> None:
         """Suspect nobody."""
 

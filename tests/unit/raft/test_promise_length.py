@@ -7,7 +7,7 @@ import random
 
 import pytest
 from cluster import Cluster
-from harness import A, B, Bench, C, log_of
+from harness import A, B, Bench, C, D, E, log_of
 
 from failover.ids import MemberId
 from failover.raft import promise_length
@@ -223,6 +223,23 @@ def test_where_leaders_are_late_again_and_again_the_role_comes_to_rest():
         terms.append(cluster[leader].core.term)
     assert len(set(terms)) > 1, "the first stalls cost the role"
     assert len(set(terms[3:])) == 1, terms
+
+
+@pytest.mark.parametrize("stall_s", [0.170, 0.190])
+def test_the_role_comes_to_rest_before_it_has_been_with_each_of_five_members(stall_s):
+    """Only the old and the new leader see that an alarm was false; the others see the promises grow."""
+    five = (A, B, C, D, E)
+    cluster = Cluster(*(Bench(name, log=log_of(1, membership=Membership(frozenset(five)))) for name in five))
+    cluster.until(lambda: leader_of(cluster)).run(6.0)
+    hosts = [leader_of(cluster)]
+    for _ in range(5):
+        for name in hosts[:-1]:
+            cluster[name].core.stand_last(cluster.now + 5.0)
+        stall(cluster.run(1.0), hosts[-1], stall_s)
+        cluster.until(lambda: leader_of(cluster)).run(5.0)
+        if leader_of(cluster) != hosts[-1]:
+            hosts.append(leader_of(cluster))
+    assert len(hosts) == 3, f"only the first two stalls cost the role: {hosts}"
 
 
 def test_a_stall_that_keeps_coming_is_not_forgotten_until_it_stops(monkeypatch):
