@@ -4,8 +4,9 @@ Some real members on this machine, with the default settings and files. Beside t
 the cores busy; a window that each member's process draws 60 times a second (`calm_window`); or a game that keeps
 each member's own thread busy now and then (`calm_game`). A change of host that
 nobody asked for is a false one, unless the machine itself stood still at that moment: a thread that only sleeps
-notes how late it was woken, and a change within a second of a stall is counted apart. At the end the host may be
-killed, as often as asked, to see how soon play goes on in such surroundings.
+notes how late it was woken, and a change within a second of a stall is counted apart. That thread is on one
+core; beside each change stands what a hypervisor took from any core then, which excuses nothing. At the end the
+host may be killed, as often as asked, to see how soon play goes on in such surroundings.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ import click
 from tests.benchmarks.children import Child
 from tests.benchmarks.cluster import Cluster
 from tests.processes.watching import events_of
-from tests.real_time import SLEEP_S, Sleeper, Stall
+from tests.real_time import SLEEP_S, Sleeper, Stall, stolen_here
 
 BESIDE = ("nothing", "busy", "window", "game")
 WHERE = ("task", "serve", "apply", "digest")
@@ -42,10 +43,10 @@ def boot_time() -> float:
 
 @contextmanager
 def noted_stalls() -> Iterator[list[Stall]]:
-    """Note when this machine stood still; what the hypervisor says counts for nothing here."""
+    """Note when this machine stood still."""
     stalls: list[Stall] = []
     is_over = threading.Event()
-    sleeper = Sleeper(stalls.append, boot_time, stolen=list)
+    sleeper = Sleeper(stalls.append, boot_time, stolen_here)
 
     def sleep() -> None:
         while not is_over.wait(SLEEP_S):
@@ -109,9 +110,16 @@ def changes_since(known: dict[Child, int]) -> Iterator[dict[str, Any]]:
         yield from events_of(child, "HostChanged")[count:]
 
 
-def tell(change: dict[str, Any], after_s: float) -> None:
+def longest_ms(stalls: list[Stall], was: str, near: float | None = None) -> int:
+    """The longest stall of this kind, of all or of those near a moment; 0 if there was none."""
+    found = (each for each in stalls if each.was == was and (near is None or abs(near - each.at) < NEAR_S))
+    return round(max((each.seconds for each in found), default=0.0) * 1_000)
+
+
+def tell(change: dict[str, Any], after_s: float, stalls: list[Stall]) -> None:
     """Say of a change what was seen of it; an hour is long."""
     what = {name: change.get(name) for name in ("host", "reason", "silence_ms", "election_ms")}
+    what |= {f"{was}_ms": longest_ms(stalls, was, change["at"]) for was in ("late", "stolen")}
     click.echo(f"after {after_s:.0f} s: {json.dumps(what, default=str)}", err=True)
 
 
@@ -160,19 +168,21 @@ def watch(
                 for change in changes_since(known):
                     if change["epoch"] not in changes:
                         changes[change["epoch"]] = change["at"]
-                        tell(change, time.monotonic() - began)
+                        tell(change, time.monotonic() - began, stalls)
         measures = [child.ask("measures") for child in cluster.members] if what == "game" else []
         answered = sorted(seconds for each in measures for seconds in each["answered_s"])
         frames = [child.ask("frames")["frames"] for child in cluster.members] if what == "window" else []
         gaps = kill_hosts(cluster, kills)
-    excused = [at for at in changes.values() if any(abs(at - stall.at) < NEAR_S for stall in stalls)]
+    false = [at for at in changes.values() if not longest_ms(stalls, "late", at)]
     return {
         "beside": what,
         "seconds": seconds,
-        "false_changes": len(changes) - len(excused),
-        "changes_at_stalls": len(excused),
-        "stalls": len(stalls),
-        "longest_stall_ms": round(max((stall.seconds for stall in stalls), default=0.0) * 1_000, 1),
+        "false_changes": len(false),
+        "of_these_with_time_stolen": sum(bool(longest_ms(stalls, "stolen", at)) for at in false),
+        "changes_at_stalls": len(changes) - len(false),
+        "stalls": sum(stall.was == "late" for stall in stalls),
+        "longest_stall_ms": longest_ms(stalls, "late"),
+        "longest_stolen_ms": longest_ms(stalls, "stolen"),
         "frames": frames,
         "kill_ms": [round(gap * 1_000) for gap in gaps],
         "times_busy": sum(each["worked"] for each in measures),
