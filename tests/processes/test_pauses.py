@@ -11,6 +11,7 @@ from tests.processes.watching import check_exactly_once, events_of, wait_for_eve
 PAUSE_S = 5.0
 
 
+@pytest.mark.alone  # the new host must stay for seconds, with one other member to answer it
 def test_a_host_that_was_paused_stops_first_of_all_and_follows(open_cluster, tmp_path):
     cluster = open_cluster(3)
     host, survivor = cluster.host, cluster.others[0]
