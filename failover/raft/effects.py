@@ -12,7 +12,10 @@ from typing import NamedTuple
 
 from failover.ids import LogIndex, MemberId, Term
 from failover.raft.membership import Membership
-from failover.raft.messages import Entry, Message
+from failover.raft.messages import Entry, HeartbeatResponse, Message
+
+ALL_ANSWERED_MAX = 4
+"""So many heartbeats that come together are each answered: a leader takes a round without an answer for loss."""
 
 
 class StopReason(Enum):
@@ -132,6 +135,18 @@ class Outbox:
             or self.send_snapshot
             or self.reads
         )
+
+    def drop_older_answer(self, to: MemberId, answer: HeartbeatResponse) -> None:
+        """Make room for this answer where many wait: it says all that the one before it does.
+
+        After a pause of seconds hundreds of heartbeats are in the socket. Their answers would keep the leader from
+        reading those of the other members, on which its lease depends.
+        """
+        for waiting in (self.messages_now, self.messages_after_store):
+            if len(waiting) > ALL_ANSWERED_MAX:
+                receiver, last = waiting[-1]
+                if receiver == to and isinstance(last, HeartbeatResponse) and last.round < answer.round:
+                    waiting.pop()
 
     def take(
         self,

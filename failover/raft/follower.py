@@ -89,6 +89,7 @@ class FollowerRole:
             state.fitness.hint,
             now < state.last_until,
         )
+        state.out.drop_older_answer(sender, answer)
         # The answer says that this member is in the term, and what it grants is within the durable ceiling. Once
         # the term is durable, no disk may delay it.
         if state.disk_progress.vote_is_durable:

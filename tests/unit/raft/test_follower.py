@@ -175,6 +175,28 @@ def test_a_heartbeat_answer_waits_for_a_new_term_to_be_durable():
     assert bench.finish_writes().last(HeartbeatResponse).term == 2
 
 
+def rounds_answered_at_once(bench: Bench, rounds) -> list[int]:
+    for round_ in rounds:
+        bench.core.receive(A, beat(2, round_), bench.now)
+    return [answer.round for answer in bench.round().take(HeartbeatResponse)]
+
+
+@pytest.mark.parametrize("term", [1, 2], ids=["in a new term", "in a known term"])
+def test_of_the_heartbeats_that_waited_through_a_pause_few_are_answered_and_the_newest_is(term):
+    """The leader would have to read all the answers before that of another member, on which its lease depends."""
+    answered = rounds_answered_at_once(follower(1, term=term), range(1, 65))
+    assert len(answered) <= 5 and answered[-1] == 64
+
+
+def test_a_few_heartbeats_that_come_together_are_all_answered():
+    """The leader takes a round without an answer for a lost datagram."""
+    assert rounds_answered_at_once(follower(1, term=2), (1, 2, 3, 4)) == [1, 2, 3, 4]
+
+
+def test_a_heartbeat_that_was_overtaken_does_not_take_the_answer_of_a_newer_one_away():
+    assert 64 in rounds_answered_at_once(follower(1, term=2), (*range(2, 65), 1))
+
+
 def test_a_heartbeat_never_makes_a_short_log_look_reverted():
     """Symptom: a heartbeat whose place is the commit index fakes a reversion (openraft#1500)."""
     bench = follower(1).get(A, beat(2, commit=50))
