@@ -15,7 +15,7 @@ from failover.testing.simulation.faults import Stroke
 from failover.testing.simulation.trial import ClusterTrial, TrialResult
 
 ROOT = Path(__file__).parents[2]
-SEEDS = (*range(11), 15)
+SEEDS = (*range(11), 15, 17)
 """Enough for all of `EXERCISED`. New ones: `python -m tests.simulation`."""
 PER_TEST = 2
 SAME = (3, 5, 11, 20)
