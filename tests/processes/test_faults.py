@@ -2,14 +2,15 @@
 
 import pytest
 
-from tests.processes.watching import check_exactly_once, wait_for_event, wait_until_equal
+from tests.processes.watching import check_exactly_once, events_of, wait_for_event, wait_until_equal
 
 
 def test_a_server_function_that_raises_hands_over_with_its_exception(open_cluster, tmp_path):
     cluster = open_cluster(3)
     host, other = cluster.host, cluster.others[0]
+    before = len(events_of(host, "StopHost"))
     host.ask("fault", kind="raise")
-    stopped = wait_for_event(cluster, host, "StopHost", 5)
+    stopped = wait_for_event(cluster, host, "StopHost", 5, after=before)
     assert "has had enough" in stopped["error"]
     assert other.ask("request", body="after")["reply"] == "1"
     assert host.ask("request", body="of the failed one")["reply"] == "1"
@@ -27,13 +28,15 @@ def test_a_server_function_that_raises_alone_is_started_again(open_cluster):
     assert host.ask("request", body="after")["reply"] == "1"
 
 
+@pytest.mark.alone  # the host must keep its lease until it is found to hang
 @pytest.mark.parametrize("settings", ["serve_hang_s = 0.5", "alive_s = 0.5"])
 def test_a_server_function_that_hangs_is_replaced(open_cluster, tmp_path, settings):
     cluster = open_cluster(3, settings=settings, alive=settings.startswith("alive"))
     host, other = cluster.host, cluster.others[0]
+    before = len(events_of(host, "StopHost"))
     host.ask("fault", kind="hang")
     taken = [other.send("request", body=f"while it hangs {number}") for number in range(3)]
-    stopped = wait_for_event(cluster, host, "StopHost", 5)
+    stopped = wait_for_event(cluster, host, "StopHost", 5, after=before)
     assert "ServeHung" in stopped["error"]
     for number in taken:
         assert other.wait(number)["reply"] == "1"

@@ -12,6 +12,7 @@ GAP_S_MAX = 0.5
 """Far above what a hand-over takes, far below what nobody's word about it would: the machine may be busy."""
 
 
+@pytest.mark.alone  # only a host that still holds its lease can hand over
 @pytest.mark.parametrize("way", ["SIGINT", "SIGTERM", "close"])
 def test_a_host_that_ends_hands_over(open_cluster, tmp_path, way):
     cluster = open_cluster(3)

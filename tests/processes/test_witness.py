@@ -16,7 +16,7 @@ import pytest
 from tests.benchmarks.children import Child
 from tests.benchmarks.cluster import Cluster
 from tests.processes.keeper import KeeperProcess
-from tests.processes.watching import check_exactly_once, wait_for_event
+from tests.processes.watching import check_exactly_once, events_of, wait_for_event
 
 
 class Trio:
@@ -61,9 +61,10 @@ def request(child: Child, body: str) -> None:
 def test_the_host_crashes_and_the_other_player_hosts(three, tmp_path):
     host, other = three.cluster.host, three.cluster.others[0]
     request(other, "before")
+    hosted = len(events_of(other, "BecomeHost"))  # it may be the founder
     host.kill()
     three.cluster.bury(host)
-    wait_for_event(three.cluster, other, "BecomeHost", 3)
+    wait_for_event(three.cluster, other, "BecomeHost", 3, after=hosted)
     request(other, "after")
     three.cluster.members.append(host)
     three.cluster.bring_back(host)
@@ -138,13 +139,14 @@ def test_both_players_crash_and_the_first_that_returns_hosts_with_all_that_was_a
 def test_the_witness_alone_holds_what_was_accepted_and_brings_it(three, tmp_path):
     """The other player sleeps while the host and the witness commit; then the host crashes."""
     host, other = three.cluster.host, three.cluster.others[0]
+    hosted = len(events_of(other, "BecomeHost"))  # it may be the founder
     other.signal(signal.SIGSTOP)
     for number in range(20):
         request(host, f"unseen {number}")
     host.kill()
     three.cluster.bury(host)
     other.signal(signal.SIGCONT)
-    wait_for_event(three.cluster, other, "BecomeHost", 5)
+    wait_for_event(three.cluster, other, "BecomeHost", 5, after=hosted)
     assert other.ask("counts")["counts"] == {f"unseen {number}": 1 for number in range(20)}
     request(other, "after")
     three.cluster.members.append(host)
