@@ -32,8 +32,8 @@ def at_the_board(screen: Screen, *options: str) -> Window:
     return window
 
 
-def my_turn(window: Window, at_most_s: float = 20.0) -> int:
-    """Wait for the player's turn; return its number."""
+def my_turn(window: Window, at_most_s: float = 60.0) -> int:
+    """Wait for the player's turn; return its number. A lucky bot makes many moves, and waits before each."""
 
     def turn(facts: dict[str, Any]) -> int | None:
         table = facts["table"]
