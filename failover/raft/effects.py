@@ -14,7 +14,7 @@ from failover.ids import LogIndex, MemberId, Term
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry, HeartbeatResponse, Message
 
-ALL_ANSWERED_MAX = 4
+ALL_ANSWERED_MAX = 5
 """So many heartbeats that come together are each answered: a leader takes a round without an answer for loss."""
 
 
@@ -143,7 +143,7 @@ class Outbox:
         reading those of the other members, on which its lease depends.
         """
         for waiting in (self.messages_now, self.messages_after_store):
-            if len(waiting) > ALL_ANSWERED_MAX:
+            if len(waiting) >= ALL_ANSWERED_MAX:
                 receiver, last = waiting[-1]
                 if receiver == to and isinstance(last, HeartbeatResponse) and last.round < answer.round:
                     waiting.pop()
