@@ -10,7 +10,7 @@ import pytest
 from tests.ui.screen import HEIGHT, WIDTH, Screen, Window, until
 
 
-def at_the_board(screen: Screen, *options: str) -> Window:
+def at_the_board(screen: Screen, *options: str, at_most_s: float = 20.0) -> Window:
     """Return a window on a small solo game, at the player's turn."""
     window = screen.open(
         "Ada",
@@ -28,12 +28,12 @@ def at_the_board(screen: Screen, *options: str) -> Window:
         *options,
     )
     window.sees_scene("board")
-    my_turn(window)
+    my_turn(window, at_most_s)
     return window
 
 
-def my_turn(window: Window, at_most_s: float = 60.0) -> int:
-    """Wait for the player's turn; return its number. A lucky bot makes many moves, and waits before each."""
+def my_turn(window: Window, at_most_s: float = 20.0) -> int:
+    """Wait for the player's turn; return its number."""
 
     def turn(facts: dict[str, Any]) -> int | None:
         table = facts["table"]
@@ -159,7 +159,8 @@ def test_solo_by_keys(screen: Screen) -> None:
 
 
 def test_a_window_that_is_not_in_front_calls_its_player(screen: Screen) -> None:
-    window = at_the_board(screen, "--bot-delay", "1.5")
+    bots_turn_s = 60.0  # a lucky bot makes many moves, and waits before each
+    window = at_the_board(screen, "--bot-delay", "1.5", at_most_s=bots_turn_s)
     until(lambda: window.title == "Your turn · Hexhold · Ada", lambda: f"its title is {window.title}")
     assert not window.is_urgent, "it is in front"
     other = screen.open("Björn", "menu")
@@ -169,7 +170,7 @@ def test_a_window_that_is_not_in_front_calls_its_player(screen: Screen) -> None:
     window.click("end turn")
     other.activate()
     window.see(lambda f: f["table"]["turn"] > turn or None, "the end of the turn")
-    my_turn(window)
+    my_turn(window, bots_turn_s)
     until(lambda: window.is_urgent, "nobody was called")
     assert window.title.startswith("Your turn")
     window.activate()
