@@ -1,6 +1,6 @@
 """`python -m tests`: style, types and the quick tests, from the quickest; stops at the first that fails.
 
-  python -m tests               about three minutes; needs only what pip installed
+  python -m tests               three to six minutes; needs only what pip installed
   python -m tests --all         then all others, too: the compiled core, the oldest libraries allowed, simulators,
                                 real processes, networks, windows (Linux, root)
   python -m tests ARGUMENTS     style and types, then pytest with these: `python -m tests tests/unit -k storage`
