@@ -2,7 +2,7 @@
 
 import pytest
 import trio
-from world import Ledger, host_of, in_virtual_time, settled, until, voters
+from world import Ledger, calendar, host_of, in_virtual_time, settled, until, voters
 
 import failover
 
@@ -251,7 +251,9 @@ async def test_somebody_who_plays_alone_goes_on_at_once_after_the_laptop_was_clo
             host.alive()
             await trio.sleep(1.0)
 
-    surroundings = failover.Surroundings(clock=lambda: trio.current_time() + slept_s, tends_garbage=False)
+    surroundings = failover.Surroundings(
+        clock=lambda: trio.current_time() + slept_s, unix_time=lambda: calendar() + slept_s, tends_garbage=False
+    )
     alone = failover.open_member(
         Ledger(), found=True, serve=serve, surroundings=surroundings, transport=world.air.transport()
     )

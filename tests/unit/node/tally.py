@@ -103,6 +103,8 @@ class Cuttable(failover.UdpTransport):
 
 def context_of(**given: object) -> SimpleNamespace:
     """A `NodeContext` of which most is not looked at."""
+    # A real calendar that runs ahead of a virtual clock looks like a paused machine, and ends the tenure.
+    surroundings = failover.Surroundings(unix_time=trio.current_time)
     return SimpleNamespace(
-        settings=failover.Settings(), surroundings=failover.Surroundings(), nursery=Mock(), events=Mock(), **given
+        settings=failover.Settings(), surroundings=surroundings, nursery=Mock(), events=Mock(), **given
     )
