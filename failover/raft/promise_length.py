@@ -74,6 +74,7 @@ class PromiseLength:
         """How late this member was called, compared with the deadlines that it gave."""
         self.false_alarms = FalseAlarms(me, timing.promise_max_s)
         self._blocked = DecayingMax(ALARM_HALF_LIFE_S)
+        self._blocked_at = -math.inf
 
     def seconds(self, now: float, *, is_busy: bool) -> float:
         """The length to ask for now."""
@@ -82,8 +83,12 @@ class PromiseLength:
 
     def application_was_busy(self, for_s: float, now: float) -> None:
         """It kept the main loop from its turns for so long: it will do so again, and on all members."""
-        if for_s > BLOCKED_S:
-            self._blocked.add(BULK_DELAY_S, now)
+        if for_s <= BLOCKED_S:
+            return
+        if now - self._blocked_at < HABIT_S:  # once may be the start of the game
+            self.false_alarms.avoided(now)
+        self._blocked.add(BULK_DELAY_S, now)
+        self._blocked_at = now
 
     def leader_asked(self, promise_s: float) -> None:
         """Another member leads, and asks this one for so long a promise."""
@@ -200,6 +205,13 @@ class FalseAlarms:
             return  # no promise could outlast it: that machine slept
         is_habit = now - self._last_at < HABIT_S
         self._delays.add(min(ALARM_HEADROOM * delay_s, math.inf if is_habit else self._first_max_s), now)
+        self._last_at = now
+
+    def avoided(self, now: float) -> None:
+        """Only the stand-in thread prevented a false alarm: delays count as they do after a real one.
+
+        A game that blocks keeps its computer busy, and that makes stalls likely.
+        """
         self._last_at = now
 
     def outlasted(self, delay_s: float, now: float) -> None:

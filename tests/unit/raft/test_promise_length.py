@@ -52,6 +52,29 @@ def test_an_application_that_blocked_its_thread_gets_longer_promises_for_minutes
     assert length.seconds(3600.0, is_busy=False) == timing.promise_s
 
 
+@pytest.mark.parametrize(("blocks", "keeps_role"), [(1, False), (2, True)])
+def test_the_host_of_a_game_that_keeps_blocking_learns_from_stalls_before_one_costs_the_role(blocks, keeps_role):
+    cluster = three_with_a_leader()
+    host = leader_of(cluster)
+    core, term = cluster[host].core, cluster[host].core.term
+    for _ in range(blocks):
+        core.promise_length.application_was_busy(2 * BLOCKED_S, cluster.now)
+        cluster.run(1.0)
+    for seconds in (0.070, 0.120, 0.200):
+        stall(cluster, host, seconds)
+        cluster.run(10.0)
+    assert (leader_of(cluster) == host and core.term == term) == keeps_role
+
+
+def test_where_nothing_stalls_blocking_again_makes_promises_no_longer():
+    cluster = three_with_a_leader()
+    core, lengths = cluster[leader_of(cluster)].core, []
+    for _ in range(4):
+        core.promise_length.application_was_busy(2 * BLOCKED_S, cluster.now)
+        lengths.append(core.leader_role.promise_s(cluster.run(1.0).now))
+    assert lengths == pytest.approx([lengths[0]] * 4)
+
+
 @pytest.mark.parametrize(("entries", "is_longer"), [(1, True), (200, False)])
 def test_catching_up_on_a_long_log_makes_no_later_failover_slower(entries, is_longer):
     member = Bench(A, log=log_of(*[1] * entries))
