@@ -155,9 +155,12 @@ def open_exclusive(path: Path) -> LockedConnection:
             lock.release()
             raise
         assert isinstance(connection, LockedConnection)
-        connection.lock, connection.flushes_drive = lock, is_of_apple(connection)
+        connection.lock = lock
         try:
+            # No query may run before the locking mode is set. Recent versions of SQLite read the schema for every
+            # SELECT, which would map a -shm file that Windows then refuses to delete.
             _lock_and_check(path, connection)
+            connection.flushes_drive = is_of_apple(connection)
         except BaseException:
             connection.close()
             raise
