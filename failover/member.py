@@ -309,7 +309,7 @@ class Member(Generic[View]):
             loop.send(core.leader, AskHandOver(to))
         else:
             with loop.turns:
-                is_begun = isinstance(to, bytes | None) and core.hand_over(to, loop.clock())
+                is_begun = core.hand_over(to, loop.clock())
             if not is_begun:
                 raise NotHost("nobody else can take over now: no other voter that may host is in reach")
         loop.kick()

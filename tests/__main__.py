@@ -1,7 +1,7 @@
 """`python -m tests`: style, types and the quick tests, from the quickest; stops at the first that fails.
 
   python -m tests               three to six minutes; needs only what pip installed
-  python -m tests --all         then all others, too: the compiled core, the oldest libraries allowed, simulators,
+  python -m tests --all         then all others, too: the oldest libraries allowed, simulators,
                                 real processes, networks, windows (Linux, root)
   python -m tests ARGUMENTS     style and types, then pytest with these: `python -m tests tests/unit -k storage`
 
@@ -32,7 +32,7 @@ QUICK_TESTS = (
     *("-m", "not slow and not long", "tests/unit"),
 )
 FEW_EXAMPLES = "--hypothesis-profile=quick"
-INSTALLED: tuple[Command, ...] = (("tests.compiled",), ("tests.lowest",))
+INSTALLED: tuple[Command, ...] = (("tests.lowest",),)
 OTHER_TESTS: tuple[Command, ...] = (
     (*PYTEST, SIDE_BY_SIDE, "--dist=loadgroup", "--durations=25", "-m", "slow and not long and not alone"),
     (*PYTEST, "--durations=25", "-m", "slow and not long and alone"),

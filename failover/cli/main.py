@@ -7,7 +7,6 @@ from importlib import import_module
 import click
 
 from failover import __version__
-from failover.node.status import IS_COMPILED
 
 IN_MODULES = {
     "cluster": ("init", "run", "member"),
@@ -52,6 +51,6 @@ def _not_installed(name: str, missing: str | None) -> click.Command:
 
 
 @click.group(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]})
-@click.version_option(__version__, message=f"failover %(version)s, {'compiled' if IS_COMPILED else 'pure Python'}")
+@click.version_option(__version__, message="failover %(version)s")
 def main() -> None:
     """Keep a service running on several machines; run a witness for games; look into what failover writes."""

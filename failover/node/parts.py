@@ -77,7 +77,7 @@ class Parts:
             _restore(self.replica, stored.snapshot.last_index, storage)
         self.core = Core(
             me,
-            timing=_exact(settings.timing),
+            timing=_with_integer_counts(settings.timing),
             hard_state=stored.hard_state,
             snapshot=stored.snapshot,
             entries=stored.entries,
@@ -173,7 +173,7 @@ def _restore(replica: Replica, index: LogIndex, storage: Storage) -> None:
         ) from None
 
 
-def _exact(timing: Timing) -> Timing:
-    """The same numbers, but whole where the compiled core insists: games write 8e6, or `math.inf` for never."""
+def _with_integer_counts(timing: Timing) -> Timing:
+    """Convert counts and sizes to integers. They may be given as `8e6` or `math.inf`, but some index the log."""
     whole = [each.name for each in fields(timing) if isinstance(each.default, int)]
     return replace(timing, **{name: int(min(getattr(timing, name), INT_MAX)) for name in whole})

@@ -3,23 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import dataclass
-from types import FunctionType
 
 from failover.ids import Epoch, Generation, LogIndex, MemberId, Term
 from failover.net.peer.link_status import LinkStatus
 from failover.node.host_changes import Change, host_of
 from failover.node.parts import Parts
-from failover.raft.core import Core
 from failover.raft.membership import Membership
 from failover.state.log_records import MemberInfo, Versions
-
-with suppress(ImportError):  # compiled modules need it, and PyInstaller packs only what it sees imported
-    import failover__mypyc  # noqa: F401
-
-IS_COMPILED = not isinstance(Core.receive, FunctionType)
-"""Whether this installation has the core as compiled code (`hatch_build.py`)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,8 +97,8 @@ class Status:
     slow_snapshot_ms: float
     """The longest that the machine took for a piece of a snapshot, if that is too long: five in a row over 5 ms,
     or one over 50. Heartbeats wait for it. 0 if all is well."""
-    is_compiled: bool = IS_COMPILED
-    """Whether the core runs as compiled code. Pure Python does the same, and takes more processor time."""
+    is_compiled: bool = False
+    """Always false: the library is pure Python. Kept for programs that read it."""
     inactive: tuple[MemberId, ...] = ()
     """Members that made room for others while they were away. Each may come back with its storage, unless it is
     removed."""

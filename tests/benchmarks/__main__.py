@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import sys
 import tempfile
 import time
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
-from unittest import mock
 
 import click
 from rich.console import Console
@@ -32,7 +30,6 @@ from tests.benchmarks import (
 from tests.benchmarks.bench import Bench, Sizes
 from tests.benchmarks.children import ChildFailed
 from tests.benchmarks.report import Row
-from tests.compiled import install
 
 BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "floor": speed.floors,
@@ -55,8 +52,6 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "sidecar": sidecar_load.sidecar,
     "full-machines": full_machines.full_machines,
 }
-OF_MEMBERS = ("commit", "throughput", "request", "kill", "hand-over", "idle", "ten", "http")
-"""What `--compiled` measures twice."""
 
 
 @click.command()
@@ -68,7 +63,6 @@ OF_MEMBERS = ("commit", "throughput", "request", "kill", "hand-over", "idle", "t
 @click.option(
     "--commits", type=click.IntRange(10_001, 100_000_000), help="After how many memory and restart are looked at."
 )
-@click.option("--compiled", is_flag=True, help="Measure members again with the compiled core.")
 @click.option("--no-rival", is_flag=True, help="Leave PySyncObj out.")
 @click.option(
     "--folder",
@@ -83,7 +77,6 @@ def main(
     quick: bool,
     kills: int | None,
     commits: int | None,
-    compiled: bool,
     no_rival: bool,
     folder: Path | None,
     profile: bool,
@@ -96,7 +89,6 @@ def main(
     rows: list[Row] = []
     began, failed = time.monotonic(), False
     with tempfile.TemporaryDirectory(dir=folder, prefix="benchmarks-") as place:
-        environment = install(place) if compiled else None
         bench = Bench(sizes, Path(place), errors.log, with_rival=not no_rival)
         if profile:
             console.print(profiling.profile(bench), markup=False, highlight=False)
@@ -105,14 +97,7 @@ def main(
             if names and name not in names:
                 continue
             try:
-                measured = measure(bench)
-                if environment is not None and name in OF_MEMBERS:
-                    with mock.patch.dict(os.environ, environment):  # for the processes of the members
-                        again = measure(replace(bench, with_rival=False))
-                    measured = [
-                        replace(row, compiled=same.value) for row, same in zip(measured, again, strict=True)
-                    ]
-                rows += measured
+                rows += measure(bench)
             except ChildFailed as error:
                 failed = True
                 errors.print(f"{name} failed: {error}", style="red", markup=False)

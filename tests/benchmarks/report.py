@@ -12,7 +12,7 @@ from pathlib import Path
 import psutil
 from rich.table import Table
 
-TITLES = ("what", "value", "compiled", "unit", "goal", "floor", "PySyncObj")
+TITLES = ("what", "value", "unit", "goal", "floor", "PySyncObj")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -26,8 +26,6 @@ class Row:
     """As the design states it, like `<= 80`; None where it states none."""
     floor: float | None = None
     """What the bare machine needed for it in this run."""
-    compiled: float | None = None
-    """The same with the compiled core, if that was measured."""
     peers: dict[str, float] = field(default_factory=dict)
     """What others needed for the same work in this run."""
     samples: Sequence[float | tuple[float, float]] = ()
@@ -88,15 +86,14 @@ def as_table(rows: Iterable[Row]) -> Table:
 def as_markdown(rows: Iterable[Row]) -> str:
     """For docs/explanation/performance.md, which has what is, and no goals."""
     goal = TITLES.index("goal")
-    lines = [TITLES, ("---", "---:", "---:", "---", "", "---:", "---:"), *map(_cells, rows)]
+    lines = [TITLES, ("---", "---:", "---", "", "---:", "---:"), *map(_cells, rows)]
     return "".join(f"| {' | '.join([*line[:goal], *line[goal + 1 :]])} |\n" for line in lines)
 
 
 def _cells(row: Row) -> list[str]:
     floor = "" if row.floor is None else _number(row.floor)
-    compiled = "" if row.compiled is None else _number(row.compiled)
     peer = _number(row.peers["PySyncObj"]) if "PySyncObj" in row.peers else ""
-    return [row.name, _number(row.value), compiled, row.unit, row.goal or "", floor, peer]
+    return [row.name, _number(row.value), row.unit, row.goal or "", floor, peer]
 
 
 def _number(value: float) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from click.testing import CliRunner
 
+import failover
 from failover.cli.main import main
 from failover.ids import ClusterId, Generation, LogIndex, MemberId, Term
 from failover.messages import WIRE, JoinAccepted
@@ -13,7 +14,6 @@ from failover.net.crypto.copy_detection import Run
 from failover.net.secrets import Secrets
 from failover.net.tickets import Contact, Ticket
 from failover.node.joining.storage_copies import mark_copy
-from failover.node.status import IS_COMPILED
 from failover.raft.effects import HardState, Write
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
@@ -39,8 +39,7 @@ def only_line(result) -> str:
 def test_version_is_said(run):
     result = run("--version")
     assert result.exit_code == 0
-    assert only_line(result).startswith("failover ")
-    assert only_line(result).endswith(", compiled" if IS_COMPILED else ", pure Python")
+    assert only_line(result) == f"failover {failover.__version__}"
 
 
 def test_inspect_shows_what_a_storage_holds_and_no_key(run, tmp_path):

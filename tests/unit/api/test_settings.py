@@ -103,8 +103,7 @@ def test_settings_are_frozen():
 
 
 @pytest.mark.trio(run=in_virtual_time)
-async def test_numbers_that_stand_for_whole_ones_will_do(world):
-    """The compiled core takes nothing else, and must not be the first to say so."""
+async def test_counts_and_sizes_may_be_given_as_floats(world):
     timing = failover.Timing(promise_max_s=1, window_bytes=2e5, kept_entries=0.0, snapshot_entries=math.inf)
     host, _ = await world.cluster(2, settings=failover.Settings(timing=timing))
     assert await host.member.request(b"a move")
