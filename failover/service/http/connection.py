@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Awaitable, Callable, Iterator
-from contextlib import aclosing, contextmanager, suppress
+from collections.abc import Awaitable, Callable
+from contextlib import aclosing, suppress
 from email.utils import formatdate
 from functools import lru_cache
 from http import HTTPStatus
 
 import trio
 
+from failover.service.http.client_stream import ClientStream
 from failover.service.http.messages import EVENTS, Answer, Refusal, Request, Stream, Takeover
 from failover.service.http.request_reader import RequestReader
 
@@ -24,7 +25,8 @@ PIECE_S = 45.0
 """Each event of a stream has so long, from the one before; the calls send one at least every 15 s."""
 LINGER_S = 1.0
 """A client that is refused while it sends is listened to for this long, so that it sees the answer."""
-RECEIVE_SIZE = 65_536
+
+_DISCONNECTED = (trio.BrokenResourceError, trio.ClosedResourceError)
 
 Respond = Callable[[Request], Awaitable[Answer | Stream | Takeover]]
 
@@ -36,38 +38,43 @@ class Connection:
         """`begun`: what has come already."""
         self._stream = stream
         self._respond = respond
+        self._client = ClientStream(stream, begun)
         self._reader = RequestReader()
-        self._reader.feed_untrusted(begun)
+        self._takeover: Takeover | None = None
         self._scope = trio.CancelScope()
-        """One for all that the connection waits for: only its deadline changes, which costs less than new ones."""
+        """Covers every wait of the connection. Moving its deadline is cheaper than opening a scope for each."""
 
     async def run(self) -> None:
-        """Return when the connection is of no more use, and closed."""
-        with self._held():
-            async with self._stream:
-                while await self._serve_one():
-                    pass
+        """Serve requests until the connection ends, then close it."""
+        await self._run(self._serve_all)
 
     async def refuse(self, refusal: Refusal) -> None:
-        """Say so without waiting for a request, and close."""
-        with self._held():
-            async with self._stream:
-                await self._end_with(refusal)
+        """Send a refusal without waiting for a request, then close the connection."""
+        await self._run(lambda: self._end_with(refusal))
 
-    @contextmanager
-    def _held(self) -> Iterator[None]:
-        try:
-            with self._scope, suppress(trio.BrokenResourceError, trio.ClosedResourceError):
-                yield
-        finally:
-            self._reader.close()
+    async def _run(self, serve: Callable[[], Awaitable[None]]) -> None:
+        with self._scope, suppress(*_DISCONNECTED):
+            async with self._stream:
+                async with trio.open_nursery() as nursery:
+                    nursery.start_soon(self._client.read_ahead)
+                    with suppress(*_DISCONNECTED):
+                        await serve()
+                    nursery.cancel_scope.cancel()
+                if self._takeover is not None:  # reading ahead has stopped, so the new protocol gets every byte
+                    await self._stream.send_all(self._takeover.answer)
+                    self._allow(math.inf)
+                    await self._takeover.speak(self._stream)
 
     def _allow(self, seconds: float) -> None:
-        """From now on the connection may wait for so long."""
+        """Close the connection after `seconds`, unless this is called again first."""
         self._scope.deadline = trio.current_time() + seconds
 
+    async def _serve_all(self) -> None:
+        while await self._serve_one():
+            pass
+
     async def _serve_one(self) -> bool:
-        """Answer the next request; returns whether another may follow."""
+        """Answer the next request, and return whether another may follow."""
         try:
             request = await self._read()
         except Refusal as refusal:
@@ -75,25 +82,37 @@ class Connection:
             return False
         if request is None:
             return False
+        request.client = self._client
         self._allow(ANSWER_S)
         answer = await self._respond(request)
+        is_head = request.method == "HEAD"
         if isinstance(answer, Stream):
-            await self._send_stream(answer)
+            await self._send_stream(answer, without_body=is_head)
             return False
         if isinstance(answer, Takeover):
-            await self._stream.send_all(answer.answer)
-            self._allow(math.inf)
-            await answer.speak(self._stream)
+            self._takeover = answer
             return False
-        await self._stream.send_all(
-            _written(answer, is_last=request.is_last, without_body=request.method == "HEAD")
-        )
+        data = _written(answer, is_last=request.is_last, without_body=is_head)
+        if answer.if_undelivered is None:
+            await self._client.send(data)
+        elif not await self._try_to_deliver(data):
+            await answer.if_undelivered()
+            return False
         if answer.afterwards is not None:
             answer.afterwards()
         return not request.is_last
 
+    async def _try_to_deliver(self, data: bytes) -> bool:
+        """Send a response, and return False if the client certainly did not receive all of it."""
+        self._allow(2 * ANSWER_S)  # leaves time to handle a send that timed out
+        with trio.move_on_after(ANSWER_S), suppress(*_DISCONNECTED):
+            if not await self._client.is_gone():
+                await self._client.send(data)
+                return True
+        return False
+
     async def _read(self) -> Request | None:
-        """The next request; None if the client has no more."""
+        """Return the next request, or None if the client sends no more."""
         reader = self._reader
         self._allow(IDLE_S)
         is_late = False
@@ -102,37 +121,41 @@ class Connection:
                 is_late = True
                 self._allow(REQUEST_S)
             if reader.take_permission():
-                await self._stream.send_all(b"HTTP/1.1 100 Continue\r\n\r\n")
-            data = await self._stream.receive_some(RECEIVE_SIZE)
+                await self._client.send(b"HTTP/1.1 100 Continue\r\n\r\n")
+            data = await self._client.receive()
             if not data:
                 return None
             reader.feed_untrusted(data)
         return request
 
     async def _end_with(self, refusal: Refusal) -> None:
-        """Closing at once would have the client's system throw the answer away (RFC 9112, section 9.6)."""
+        """Refuse, then linger: an immediate close can destroy the response (RFC 9112, section 9.6)."""
         self._allow(LINGER_S)
-        await self._stream.send_all(_written(refusal.answer, is_last=True))
+        await self._client.send(_written(refusal.answer, is_last=True))
         if isinstance(self._stream, trio.abc.HalfCloseableStream):
             await self._stream.send_eof()
-        while await self._stream.receive_some(RECEIVE_SIZE):
+        while await self._client.receive():
             pass
 
-    async def _send_stream(self, stream: Stream) -> None:
-        """Events until the client or the server has enough; the end of the connection is that of the answer."""
-        await self._stream.send_all(_head(200, EVENTS, int(trio.current_time())) + b"connection: close\r\n\r\n")
+    async def _send_stream(self, stream: Stream, *, without_body: bool) -> None:
+        """Send events until either side stops. Closing the connection marks the end of the response."""
         async with aclosing(stream.pieces) as pieces:
+            await self._client.send(_head(200, EVENTS, int(trio.current_time())) + b"connection: close\r\n\r\n")
+            if without_body:
+                return
             self._allow(PIECE_S)
-            async for piece in pieces:
-                await self._stream.send_all(piece)
-                self._allow(PIECE_S)
+            with self._client.move_on_at_eof():
+                async for piece in pieces:
+                    await self._client.send(piece)
+                    self._allow(PIECE_S)
 
 
 def _written(answer: Answer, *, is_last: bool, without_body: bool = False) -> bytes:
-    """A whole answer as it goes out. Headers are written by this package alone: none has what a user wrote."""
+    """Serialize a response. Header values need no escaping, because none of them contains user input."""
     parts = [_head(answer.status, answer.kind, int(trio.current_time()))]
     parts += [f"{name}: {value}\r\n".encode("ascii") for name, value in answer.headers]
-    if answer.status not in (204, 304):  # these have no body by definition
+    # 204 and 304 never have a body, and a relayed response brings its own length.
+    if answer.status not in (204, 304) and "content-length" not in dict(answer.headers):
         parts.append(b"content-length: %d\r\n" % len(answer.body))
     if is_last:
         parts.append(b"connection: close\r\n")

@@ -1,4 +1,4 @@
-"""What a request asks and what it gets, as plain values: no socket, no member."""
+"""The requests and responses that pass between a connection and the handlers."""
 
 from __future__ import annotations
 
@@ -9,6 +9,8 @@ from typing import Any
 from urllib.parse import parse_qsl, unquote_to_bytes
 
 import trio
+
+from failover.service.http.client_stream import ClientStream
 
 TEXT = "text/plain; charset=utf-8"
 JSON = "application/json"
@@ -28,6 +30,8 @@ class Answer:
     headers: tuple[tuple[str, str], ...] = ()
     afterwards: Callable[[], None] | None = None
     """Called when the answer is on its way."""
+    if_undelivered: Callable[[], Awaitable[None]] | None = None
+    """Awaited instead if the client certainly did not receive the answer."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +69,10 @@ def json_answer(value: Any, status: int = 200, *headers: tuple[str, str]) -> Ans
 class Request:
     """A whole request, its bounds kept."""
 
-    __slots__ = ("body", "headers", "is_last", "method", "path", "query_text")
+    __slots__ = ("body", "client", "headers", "is_last", "method", "path", "query_text")
+
+    client: ClientStream
+    """Lets a handler notice a disconnect. Set by the connection that received the request."""
 
     def __init__(self, method: str, target: bytes, headers: dict[bytes, bytes], body: bytes = b"") -> None:
         """`headers`: by their names in small letters."""

@@ -6,6 +6,8 @@ when it is done; otherwise another gets it after the time that was asked for.
 
 from __future__ import annotations
 
+import logging
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Any
 
@@ -31,6 +33,8 @@ from failover.service.http.served import AGAIN, Served
 from failover.service.lending import FINISH, GIVE_BACK, KEEP, lend, let_go, pop
 from failover.service.state import JSON as ITEMS
 from failover.service.state import QUEUE, TOPICS, ServicePicture
+
+log = logging.getLogger("failover")
 
 WAIT_MAX_S = 60.0
 HOLD_S = 30.0
@@ -78,7 +82,7 @@ async def put_message(served: Served, request: Request, _: str) -> Answer:
         raise Refusal(413, f"a message has at most {BODY_SIZE_MAX} bytes")
     if not _has_topic(served.picture, topic) and not _has_topic(await served.newest(request), topic):
         raise Refusal(404, "there is no such topic: make it with `PUT /topic`")
-    await served.write(number(QUEUE, 1) + encode(PUT, sized(name, 1), sized(body)), request)
+    await served.write(_put(name, body), request)
     return json_answer({"success": True})
 
 
@@ -87,7 +91,20 @@ async def pop_message(served: Served, request: Request, path: str) -> Answer:
     topic = from_path(path, "the topic")
     _, rest = await _take(served, request, topic, pop(_topic(topic)))
     rest.number_untrusted()
-    return _with_message({"success": True}, rest)
+    message = rest.rest()
+
+    async def requeue() -> None:
+        # The queue has forgotten the message, so it can only go to the back, as a new one.
+        try:
+            await served.write(_put(_topic(topic), message))
+        except failover.FailoverError as error:
+            log.error(
+                "a message of topic %r may be lost: its consumer disconnected, and requeuing it failed: %s",
+                topic,
+                error,
+            )
+
+    return _with_message({"success": True}, message, requeue)
 
 
 async def borrow_message(served: Served, request: Request, path: str) -> Answer:
@@ -95,7 +112,13 @@ async def borrow_message(served: Served, request: Request, path: str) -> Answer:
     topic = from_path(path, "the topic")
     hold_s = request.number("hold", HOLD_S, HOLD_MIN_S, HOLD_MAX_S)
     loan, rest = await _take(served, request, topic, lend(_topic(topic), hold_s))
-    return _with_message({"success": True, "id": f"{loan}-{rest.number_untrusted()}", "hold": hold_s}, rest)
+    item = rest.number_untrusted()
+
+    async def give_back() -> None:
+        with suppress(failover.FailoverError):  # the message returns anyway when the hold expires
+            await served.write(let_go(GIVE_BACK, loan, item))
+
+    return _with_message({"success": True, "id": f"{loan}-{item}", "hold": hold_s}, rest.rest(), give_back)
 
 
 async def finish_message(served: Served, _: Request, path: str) -> Answer:
@@ -135,15 +158,17 @@ async def _take(served: Served, request: Request, topic: str, command: bytes) ->
     picture = await served.newest(request)
     while True:
         if picture.queue.waiting(topic):
+            if await request.client.is_gone():
+                raise Refusal(400, "the client disconnected; no message was taken")
             try:
                 loan, code, rest = await served.write(command)
             except Full:
                 raise Refusal(503, f"{TAKERS_MAX} messages are held already, which is the most", AGAIN) from None
             if code == DONE:
                 return loan, rest
-        if trio.current_time() < deadline:
+        if trio.current_time() < deadline and not request.client.at_eof:
             served.check_room()
-            with served.counted(), trio.move_on_at(deadline):
+            with served.counted(), trio.move_on_at(deadline), request.client.move_on_at_eof():
                 await served.until(picture.queue.hub, lambda: served.picture.queue.waiting(topic))
         if not served.picture.queue.waiting(topic):
             words = "there is no message in this topic" if _has_topic(picture, topic) else "there is no such topic"
@@ -161,10 +186,14 @@ async def _let_go(served: Served, kind: int, path: str) -> Answer:
     return json_answer({"success": True})
 
 
-def _with_message(start: dict[str, Any], rest: Reader) -> Answer:
-    """The message is JSON already, and goes out as it is."""
+def _put(topic: bytes, message: bytes) -> bytes:
+    return number(QUEUE, 1) + encode(PUT, sized(topic, 1), sized(message))
+
+
+def _with_message(start: dict[str, Any], message: bytes, if_undelivered: Callable[[], Awaitable[None]]) -> Answer:
+    """Build the response around `message`, which is already JSON."""
     head = json_answer(start).body.rstrip(b"}\n")
-    return Answer(200, head + b', "message": ' + rest.rest() + b"}\n", JSON)
+    return Answer(200, head + b', "message": ' + message + b"}\n", JSON, if_undelivered=if_undelivered)
 
 
 def _has_topic(picture: ServicePicture, topic: str) -> bool:

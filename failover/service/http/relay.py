@@ -1,25 +1,26 @@
-"""Passes a request on to a member, and its answer back."""
+"""Forwards a request to a member and returns the member's response."""
 
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator
+from contextlib import suppress
 from http import HTTPStatus
 
+import h11
 import trio
 
-from failover.service.http.connection import RECEIVE_SIZE
 from failover.service.http.messages import EVENTS, TEXT, Answer, Refusal, Request, Stream
 
 CONNECT_S = 2.0
 ANSWER_S = 90.0
-"""Some calls wait for a minute."""
+"""Long enough for the calls that wait up to a minute."""
 ANSWER_SIZE_MAX = 8 * 1024 * 1024
-PASSED_ON = (b"authorization", b"if-match", b"if-none-match", b"idempotency-key")
-PASSED_BACK = ("etag", "retry-after", "www-authenticate", "allow")
+REQUEST_HEADERS = (b"authorization", b"if-match", b"if-none-match", b"idempotency-key")
+RESPONSE_HEADERS = ("content-length", "etag", "retry-after", "www-authenticate", "allow")
 
 
 async def relay(member: tuple[str, int], request: Request, path: str) -> Answer | Stream:
-    """Ask a member the same, and return what it answers."""
+    """Send `request` to `path` on a member and return its response. Raises Refusal (502) if there is none."""
     try:
         with trio.fail_after(CONNECT_S):
             stream = await trio.open_tcp_stream(*member)
@@ -28,58 +29,76 @@ async def relay(member: tuple[str, int], request: Request, path: str) -> Answer 
     answer: Answer | Stream | None = None
     try:
         with trio.fail_after(ANSWER_S):
-            await stream.send_all(_asked(member, request, path))
-            answer = await _answer(stream)
+            if path.startswith("/message/") and await request.client.is_gone():
+                raise Refusal(400, "the client disconnected; no message was taken")
+            upstream = _Upstream(stream)
+            await upstream.send(member, request, path)
+            with request.client.move_on_at_eof():
+                answer = await upstream.response()
+            if answer is None:
+                # The member must see what the client did, or it would hand a message to a client that has left.
+                if await request.client.is_gone():
+                    raise Refusal(502, "the client disconnected before the member answered")
+                with suppress(trio.BrokenResourceError):  # the member may have answered and closed by now
+                    await stream.send_eof()
+                answer = await upstream.response()
         return answer
-    except (trio.BrokenResourceError, trio.TooSlowError, ValueError):
+    except (trio.BrokenResourceError, trio.TooSlowError, h11.ProtocolError, ValueError):
         raise Refusal(502, "this member does not answer") from None
     finally:
         if not isinstance(answer, Stream):
             await trio.aclose_forcefully(stream)
 
 
-def _asked(member: tuple[str, int], request: Request, path: str) -> bytes:
-    query = b"?" + request.query_text if request.query_text else b""
-    host = f"[{member[0]}]" if ":" in member[0] else member[0]
-    headers = [b"%b: %b\r\n" % (name, request.headers[name]) for name in PASSED_ON if name in request.headers]
-    return b"".join(
-        (
-            request.method.encode() + b" " + path.encode() + query + b" HTTP/1.1\r\n",
-            f"host: {host}:{member[1]}\r\ncontent-length: {len(request.body)}\r\nconnection: close\r\n".encode(),
-            *headers,
-            b"\r\n",
-            request.body,
-        )
-    )
+class _Upstream:
+    """One exchange with a member."""
 
+    def __init__(self, stream: trio.abc.Stream) -> None:
+        self._stream = stream
+        self._http = h11.Connection(h11.CLIENT)
+        self._head: h11.Response | None = None
+        self._body = bytearray()
 
-async def _answer(stream: trio.SocketStream) -> Answer | Stream:
-    """What a member sends until it closes the connection. ValueError: this is none."""
-    data = bytearray()
-    while (end := data.find(b"\r\n\r\n")) < 0:
-        await _receive(stream, data)
-    first, *lines = data[:end].decode("ascii").split("\r\n")
-    headers = {name: value for name, _, value in (line.partition(": ") for line in lines)}
-    del data[: end + 4]
-    if headers.get("content-type") == EVENTS:
-        return Stream(_events(stream, bytes(data)))
-    size = int(headers.get("content-length", "0"))
-    while len(data) < size:
-        await _receive(stream, data)
-    kept = tuple((name, headers[name]) for name in PASSED_BACK if name in headers)
-    status = HTTPStatus(int(first.split(" ")[1]))
-    return Answer(status, bytes(data), headers.get("content-type", TEXT), kept)
+    async def send(self, member: tuple[str, int], request: Request, path: str) -> None:
+        """Send the request, with only those of its headers that a member acts on."""
+        host = f"[{member[0]}]" if ":" in member[0] else member[0]
+        headers = [
+            (b"host", f"{host}:{member[1]}".encode()),
+            (b"content-length", b"%d" % len(request.body)),
+            (b"connection", b"close"),
+            *((name, request.headers[name]) for name in REQUEST_HEADERS if name in request.headers),
+        ]
+        target = path.encode() + (b"?" + request.query_text if request.query_text else b"")
+        head = self._http.send(h11.Request(method=request.method, target=target, headers=headers))
+        await self._stream.send_all(head + self._http.send(h11.Data(data=request.body)))
+        self._http.send(h11.EndOfMessage())
 
+    async def response(self) -> Answer | Stream:
+        """Read the response. After a cancellation, another call resumes where this one stopped."""
+        while self._head is None:
+            if isinstance(event := await self._next_event(), h11.Response):
+                self._head = event
+        headers = {name.decode(): value.decode("ascii") for name, value in self._head.headers}
+        if headers.get("content-type") == EVENTS:
+            events = self._events()
+            await anext(events)  # a generator that never started would not close the stream
+            return Stream(events)
+        while isinstance(event := await self._next_event(), h11.Data):
+            self._body += event.data
+            if len(self._body) > ANSWER_SIZE_MAX:
+                raise ValueError("the response is too large")
+        kept = tuple((name, headers[name]) for name in RESPONSE_HEADERS if name in headers)
+        status = HTTPStatus(self._head.status_code)
+        return Answer(status, bytes(self._body), headers.get("content-type", TEXT), kept)
 
-async def _receive(stream: trio.SocketStream, data: bytearray) -> None:
-    received = await stream.receive_some(RECEIVE_SIZE)
-    if not received or len(data) > ANSWER_SIZE_MAX:
-        raise ValueError("this is no answer of a member")
-    data += received
+    async def _events(self) -> AsyncGenerator[bytes]:
+        async with self._stream:
+            yield b""
+            with suppress(h11.RemoteProtocolError):
+                while isinstance(event := await self._next_event(), h11.Data):
+                    yield bytes(event.data)
 
-
-async def _events(stream: trio.SocketStream, first: bytes) -> AsyncGenerator[bytes]:
-    async with stream:
-        yield first
-        while data := await stream.receive_some(RECEIVE_SIZE):
-            yield bytes(data)
+    async def _next_event(self) -> object:
+        while (event := self._http.next_event()) is h11.NEED_DATA:
+            self._http.receive_data(bytes(await self._stream.receive_some()))
+        return event

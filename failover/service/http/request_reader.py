@@ -1,121 +1,122 @@
-"""From a connection's bytes to whole requests: bounded, and without a socket.
+"""Parses a connection's bytes into complete requests, within size limits and without doing any I/O.
 
-httptools is the parser of Node.js, with its strict settings. h11, in Python, was measured beside it: 140 us of
-processor time for a request and a short answer, instead of 40; and here that is time of the member's heartbeats.
+h11 does the parsing, with a new parser for each request. Responses do not go through h11: they have a few fixed
+forms, and the server shares its event loop with the member's heartbeats. An `Upgrade` header changes nothing
+here, so the body of such a request is read like any other (RFC 9110, section 7.8).
 """
 
 from __future__ import annotations
 
-from collections import deque
+import re
+from collections.abc import Iterable
 
-import httptools
+import h11
 
 from failover.service.http.messages import Refusal, Request
 
 HEADERS_SIZE_MAX = 16 * 1024
-"""Bytes of the first line and all headers of a request."""
+"""Limit in bytes for the target and the headers of a request together, and separately for its trailers."""
 BODY_SIZE_MAX = 65_536
-"""Bytes of a request's body."""
+"""Limit in bytes for the body of a request."""
+
+_AMBIGUOUS_LINE_BREAK = re.compile(rb"\n(?:(?<!\r\n)|[ \t])")
+"""A bare line feed or a folded header. h11 accepts both, but a proxy in front may interpret them differently."""
+_ABSOLUTE_TARGET = re.compile(rb"https?://([^/?]+)/?(.*)", re.IGNORECASE)
 
 
 class RequestReader:
-    """Takes bytes as they come, and gives requests."""
+    """Accepts bytes as they arrive and returns complete requests."""
 
     def __init__(self) -> None:
-        self._parser = httptools.HttpRequestParser(self)
-        self._requests: deque[Request] = deque()
-        self._refusal: Refusal | None = None
-        self._unfinished = 0
-        """Bytes that came since the last request, or the end of its headers."""
-        self._begin()
+        self._start_request()
 
-    def feed_untrusted(self, data: bytes | bytearray) -> None:
-        """Take what has come; `next` says what it is."""
-        self._unfinished += len(data)
-        try:
-            self._parser.feed_data(data)
-        except httptools.HttpParserUpgrade:
-            self._requests[-1].is_last = True  # answered in HTTP/1.1; what follows it would be another language
-        except httptools.HttpParserCallbackError as error:
-            if not isinstance(error.__context__, Refusal):
-                raise
-            self._refusal = error.__context__
-        except httptools.HttpParserError as error:
-            self._refusal = Refusal(400, f"this is no HTTP/1.1: {error}")
-        if self._unfinished > HEADERS_SIZE_MAX and not self._has_headers and self._refusal is None:
-            self._refusal = _headers_too_large()
+    def _start_request(self) -> None:
+        self._parser = h11.Connection(h11.SERVER, max_incomplete_event_size=HEADERS_SIZE_MAX)
+        self._raw_head = b""
+        """Everything that was received for this request until its headers were parsed."""
+        self._request: Request | None = None
+        """The request whose body is being read."""
+        self._body = bytearray()
+        self._has_sent_continue = False
+
+    def feed_untrusted(self, data: bytes) -> None:
+        """Buffer received bytes; `next` parses them."""
+        if not self._raw_head:
+            data = data.lstrip(b"\r\n")  # blank lines may precede a request (RFC 9112, section 2.2)
+        if self._request is None:
+            self._raw_head += data
+        if data:
+            self._parser.receive_data(data)
 
     def next(self) -> Request | None:
-        """The next request; None if more must come first. Raises Refusal where nothing good can follow."""
-        if self._requests:
-            return self._requests.popleft()
-        if self._refusal is not None:
-            raise self._refusal
+        """Return the next request, or None if more bytes are needed. Raises Refusal for an invalid request."""
+        while self._raw_head and (event := self._next_event()) is not h11.NEED_DATA:
+            if isinstance(event, h11.Request):
+                self._request = self._checked_request(event)
+            elif isinstance(event, h11.Data):
+                _check_body_size(len(self._body) + len(event.data))
+                self._body += event.data
+            else:
+                assert isinstance(event, h11.EndOfMessage) and self._request is not None
+                if event.headers:
+                    _check_headers_size(event.headers)
+                request, following = self._request, self._parser.trailing_data[0]
+                request.body = bytes(self._body)
+                self._start_request()
+                self.feed_untrusted(following)
+                return request
         return None
 
     @property
     def has_begun(self) -> bool:
-        """Whether a part of the next request has come."""
-        return self._unfinished > 0 or self._has_headers
+        """Whether part of the next request has arrived."""
+        return bool(self._raw_head)
 
     def take_permission(self) -> bool:
-        """Whether the client holds its body back until it is told to send it; once for each request."""
-        waits = self._has_headers and self._headers.pop(b"expect", b"").lower() == b"100-continue"
-        return waits and not self._body
+        """Return True, once per request, if the client is waiting for `100 Continue` before it sends the body."""
+        is_due = self._parser.they_are_waiting_for_100_continue and not self._has_sent_continue
+        self._has_sent_continue |= is_due
+        return is_due
 
-    def close(self) -> None:
-        """Let go of the parser, which holds this object: no circle is left for the garbage collector."""
-        del self._parser
+    def _next_event(self) -> object:
+        try:
+            return self._parser.next_event()
+        except h11.RemoteProtocolError as error:
+            if error.error_status_hint == 431:
+                raise _headers_too_large() from None
+            raise Refusal(400, f"invalid HTTP/1.1 request: {error!s:.200}") from None
 
-    # --- what the parser calls; a Refusal from here ends the reading ---
+    def _checked_request(self, head: h11.Request) -> Request:
+        """Apply the checks that h11 leaves to its caller, and return the request without its body."""
+        fields = list(head.headers)
+        headers, target = dict(fields), head.target
+        _check_headers_size(fields, len(target))
+        head_size = len(self._raw_head) - len(self._parser.trailing_data[0])
+        if _AMBIGUOUS_LINE_BREAK.search(self._raw_head, 0, head_size):
+            raise Refusal(400, "each header must be on one line that ends with CRLF")
+        if head.http_version not in (b"1.0", b"1.1"):
+            raise Refusal(400, f"the protocol must be HTTP/1.1 or HTTP/1.0, got HTTP/{head.http_version.decode()}")
+        if b"content-length" in headers and b"transfer-encoding" in headers:
+            raise Refusal(400, "a request must not have both Content-Length and Transfer-Encoding")
+        _check_body_size(int(headers.get(b"content-length", b"0")))
+        if absolute := _ABSOLUTE_TARGET.fullmatch(target):  # RFC 9112, section 3.2.2
+            headers[b"host"], target = absolute[1], b"/" + absolute[2]
+        request = Request(head.method.decode("ascii"), target, headers)
+        options = headers.get(b"connection", b"").lower().replace(b",", b" ").split()
+        request.is_last = head.http_version == b"1.0" or b"close" in options
+        return request
 
-    def _begin(self) -> None:
-        self._target = b""
-        self._headers: dict[bytes, bytes] = {}
-        self._headers_size = 0
-        self._has_headers = False
-        self._body = b""
 
-    def on_url(self, part: bytes) -> None:
-        """A part of the path and the query."""
-        self._target += part
+def _check_headers_size(fields: Iterable[tuple[bytes, bytes]], target_size: int = 0) -> None:
+    """h11 limits only what it must buffer, not headers that arrive complete."""
+    if target_size + sum(len(name) + len(value) + 4 for name, value in fields) > HEADERS_SIZE_MAX:
+        raise _headers_too_large()
 
-    def on_header(self, name: bytes, value: bytes) -> None:
-        """One header, or one that follows the body, which nobody here needs."""
-        if self._has_headers:
-            return
-        self._headers_size += len(name) + len(value) + 4
-        self._headers[name.lower()] = value
 
-    def on_headers_complete(self) -> None:
-        """The body follows, if there is one."""
-        if self._headers_size + len(self._target) > HEADERS_SIZE_MAX:
-            raise _headers_too_large()
-        self._check_size(int(self._headers.get(b"content-length", b"0")))
-        self._has_headers = True
-        self._unfinished = 0
-
-    def on_body(self, part: bytes) -> None:
-        """A part of the body."""
-        self._check_size(len(self._body) + len(part))
-        self._body += part
-
-    def on_message_complete(self) -> None:
-        """All of a request is here."""
-        parser = self._parser
-        if b"host" not in self._headers and parser.get_http_version() == "1.1":
-            raise Refusal(400, "a request in HTTP/1.1 has a header `Host`")
-        method = parser.get_method().decode("ascii")
-        request = Request(method, self._target, self._headers, self._body)
-        request.is_last = not parser.should_keep_alive()
-        self._requests.append(request)
-        self._begin()
-        self._unfinished = 0
-
-    def _check_size(self, size: int) -> None:
-        if size > BODY_SIZE_MAX:
-            raise Refusal(413, f"a request's body has at most {BODY_SIZE_MAX} bytes")
+def _check_body_size(size: int) -> None:
+    if size > BODY_SIZE_MAX:
+        raise Refusal(413, f"the request body must be at most {BODY_SIZE_MAX} bytes")
 
 
 def _headers_too_large() -> Refusal:
-    return Refusal(431, f"a request has at most {HEADERS_SIZE_MAX} bytes of headers")
+    return Refusal(431, f"the request headers must be at most {HEADERS_SIZE_MAX} bytes")

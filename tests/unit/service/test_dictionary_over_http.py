@@ -137,3 +137,11 @@ async def test_without_a_host_reads_wait_and_then_say_what_can_be_had(world):
         assert (await client.ask("GET", "/kv/a?stale")).body == b"1"
         assert (await client.ask("PUT", "/kv/a", "2")).status in (503, 504)
         assert (await client.ask("GET", "/host")).status == 503
+
+
+async def test_a_put_that_offers_http_2_stores_its_value(two):
+    """Java's default client and `curl --http2` send these headers."""
+    host, other = two
+    offer = {"connection": "Upgrade, HTTP2-Settings", "upgrade": "h2c", "http2_settings": "AAMAAABk"}
+    assert (await host.ask("PUT", "/kv/color", "blue", **offer)).status == 204
+    assert (await other.ask("GET", "/kv/color")).body == b"blue"

@@ -45,6 +45,14 @@ async def test_health_checks_are_short_and_the_status_has_it_all(client):
 
 
 @virtual
+async def test_a_head_request_for_a_stream_gets_no_body(client):
+    await client.send("HEAD", "/kv?watch")
+    with trio.fail_after(5):
+        received = b"".join([data async for data in client.stream])
+    assert received.startswith(b"HTTP/1.1 200") and received.partition(b"\r\n\r\n")[2] == b""
+
+
+@virtual
 async def test_prometheus_gets_the_figures(client):
     text = (await client.ask("GET", "/metrics")).body.decode()
     assert "failover_is_host 1.0" in text

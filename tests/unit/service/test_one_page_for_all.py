@@ -24,7 +24,8 @@ async def test_members_are_asked_through_one_server(nursery):
         nobody = f"http://127.0.0.1:{closed.socket.getsockname()[1]}"
         await closed.aclose()
         serve = partial(serve_monitor, [url, nobody], port=0, token=TOKEN, start=started.append)
-        monitor = await connect(await nursery.start(serve))
+        monitor_url = await nursery.start(serve)
+        monitor = await connect(monitor_url)
         assert b'data-members="/at/0 /at/1"' in (await monitor.ask("GET", "/")).body
 
         written = await monitor.ask("PUT", "/at/0/kv/a%20b", "1", if_none_match="*")
@@ -32,6 +33,11 @@ async def test_members_are_asked_through_one_server(nursery):
         read = await monitor.ask("GET", "/at/0/kv/a%20b?stale")
         assert (read.body, read.headers["etag"]) == (b"1", written.headers["etag"])
         assert (await monitor.ask("PUT", "/at/0/kv/a%20b", "2", if_none_match="*")).status == 412
+        head = await monitor.ask("HEAD", "/at/0/kv/a%20b")
+        assert (head.status, head.headers["content-length"], head.body) == (200, "1", b"")
+        assert (await monitor.ask("HEAD", "/at/0/log")).headers["content-type"] == "text/event-stream"
+        await monitor.stream.aclose()
+        monitor = await connect(monitor_url)  # a stream is the last response on its connection
         assert (await monitor.ask("GET", "/at/1/status")).status == 502
         assert (await monitor.ask("GET", "/at/2/status")).status == 404
         assert (await monitor.ask("GET", "/status")).status == 404

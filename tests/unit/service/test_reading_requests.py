@@ -16,6 +16,7 @@ TWO = (
     b"3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n"
     b"GET /live HTTP/1.0\r\n\r\n"
 )
+BEFORE_TRAILER = b"PUT / HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n0\r\n"
 
 
 def read(*pieces):
@@ -63,6 +64,12 @@ def test_any_bytes_are_a_request_or_are_refused(noise):
         ([b"PUT / HTTP/1.1\r\nhost: a\r\ncontent-length: 1\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n"], 400),
         ([b"PUT / HTTP/1.1\r\nhost: a\r\ncontent-length: 1\r\ncontent-length: 2\r\n\r\nab"], 400),
         ([b"GET / HTTP/1.1\r\n\r\n"], 400),
+        ([b"GET / HTTP/1.1\r\nhost: a\nx: y\r\n\r\n"], 400),
+        ([b"GET / HTTP/1.1\r\nhost: a\r\nx: y\r\n folded\r\n\r\n"], 400),
+        ([b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"], 400),
+        ([b"PUT / HTTP/1.1\r\nhost: a\r\ntransfer-encoding: gzip\r\n\r\n"], 400),
+        ([BEFORE_TRAILER, b"x: ", *[b"y" * 1_000] * 17], 431),
+        ([BEFORE_TRAILER + b"x: " + b"y" * HEADERS_SIZE_MAX + b"\r\n\r\n"], 431),
     ],
 )
 def test_what_is_out_of_bounds_or_could_be_read_in_two_ways_is_refused(pieces, status):
@@ -82,6 +89,29 @@ def test_a_client_that_asks_whether_to_send_its_body_is_told_once():
     assert reader.next().body == b"ab"
 
 
-def test_who_wants_another_protocol_gets_an_answer_in_this_one():
-    (request,), _ = read(b"GET / HTTP/1.1\r\nhost: a\r\nconnection: upgrade\r\nupgrade: h2c\r\n\r\nPRI * HTTP/2.0")
-    assert (request.path, request.is_last) == ("/", True)
+@pytest.mark.parametrize(
+    "body", [b"content-length: 4\r\n\r\nblue", b"transfer-encoding: chunked\r\n\r\n4\r\nblue\r\n0\r\n\r\n"]
+)
+@pytest.mark.parametrize("protocol", [b"h2c", b"websocket"])
+def test_an_upgrade_offer_is_ignored_and_the_body_is_read(protocol, body):
+    offer = b"PUT /kv/a HTTP/1.1\r\nhost: a\r\nconnection: upgrade\r\nupgrade: %b\r\n%b" % (protocol, body)
+    requests, end = read(offer * 2)
+    assert ([(request.body, request.is_last) for request in requests], end) == ([(b"blue", False)] * 2, None)
+
+
+def test_blank_lines_between_requests_are_ignored():
+    requests, end = read(b"\r\n", b"GET / HTTP/1.1\r\nhost: a\r\n\r\n\r\n" * 2)
+    assert (len(requests), end) == (2, None)
+
+
+@pytest.mark.parametrize(
+    "head", [b"HTTP/1.0\r\nconnection: keep-alive", b"HTTP/1.1\r\nhost: a\r\nconnection: TE, Close"]
+)
+def test_http_1_0_and_connection_close_end_the_connection(head):
+    (request,), _ = read(b"GET / %b\r\n\r\n" % head)
+    assert request.is_last
+
+
+def test_an_absolute_target_supplies_the_path_and_the_host():
+    (request,), _ = read(b"GET http://b:1/kv?stale HTTP/1.1\r\nhost: a\r\n\r\n")
+    assert (request.path, request.query, request.header(b"host")) == ("/kv", {"stale": ""}, "b:1")

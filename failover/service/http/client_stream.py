@@ -1,0 +1,92 @@
+"""The byte stream of one HTTP client, read in the background so that a disconnect is noticed at once."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import trio
+
+READ_AHEAD_MAX = 65_536
+"""Reading pauses once this many bytes are unprocessed. A disconnect behind them is not noticed until then."""
+SLICE_SIZE = 8_192
+"""Bytes parsed between two checkpoints, so that a flood of tiny chunks cannot delay the member's heartbeats."""
+RESPONSE_PREFIX = b"HTTP/1.1 "
+PROBE_DELAYS_S = (0.002, 0.01, 0.04, 0.2, 0.0)
+"""The pause after each probe byte. Their sum is the longest round-trip time for which probing works."""
+
+
+class ClientStream:
+    """Wraps a connection's stream and tracks whether the client is still there."""
+
+    def __init__(self, stream: trio.abc.Stream, received: bytes = b"") -> None:
+        """`received` holds bytes that were already read from the stream."""
+        self._stream = stream
+        self._unread = bytearray(received)
+        self._changed = trio.lowlevel.ParkingLot()
+        self._waiting: trio.CancelScope | None = None
+        self._probe_bytes_sent = 0
+        """How much of the next response `is_gone` has already sent."""
+        self._is_broken = False
+        self.at_eof = False
+        """Whether the client has stopped sending: it has either disconnected or half-closed the connection."""
+
+    async def read_ahead(self) -> None:
+        """Read from the stream until it ends. Must run in the background while the other methods are in use."""
+        try:
+            while data := await self._stream.receive_some(READ_AHEAD_MAX):
+                self._unread += data
+                self._changed.unpark_all()
+                while len(self._unread) >= READ_AHEAD_MAX:
+                    await self._changed.park()
+        except (trio.BrokenResourceError, trio.ClosedResourceError):
+            self._is_broken = True
+        self.at_eof = True
+        self._changed.unpark_all()
+        if self._waiting is not None:
+            self._waiting.cancel()
+
+    async def receive(self) -> bytes:
+        """Return the next bytes from the client, or `b""` at the end of the stream."""
+        if self._unread:
+            await trio.lowlevel.checkpoint()
+        while not self._unread and not self.at_eof:
+            await self._changed.park()
+        data = bytes(self._unread[:SLICE_SIZE])
+        del self._unread[:SLICE_SIZE]
+        self._changed.unpark_all()
+        return data
+
+    async def send(self, data: bytes) -> None:
+        """Send a response or a part of one, minus the bytes that `is_gone` sent in advance."""
+        skipped, self._probe_bytes_sent = self._probe_bytes_sent, 0
+        assert data.startswith(RESPONSE_PREFIX[:skipped])
+        await self._stream.send_all(data[skipped:])
+
+    @contextmanager
+    def move_on_at_eof(self) -> Iterator[None]:
+        """Cancel the block when the client stops sending.
+
+        Open-ended waits need this even for a half-closed client, whose later disconnect could not be seen.
+        """
+        with trio.CancelScope() as self._waiting:
+            if self.at_eof:
+                self._waiting.cancel()
+            yield
+
+    async def is_gone(self) -> bool:
+        """Return whether the client is known to be unable to receive the next response.
+
+        A disconnect and a half-close look the same until something is sent: a closed socket then replies with a
+        reset, which makes the following send fail. All responses start with the same bytes, so after the end of
+        the stream this sends those one at a time as probes. It does so at most once per response.
+        """
+        if self.at_eof and not self._is_broken and not self._probe_bytes_sent:
+            try:
+                for position, delay_s in enumerate(PROBE_DELAYS_S):
+                    await self._stream.send_all(RESPONSE_PREFIX[position : position + 1])
+                    self._probe_bytes_sent += 1
+                    await trio.sleep(delay_s)
+            except trio.BrokenResourceError:
+                self._is_broken = True
+        return self._is_broken
