@@ -8,6 +8,7 @@
     window/      all that people see, hear and click
     showcase/    players on this machine, whose host is killed again and again
     cli/         the commands
+    portability  workarounds for Windows
 
 `rules` and `table` know nothing of the network, and only `window` knows pyglet.
 """

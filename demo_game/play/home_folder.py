@@ -18,7 +18,10 @@ _WITH_IT = ("", "-wal", "-shm", "-journal")
 def home() -> Path:
     """Return the folder of everything that the game keeps. Raises OSError if this account has none."""
     try:
-        return platformdirs.user_data_path("hexhold")
+        # Earlier versions used AppData\Local\hexhold\hexhold on Windows. The list of saved games holds absolute
+        # paths, so that folder stays in use where it exists.
+        earlier = platformdirs.user_data_path("hexhold")
+        return earlier if earlier.is_dir() else platformdirs.user_data_path("hexhold", appauthor=False)
     except RuntimeError:  # a user that the system does not know, and no HOME
         raise OSError("this account has no home folder: set HOME, or name a folder with --data") from None
 

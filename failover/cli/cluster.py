@@ -13,11 +13,11 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 import click
-import platformdirs
 import trio
 
 import failover
 import failover.service.checks as checks_by
+from failover.cli.data_folder import data_folder
 from failover.cli.log_options import begin_log, log_options
 from failover.service.cluster_file import SECRET_SIZE, SIZE_MAX, ClusterFile, service_settings
 from failover.service.command_runner import CommandRunner
@@ -163,7 +163,7 @@ def read_cluster_file(file: Path) -> ClusterFile:
 
 def _data_folder(name: str) -> Path:
     try:
-        base = platformdirs.user_data_path("failover")
+        base = data_folder()
     except RuntimeError:  # a user that the system does not know, and no HOME
         raise click.ClickException("this account has no home folder: give --folder") from None
     return base / "cluster" / "".join(sign if sign.isalnum() else "-" for sign in name)

@@ -132,7 +132,8 @@ def watch(file: Path, at: str | None, prefix: str) -> None:
     """Print the keys that begin with PREFIX, then each change, one JSON object a line."""
     for name, said in Client(file, at).events(f"/kv?watch&prefix={quote(prefix, safe='')}"):
         if name != "present":
-            click.echo(json.dumps(said, ensure_ascii=False))
+            # JSON is UTF-8, whatever the code page of the pipe is.
+            click.echo(json.dumps(said, ensure_ascii=False).encode("utf-8", "backslashreplace"))
     raise click.ClickException("the member has ended")
 
 

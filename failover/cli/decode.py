@@ -23,7 +23,11 @@ HEX_SHOWN_MAX = 64
 
 @click.command()
 @click.argument("file", type=click.File("rb"))
-@click.option("--keys", type=click.File("r"), help="The key log of the game, for datagrams that are encrypted.")
+@click.option(
+    "--keys",
+    type=click.File("r", encoding="utf-8-sig"),
+    help="The key log of the game, for datagrams that are encrypted.",
+)
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object a line, with long values in full.")
 def decode(file: BinaryIO, keys: TextIO | None, as_json: bool) -> None:
     """Print the datagrams of a capture FILE.

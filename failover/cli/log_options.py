@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import io
 import json
 import logging
 import logging.handlers
+import os
+import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TypeVar
@@ -42,6 +45,8 @@ def begin_log(level: str, file: Path | None, *, as_json: bool) -> None:
             handler = _File(file, "a", FILE_SIZE_MAX, FILES - 1, "utf-8")
         except OSError as error:
             raise click.ClickException(f"{file}: {error.strerror}") from None
+    elif as_json and isinstance(sys.stderr, io.TextIOWrapper):
+        sys.stderr.reconfigure(encoding="utf-8", errors="backslashreplace")  # JSON is UTF-8 in every locale
     text = logging.Formatter("%(asctime)s %(levelname)-7s %(message)s")
     handler.setFormatter(_Json() if as_json else text)
     logger = logging.getLogger("failover")
@@ -59,6 +64,23 @@ class _File(logging.handlers.RotatingFileHandler):
         """Write a line."""
         self._is_urgent = record.levelno >= logging.INFO
         super().emit(record)
+
+    def doRollover(self) -> None:  # noqa: N802 - overrides the standard library's method
+        """Rotate the files, or keep appending while a viewer on Windows has the log open.
+
+        The base class would shift the backups before it fails to rename the log, so each new line would discard
+        one more backup and then be lost itself.
+        """
+        if self.stream is not None:
+            self.stream.close()
+        try:
+            os.replace(self.baseFilename, self.baseFilename)  # changes nothing, but fails if the file is in use
+        except PermissionError:
+            self.stream = self._open()
+            return
+        except FileNotFoundError:
+            pass
+        super().doRollover()
 
     def flush(self) -> None:
         """Called after each line."""

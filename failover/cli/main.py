@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import io
+import sys
 from importlib import import_module
+from typing import Any
 
 import click
 
@@ -22,6 +25,13 @@ IN_MODULES = {
 
 class Commands(click.Group):
     """All of them, in the order in which people need them."""
+
+    def main(self, *args: Any, **options: Any) -> Any:
+        """Run with the arguments exactly as typed.
+
+        On Windows, Click would otherwise expand `*`, `~` and `$NAME` in them, including in keys and values.
+        """
+        return super().main(*args, windows_expand_args=False, **options)
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         """Their names."""
@@ -54,3 +64,6 @@ def _not_installed(name: str, missing: str | None) -> click.Command:
 @click.version_option(__version__, message="failover %(version)s")
 def main() -> None:
     """Keep a service running on several machines; run a witness for games; look into what failover writes."""
+    # On Windows, pipes and files use a legacy code page that cannot represent every name.
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(errors="replace")

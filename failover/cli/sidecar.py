@@ -17,7 +17,9 @@ import trio
 
 import failover
 from failover.cli.log_options import begin_log, log_options
+from failover.node.runtime.portability import decode_text
 from failover.service.sidecar.sidecar import Sidecar, SidecarOptions
+from failover.storage.scanned_files import when_free
 
 CLIENTS = {
     "godot4": "failover_client_godot4.gd",
@@ -40,16 +42,20 @@ def _settings(context: click.Context, option: click.Parameter, given: str) -> fa
         # A game answers by its own copy of the state, so it is told at once what was accepted.
         return replace(settings, timing=replace(settings.timing, notice_s=0.0))
     try:
-        return failover.Settings.from_toml(Path(given).read_text(encoding="utf-8"))
+        return failover.Settings.from_toml(decode_text(Path(given).read_bytes()))
     except (OSError, ValueError, failover.BadSettings) as error:
         raise click.BadParameter(f"{given}: {getattr(error, 'strerror', None) or error}") from None
 
 
-def _print_client(context: click.Context, _: click.Parameter, language: str | None) -> None:
-    if language is not None:
-        text = (files("failover.service.sidecar") / "clients" / CLIENTS[language]).read_text("utf-8")
-        click.echo(text, nl=False)
-        context.exit()
+def _write_client(language: str, output: Path | None) -> None:
+    source = (files("failover.service.sidecar") / "clients" / CLIENTS[language]).read_bytes()
+    if output is None:
+        click.echo(source, nl=False)
+        return
+    try:
+        output.write_bytes(source)
+    except OSError as error:
+        raise click.ClickException(f"cannot write {output}: {error.strerror}") from None
 
 
 @click.command()
@@ -90,14 +96,22 @@ def _print_client(context: click.Context, _: click.Parameter, language: str | No
 @click.option(
     "--client",
     type=click.Choice(list(CLIENTS)),
-    callback=_print_client,
-    expose_value=False,
-    is_eager=True,
-    help="Print the file by which such a game speaks with a sidecar, to be copied into the game; do nothing else.",
+    help="Print the client library for this language, to be copied into the game, and exit.",
+)
+@click.option(
+    "--output",
+    type=click.Path(dir_okay=False, path_type=Path),
+    help="With --client: write the library to this file. Redirection in Windows PowerShell would write UTF-16.",
 )
 @log_options
 def sidecar(
-    ready_file: Path | None, log_level: str, log_file: Path | None, log_json: bool, **options: Any
+    client: str | None,
+    output: Path | None,
+    ready_file: Path | None,
+    log_level: str,
+    log_file: Path | None,
+    log_json: bool,
+    **options: Any,
 ) -> None:
     """Run a member for a game in another language, on the same machine.
 
@@ -105,6 +119,11 @@ def sidecar(
     JSON. The sidecar ends with the game. Without --found, --ticket or a storage with a game, the game says what to
     open.
     """
+    if client is not None:
+        _write_client(client, output)
+        return
+    if output is not None:
+        raise click.UsageError("--output requires --client")
     begin_log(log_level, log_file, as_json=log_json)
     token = secrets.token_hex(16)
     try:
@@ -113,7 +132,7 @@ def sidecar(
         raise click.ClickException(str(error)) from None
     finally:
         if ready_file is not None:
-            ready_file.unlink(missing_ok=True)
+            when_free(partial(ready_file.unlink, missing_ok=True))
 
 
 def _tell(token: str, file: Path | None, port: int) -> None:
@@ -124,5 +143,5 @@ def _tell(token: str, file: Path | None, port: int) -> None:
         part.unlink(missing_ok=True)
         with os.fdopen(os.open(part, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", encoding="utf-8") as out:
             out.write(f"{line}\n")
-        part.replace(file)
+        when_free(partial(part.replace, file))
     click.echo(line)

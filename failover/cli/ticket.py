@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from datetime import UTC, datetime
-from typing import TextIO
+from typing import BinaryIO
 
 import click
 from rich.console import Console
@@ -14,11 +14,12 @@ from rich.text import Text
 from failover.errors import BadTicket
 from failover.ids import short
 from failover.net.tickets import TEXT_SIZE_MAX, Ticket
+from failover.node.runtime.portability import read_text, stdin_is_terminal
 
 
 @click.command()
-@click.argument("file", type=click.File("r"), required=False)
-def ticket(file: TextIO | None) -> None:
+@click.argument("file", type=click.File("rb"), required=False)
+def ticket(file: BinaryIO | None) -> None:
     """Show what a ticket holds, without its secrets.
 
     The ticket is read from FILE, from a pipe, or from a prompt that does not show it. It is never an argument:
@@ -42,11 +43,11 @@ def ticket(file: TextIO | None) -> None:
     Console().print(table)
 
 
-def _read(file: TextIO | None) -> str:
-    if file is None and sys.stdin.isatty():
+def _read(file: BinaryIO | None) -> str:
+    if file is None and stdin_is_terminal():
         return str(click.prompt("Ticket", hide_input=True))
     # A little more than the longest ticket, with its line breaks: enough to see that it is too long.
-    return (file or sys.stdin).read(4 * TEXT_SIZE_MAX)
+    return read_text(file or sys.stdin.buffer, 4 * TEXT_SIZE_MAX)
 
 
 def _when(expires_at: int) -> str:

@@ -12,16 +12,17 @@ from contextlib import contextmanager
 from datetime import datetime
 from io import TextIOWrapper
 from pathlib import Path
-from typing import TextIO
+from typing import BinaryIO
 
 import click
-import platformdirs
 import trio
 
+from failover.cli.data_folder import data_folder
 from failover.cli.witness_game import Options
 from failover.cli.witness_server import TICKETS, WitnessServer
 from failover.cli.witness_tickets import TEXT_MAX, tickets_in
 from failover.errors import BadSettings
+from failover.node.runtime.portability import decode_text, read_text, stdin_is_terminal
 from failover.settings import Settings
 
 VARIABLE = "FAILOVER_TICKETS"
@@ -41,7 +42,9 @@ def _ports(context: click.Context, option: click.Parameter, given: str | None) -
 
 @click.command()
 @click.argument("tickets", metavar="[TICKET]...", nargs=-1)
-@click.option("--tickets-from", type=click.File("r"), help="Read tickets from this file, one a line; - is a pipe.")
+@click.option(
+    "--tickets-from", type=click.File("rb"), help="Read tickets from this file, one a line; - is a pipe."
+)
 @click.option(
     "--folder",
     type=click.Path(path_type=Path, file_okay=False),
@@ -63,17 +66,17 @@ def _ports(context: click.Context, option: click.Parameter, given: str | None) -
     help="An address or name by which players reach this machine from outside; needs --ports. May be repeated.",
 )
 @click.option(
-    "--settings", "settings_file", type=click.File("r"), help="A TOML file with the settings of the games."
+    "--settings", "settings_file", type=click.File("rb"), help="A TOML file with the settings of the games."
 )
 def witness(
     tickets: tuple[str, ...],
-    tickets_from: TextIO | None,
+    tickets_from: BinaryIO | None,
     folder: Path | None,
     name: str,
     bind: str,
     ports: Sequence[int],
     addresses: tuple[str, ...],
-    settings_file: TextIO | None,
+    settings_file: BinaryIO | None,
 ) -> None:
     """Run a witness, so that games of two survive a crash.
 
@@ -101,7 +104,7 @@ def witness(
         server = WitnessServer(folder, options, _say)
     except OSError as error:
         raise click.ClickException(f"{folder}: {error.strerror or error}") from error
-    if not given and server.is_empty and sys.stdin.isatty():
+    if not given and server.is_empty and stdin_is_terminal():
         given = [str(click.prompt("Ticket", hide_input=True))]
     with _plain_output():
         _say("", f"in {folder}; tickets of more games go into {folder / TICKETS}")
@@ -134,21 +137,21 @@ class _Lines(logging.Handler):
 
 def _own_folder() -> Path:
     try:
-        return platformdirs.user_data_path("failover") / "witness"
+        return data_folder() / "witness"
     except RuntimeError:  # a user that the system does not know, and no HOME
         raise click.ClickException("this account has no home folder: set HOME, or give --folder") from None
 
 
-def _read(file: TextIO | None) -> list[str]:
+def _read(file: BinaryIO | None) -> list[str]:
     try:
-        return tickets_in(file.read(TEXT_MAX)) if file is not None else []
+        return tickets_in(read_text(file, TEXT_MAX)) if file is not None else []
     except UnicodeDecodeError as error:
         raise click.ClickException("these are no tickets: it is not even text") from error
 
 
-def _settings(file: TextIO | None) -> Settings:
+def _settings(file: BinaryIO | None) -> Settings:
     try:
-        return Settings.from_toml(file.read()) if file is not None else Settings()
+        return Settings.from_toml(decode_text(file.read())) if file is not None else Settings()
     except (BadSettings, UnicodeDecodeError) as error:
         raise click.ClickException(str(error)) from error
 

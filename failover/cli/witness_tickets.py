@@ -12,6 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from failover.net.tickets import TEXT_SIZE_MAX
+from failover.node.runtime.portability import decode_text
 
 TICKETS_MAX = 64
 """At once: in one text, or in the folder."""
@@ -61,7 +62,7 @@ class TicketFolder:
                 return
             self._seen[path] = status.st_mtime_ns
             with path.open("rb") as file:
-                text = file.read(FILE_SIZE_MAX).decode("utf-8", "replace")
+                text = decode_text(file.read(FILE_SIZE_MAX), "replace")
             self._take(text, lambda was_useful: _remove(path, was_useful=was_useful))
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import codecs
 import json
 import tomllib
 from collections.abc import Mapping
@@ -11,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 import failover
+from failover.node.runtime.portability import decode_text
 
 SIZE_MAX = 64 * 1024
 SECRET_SIZE = 32
@@ -44,7 +44,7 @@ class ClusterFile:
             BadSettings, BadAddress: with one line that says what is wrong.
         """
         try:
-            values = tomllib.loads(_text(raw))
+            values = tomllib.loads(decode_text(raw))
         except (ValueError, RecursionError) as error:
             raise failover.BadSettings(f"this is no cluster file: {error}") from None
         if unknown := sorted(values.keys() - _KNOWN):
@@ -78,12 +78,6 @@ class ClusterFile:
             f'token = "{self.token}"   # for HTTP\n'
             "\n[settings]\n# request_timeout_s = 10.0\n"
         )
-
-
-def _text(raw: bytes) -> str:
-    """What people see in their editor: Windows writes UTF-16 and marks at the beginning."""
-    is_wide = raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    return raw.decode("utf-16" if is_wide else "utf-8-sig")
 
 
 def _decoded(secret: str) -> bytes:

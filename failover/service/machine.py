@@ -13,6 +13,7 @@ from pathlib import Path
 import trio
 
 import failover
+from failover.node.runtime.portability import shutdown_signals
 from failover.node.runtime.trio_tools import open_hidden_nursery
 from failover.service import command_guard
 from failover.service.cluster_file import ClusterFile
@@ -103,9 +104,7 @@ async def _live(cluster: ClusterFile, place: Place, runner: CommandRunner | None
 
 
 async def _hear_signals(ending: trio.Event) -> None:
-    wished = [getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)]
-    heard = [each for each in wished if signal.getsignal(each) != signal.SIG_IGN]  # `nohup` has one ignored
-    with trio.open_signal_receiver(*heard) as signals:
+    with trio.open_signal_receiver(*shutdown_signals()) as signals:
         async for number in signals:
             log.info("told to end by %s", signal.Signals(number).name)
             ending.set()

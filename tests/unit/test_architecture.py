@@ -39,7 +39,12 @@ MAY_IMPORT = {
 }
 MAY_IMPORT_BESIDE_PUBLIC = {
     "machines": ("failover.machines", "failover.node.runtime.trio_tools"),
-    "service": ("failover.service", "failover.machines", "failover.node.runtime.trio_tools"),
+    "service": (
+        "failover.service",
+        "failover.machines",
+        "failover.node.runtime.portability",
+        "failover.node.runtime.trio_tools",
+    ),
 }
 # What a member takes from outside comes from its `Surroundings`, so that a simulation can give all of it.
 # The writer waits before it tries a full disk again, and whoever renames a file that a virus scanner reads; a file

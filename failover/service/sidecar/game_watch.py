@@ -7,10 +7,11 @@ import math
 import os
 import signal
 import stat
-import sys
 from contextlib import suppress
 
 import trio
+
+from failover.node.runtime.portability import shutdown_signals, stdin_is_terminal
 
 log = logging.getLogger("failover")
 
@@ -29,7 +30,7 @@ class GameWatch:
         self._changed = trio.Event()
         self._has_game = self._had_game = False
         self._has_starter = True
-        self.is_at_terminal = sys.stdin is not None and sys.stdin.isatty()
+        self.is_at_terminal = stdin_is_terminal()
         """Whether a person has started the sidecar."""
 
     def game_came(self) -> None:
@@ -85,9 +86,7 @@ class GameWatch:
 
     async def hear_signals(self, task_status: trio.TaskStatus[None]) -> None:
         """End in good order when the system asks for it, from `task_status.started` on."""
-        wished = [getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)]
-        heard = [each for each in wished if signal.getsignal(each) != signal.SIG_IGN]
-        with trio.open_signal_receiver(*heard) as signals:
+        with trio.open_signal_receiver(*shutdown_signals()) as signals:
             task_status.started()
             async for number in signals:
                 self.end(signal.Signals(number).name)

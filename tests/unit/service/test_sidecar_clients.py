@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import json
+import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -22,3 +25,33 @@ def test_each_file_is_printed_as_it_is_and_can_be_read_in_one_sitting(language):
 
 def test_every_file_can_be_had_by_its_language():
     assert {path.name for path in FOLDER.iterdir() if path.is_file()} == set(CLIENTS.values())
+
+
+def test_output_writes_the_file_without_the_shell(tmp_path):
+    result = CliRunner().invoke(sidecar, ["--client", "python", "--output", str(tmp_path / "client.py")])
+    assert (result.exit_code, result.output) == (0, "")
+    assert (tmp_path / "client.py").read_bytes() == (FOLDER / CLIENTS["python"]).read_bytes()
+
+
+def test_output_reports_a_missing_client_option_or_folder(tmp_path):
+    output = ["--output", str(tmp_path / "missing" / "client.py")]
+    assert "--output requires --client" in CliRunner().invoke(sidecar, output).output
+    assert "Error: cannot write" in CliRunner().invoke(sidecar, ["--client", "python", *output]).output
+
+
+PRINTS_SPAWN_OPTIONS = """
+const { SidecarGame } = require(process.argv[1]);
+Object.defineProperty(process, "platform", { value: process.argv[2] });
+require("node:child_process").spawn = (program, args, options) => {
+  require("node:fs").writeSync(1, JSON.stringify(options));
+  process.exit();
+};
+new SidecarGame().start([]);
+"""
+
+
+@pytest.mark.skipif(shutil.which("node") is None, reason="Node.js is not installed")
+@pytest.mark.parametrize(("platform", "detached"), [("win32", True), ("linux", False)])
+def test_node_detaches_the_sidecar_on_windows_so_that_it_can_hand_over(platform, detached):
+    command = ["node", "-e", PRINTS_SPAWN_OPTIONS, FOLDER / CLIENTS["javascript"], platform]
+    assert json.loads(subprocess.check_output(command))["detached"] is detached

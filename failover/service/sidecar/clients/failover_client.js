@@ -52,6 +52,9 @@ class SidecarGame {
   async start(args, { program = "failover", decides = false } = {}) {
     const child = require("node:child_process").spawn(program, ["sidecar", ...args], {
       stdio: ["pipe", "pipe", "inherit"],
+      // On Windows, Node.js kills an attached child when the game exits, before it can hand over.
+      detached: process.platform === "win32",
+      windowsHide: true,
     });
     const line = await new Promise((resolve, reject) => {
       const gone = () => reject(new SidecarError("Stopped", "the sidecar has ended; its standard error says why"));

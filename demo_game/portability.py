@@ -1,0 +1,35 @@
+"""Workarounds for Windows. The game uses only the library's public API, so it cannot share the library's own."""
+
+from __future__ import annotations
+
+import ctypes
+import os
+import sys
+import time
+from pathlib import Path
+
+if sys.platform == "win32":
+    import msvcrt
+
+_REPLACE_RETRIES = 25
+_RETRY_DELAY_S = 0.02
+
+
+def replace_file(source: Path, target: Path) -> None:
+    """Rename `source` to `target`. On Windows, retry briefly while a virus scanner or a reader has either open."""
+    for _ in range(_REPLACE_RETRIES if sys.platform == "win32" else 0):
+        try:
+            return os.replace(source, target)
+        except PermissionError:
+            time.sleep(_RETRY_DELAY_S)
+    return os.replace(source, target)
+
+
+def stdin_is_terminal() -> bool:
+    """Return whether a user can type on the standard input. On Windows, `isatty` is also true for NUL."""
+    if sys.stdin is None or not sys.stdin.isatty():
+        return False
+    if sys.platform == "win32" and sys.stdin is sys.__stdin__:
+        handle = ctypes.c_void_p(msvcrt.get_osfhandle(0))
+        return bool(ctypes.windll.kernel32.GetConsoleMode(handle, ctypes.byref(ctypes.c_ulong())))
+    return True

@@ -1,0 +1,56 @@
+"""Differences between operating systems that affect command-line programs: text files, terminals and signals."""
+
+from __future__ import annotations
+
+import codecs
+import ctypes
+import signal
+import sys
+from typing import BinaryIO
+
+if sys.platform == "win32":
+    import msvcrt
+
+_UTF16_MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
+
+
+def _encoding_of(start: bytes) -> str:
+    return "utf-16" if start.startswith(_UTF16_MARKS) else "utf-8-sig"
+
+
+def decode_text(raw: bytes, errors: str = "strict") -> str:
+    """Decode a file that a user saved: UTF-8, with or without a byte order mark, or UTF-16 with one.
+
+    Windows PowerShell's `>` writes UTF-16, and Notepad can write all three. The locale's code page is never used,
+    so a file means the same on every computer.
+    """
+    return raw.decode(_encoding_of(raw), errors)
+
+
+def read_text(file: BinaryIO, length_max: int) -> str:
+    """Read at most `length_max` characters, decoded like `decode_text`. Non-ASCII text may be cut earlier."""
+    raw = file.read(2 * length_max + 2)  # UTF-16 needs two bytes for each character and for the byte order mark
+    return codecs.getincrementaldecoder(_encoding_of(raw))().decode(raw)[:length_max]
+
+
+def stdin_is_terminal() -> bool:
+    """Return whether a user can type on the standard input.
+
+    `isatty` is not enough on Windows, where it is also true for the NUL device.
+    """
+    if sys.stdin is None or not sys.stdin.isatty():
+        return False
+    if sys.platform == "win32" and sys.stdin is sys.__stdin__:
+        handle = ctypes.c_void_p(msvcrt.get_osfhandle(0))
+        return bool(ctypes.windll.kernel32.GetConsoleMode(handle, ctypes.byref(ctypes.c_ulong())))
+    return True
+
+
+def shutdown_signals() -> list[signal.Signals]:
+    """Return the signals that request an orderly shutdown, except ignored ones (SIGHUP under `nohup`).
+
+    On Windows, Ctrl+Break (SIGBREAK) is the only such request that one process can send to a specific other one.
+    """
+    names = ("SIGINT", "SIGTERM", "SIGHUP", "SIGBREAK")
+    available = [getattr(signal, name) for name in names if hasattr(signal, name)]
+    return [each for each in available if signal.getsignal(each) != signal.SIG_IGN]
