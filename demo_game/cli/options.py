@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 
 import click
 
+from demo_game.portability import stdin_is_terminal
 from demo_game.rules.bots import Skill
 from demo_game.rules.land import SIZES
 from demo_game.table.table import NAME_LENGTH_MAX, TURN_S, clean
@@ -216,13 +217,11 @@ looks = _together(
 def ticket_of(text: str | None) -> str | None:
     """Find the ticket or short code: the argument, a file, the standard input, the environment, or a question."""
     if text == "-":
-        text = sys.stdin.readline()
+        text = _decode(sys.stdin.buffer.readline())
     elif text and text.startswith("@"):
-        raw = Path(text[1:]).expanduser().read_bytes()
-        is_wide = raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # as PowerShell writes it
-        text = raw.decode("utf-16" if is_wide else "utf-8-sig", "replace")
+        text = _decode(Path(text[1:]).expanduser().read_bytes())
     text = text or os.environ.get(TICKET_VARIABLE)
-    if not text and sys.stdin.isatty():
+    if not text and stdin_is_terminal():
         text = click.prompt("Ticket or short code")
     if not text or not text.strip():
         raise click.UsageError(
@@ -231,11 +230,17 @@ def ticket_of(text: str | None) -> str | None:
     return "".join(text.split())
 
 
+def _decode(raw: bytes) -> str:
+    """Decode UTF-8, or the UTF-16 that Windows PowerShell writes. An incomplete last character is dropped."""
+    is_utf16 = raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    return codecs.getincrementaldecoder("utf-16" if is_utf16 else "utf-8-sig")("replace").decode(raw)
+
+
 def log_to(path: Path | None) -> None:
     """Write what the library and the game log to this file, if there is one."""
     if path is not None:
         line = "%(asctime)s %(name)s %(levelname)s %(message)s"
-        logging.basicConfig(filename=path, level=logging.INFO, format=line)
+        logging.basicConfig(filename=path, encoding="utf-8", level=logging.INFO, format=line)
 
 
 def looks_of(options: dict[str, Any]) -> Looks:

@@ -2,7 +2,8 @@
 
 A line is flushed to the system before anything is done with what it says, so it survives the death of the process
 (not of the machine: these files are evidence for tests and for `showcase`, no storage).
-Times are of `time.monotonic`, which all processes of a machine share.
+Times come from `time.perf_counter`, which all processes of a computer share. `time.monotonic` would advance in
+steps of 15.6 ms on Windows before Python 3.13.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ class Journal(Observer):
     def write(self, kind: str, **what: object) -> None:
         """Write a record down, with its time, before returning."""
         if self._out is not None:
-            self._out.write(json.dumps({"kind": kind, "time": time.monotonic(), **what}) + "\n")
+            self._out.write(json.dumps({"kind": kind, "time": time.perf_counter(), **what}) + "\n")
             self._out.flush()
 
     def applied(self, entry: Applied) -> None:

@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from demo_game.portability import replace_file
 from demo_game.rules.coding import U16, U64, Malformed, decode_untrusted, encode
 from demo_game.table.commands import Reply
 from demo_game.table.machine import carry_out_untrusted, digest_of
@@ -96,7 +97,7 @@ class Replay:
                 out.write(MAGIC + encode(self))
                 out.flush()
                 os.fsync(out.fileno())
-            part.replace(path)
+            replace_file(part, path)
         finally:
             part.unlink(missing_ok=True)
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable
@@ -14,7 +13,7 @@ from typing import Any, TextIO, TypeVar
 
 import failover
 from demo_game.play import journal as records
-from demo_game.showcase.process_end import ask_to_end, group_flags
+from demo_game.showcase.process_end import ask_to_end, group_flags, interpreter, interpreter_environment
 from demo_game.showcase.verdict import Applied, Record, applied
 from demo_game.table.machine import Hexhold
 from demo_game.table.table import Phase, Table
@@ -22,6 +21,8 @@ from demo_game.terminal.board_text import Machine
 
 NAMES = ("Ada", "Björn", "Chloé", "Dmitri", "Eve", "Farid", "Grace", "Hana")
 T = TypeVar("T")
+_START_S_MAX = 45.0
+"""The first start is slow: Python compiles every module, and on Windows a virus scanner reads each of them."""
 
 
 class ShowFailed(Exception):
@@ -110,7 +111,7 @@ class Players:
         founder = self.records[NAMES[0]]
         ticket = self.wait_for(
             lambda: next((r["ticket"] for r in founder if r["kind"] == "ticket"), None),
-            20.0,
+            _START_S_MAX,
             "no table was opened",
             show,
         )
@@ -129,7 +130,7 @@ class Players:
         speed = ["--pace", str(self.speed.pace_s), "--linger", str(self.speed.linger_s)]
         pace = [*speed, "--heartbeat", "0.05", "--bind", "127.0.0.1", *self._looks(name)]
         files = ["--data", str(data), "--report", str(data / "report"), "--log", str(data / "log")]
-        whole = [sys.executable, "-m", "demo_game", *arguments, "--name", name, *pace, *files]
+        whole = [interpreter(), "-m", "demo_game", *arguments, "--name", name, *pace, *files]
         self._processes[name] = _Process(name, whole, data / "report", data / "errors")
         self.records[name] = []
         self.spawn(name)
@@ -168,7 +169,7 @@ class Players:
         """Kill a player's process at once; return when."""
         process = self._processes[name]
         assert process.running is not None
-        at = time.monotonic()
+        at = time.perf_counter()  # the clock of the journals
         process.running.kill()
         process.running.wait()
         process.killed = True
@@ -210,7 +211,7 @@ class Players:
 
     def look(self) -> None:
         """Read what was written since the last look, and replay it."""
-        self.looked_at = time.monotonic()
+        self.looked_at = time.perf_counter()
         for process in self._processes.values():
             if process.lines is None and process.report.exists():
                 process.lines = process.report.open(encoding="utf-8", errors="replace")
@@ -326,4 +327,4 @@ def _environment() -> dict[str, str]:
     """Return the environment of players: ours, with the folder that `demo_game` was found in."""
     root = str(Path(__file__).resolve().parents[2])
     path = os.pathsep.join(part for part in (root, os.environ.get("PYTHONPATH", "")) if part)
-    return {**os.environ, "PYTHONPATH": path, "PYTHONUNBUFFERED": "1"}
+    return {**os.environ, **interpreter_environment(), "PYTHONPATH": path, "PYTHONUNBUFFERED": "1"}

@@ -17,6 +17,7 @@ from rich.console import Console
 import failover
 from demo_game.play.player import Player
 from demo_game.play.session import INVITE_USES, Opening, at_table, table_of, until_told, wish
+from demo_game.portability import stdin_is_terminal
 from demo_game.rules import rules
 from demo_game.rules.bots import Skill
 from demo_game.rules.land import SIZES
@@ -244,5 +245,5 @@ class _Seat:
                     await self.ask(command_of(line, table_of(self.member), self.player))
                 except ValueError as error:
                     self.say(f"  {error}")
-        if not was_read and not sys.stdin.isatty():  # a service, a container, `nohup`: nobody types here
+        if not was_read and not stdin_is_terminal():  # a service, a container, `nohup`: nobody types here
             await trio.sleep_forever()

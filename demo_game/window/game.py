@@ -51,7 +51,7 @@ class Services:
     paste: Callable[[], str]
     end: Callable[[], None]
     """Close the window."""
-    clock: Callable[[], float] = time.monotonic
+    clock: Callable[[], float] = time.perf_counter
 
 
 class Game:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import json
-import os
 import time
 from collections import deque
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from demo_game.portability import replace_file
 from demo_game.rules import rules
 from demo_game.table.table import Table
 from demo_game.window.drawing.page import Page
@@ -72,7 +72,7 @@ class Probe:
         }
         beside = self._path.with_suffix(".new")
         beside.write_text(json.dumps(facts), encoding="utf-8")
-        os.replace(beside, self._path)
+        replace_file(beside, self._path)
 
 
 def _facts(game: Game, link: Link, pixels: float) -> dict[str, Any]:

@@ -16,7 +16,7 @@ from pyglet.font.base import Font
 from demo_game.window.drawing.text_order import displayed
 
 _FAMILIES = {
-    "win32": ("Segoe UI", "Arial"),
+    "win32": ("Segoe UI", "Arial", "Liberation Sans", "DejaVu Sans", "Tahoma"),  # the last three for Wine
     "darwin": ("Helvetica Neue", "Helvetica"),
 }
 _FAMILIES_ELSEWHERE = ("DejaVu Sans", "Noto Sans", "Liberation Sans", "FreeSans")
@@ -43,7 +43,11 @@ def families() -> tuple[str, ...]:
 
 @lru_cache(maxsize=1)
 def family() -> str:
-    """Return the best font that this machine has; a name of ours where it has none: pyglet then takes any."""
+    """Return the best installed font.
+
+    If none is installed, pyglet substitutes another one on Linux and macOS, but fails on Windows. That list
+    therefore ends with Tahoma, which comes with both Windows and Wine.
+    """
     return next((name for name in families() if font.have_font(name)), families()[0])
 
 

@@ -12,6 +12,8 @@ from pathlib import Path
 
 import pyglet
 
+from demo_game.portability import replace_file
+
 
 class ScreenshotRequests:
     """The folder of one window.
@@ -33,7 +35,7 @@ class ScreenshotRequests:
         for question in sorted(self._folder.glob("*.ask")):
             beside = question.with_suffix(".part.png")
             save(beside)
-            os.replace(beside, question.with_suffix(".png"))
+            replace_file(beside, question.with_suffix(".png"))
             question.unlink(missing_ok=True)
 
 

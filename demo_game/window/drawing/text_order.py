@@ -7,7 +7,11 @@ the direction (font/dwrite, DrawGlyphRun). So names in Hebrew would be backwards
 
 from __future__ import annotations
 
+import re
+import unicodedata
 from functools import lru_cache
+from itertools import groupby
+from operator import itemgetter
 
 _RIGHT_TO_LEFT = (
     (0x0590, 0x08FF),  # Hebrew, Arabic, Syriac, Thaana, N'Ko, Samaritan, Mandaic
@@ -16,6 +20,9 @@ _RIGHT_TO_LEFT = (
     (0x10800, 0x10FFF),
     (0x1E800, 0x1EFFF),
 )
+_KINDS = {"L": "L", "R": "R", "AL": "R", "EN": "N", "AN": "N"}
+"""Unicode's bidirectional classes, reduced to left-to-right, right-to-left and number. The rest are neutral."""
+_MIRRORED = str.maketrans("()[]{}<>", ")(][}{><")
 
 
 def runs_left(words: str) -> bool:
@@ -29,6 +36,35 @@ def displayed(words: str) -> str:
     if words.isascii() or not runs_left(words):
         return words
     from arabic_reshaper import reshape  # noqa: PLC0415 - most players never need it
-    from bidi import get_display  # noqa: PLC0415
 
-    return str(get_display(str(reshape(words))))
+    joined = str(reshape(words))
+    try:
+        from bidi import get_display  # noqa: PLC0415
+    except ImportError:  # python-bidi has no wheel for Windows on Arm
+        return _reorder(joined)
+    return str(get_display(joined))
+
+
+def _reorder(line: str) -> str:
+    """Approximate the Unicode bidirectional algorithm, well enough for names and chat.
+
+    The first letter sets the direction of the line. Spaces and punctuation take the direction of their neighbors
+    if those agree, and otherwise that of the line. Digits keep their order. Explicit embeddings are ignored.
+    """
+    kinds = [_KINDS.get(unicodedata.bidirectional(character), " ") for character in line]
+    base = next((kind for kind in kinds if kind in "LR"), "L")
+    directions, last = [], base
+    for kind in kinds:
+        last = kind if kind in "LR" else last
+        directions.append(last if kind == "N" else kind)  # a number belongs to the text before it
+    padded = base + "".join(directions) + base
+    resolved = re.sub(
+        r"(?<=(\S)) +(?=(\S))", lambda gap: (gap[1] if gap[1] == gap[2] else base) * len(gap[0]), padded
+    )
+    runs = []
+    for direction, group in groupby(zip(line, resolved[1:-1], strict=True), key=itemgetter(1)):
+        run = "".join(character for character, _ in group)
+        if direction == "R":
+            run = "".join(reversed(re.findall(r"\d+(?:[.,:]\d+)*|.", run.translate(_MIRRORED), re.DOTALL)))
+        runs.append(run)
+    return "".join(reversed(runs) if base == "R" else runs)

@@ -64,7 +64,7 @@ class Link:
         solo: bool = False,
         dev: bool = False,
         after: tuple[Link, ...] = (),
-        clock: Callable[[], float] = time.monotonic,
+        clock: Callable[[], float] = time.perf_counter,
     ) -> None:
         self.opening = opening
         self.error = ""

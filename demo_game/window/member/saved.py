@@ -6,7 +6,6 @@ Whatever is wrong with such a file, the game starts: what cannot be read counts 
 from __future__ import annotations
 
 import json
-import os
 import secrets
 import time
 from contextlib import suppress
@@ -15,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from demo_game.play.home_folder import has_game, home
+from demo_game.portability import replace_file
 from demo_game.rules.land import SIZES
 
 GAMES_MAX = 20
@@ -80,7 +80,7 @@ class Saved:
     def read(self, name: str) -> Any:
         """Return what is in a file of JSON; None if there is none that can be read."""
         try:
-            return json.loads((self.folder / name).read_text(encoding="utf-8"))
+            return json.loads((self.folder / name).read_bytes())  # detects a byte order mark and UTF-16
         except (OSError, ValueError):
             return None
 
@@ -90,7 +90,7 @@ class Saved:
         try:
             self.folder.mkdir(parents=True, exist_ok=True)
             beside.write_text(json.dumps(content, ensure_ascii=False, indent=1), encoding="utf-8")
-            os.replace(beside, self.folder / name)  # Windows refuses while another program reads it
+            replace_file(beside, self.folder / name)
         except OSError:
             with suppress(OSError):
                 beside.unlink()

@@ -14,6 +14,7 @@ from dataclasses import replace
 
 import pyglet
 
+from demo_game.play.ending_signals import ending_signals
 from demo_game.rules.palette import BACKGROUND
 from demo_game.showcase.display import Display
 from demo_game.showcase.figures import Figures
@@ -169,7 +170,7 @@ def run_in_windows(show: Show) -> Figures:
             pyglet.clock.schedule_interval(overview.look_around, POLL_S)
             pyglet.clock.schedule_once(overview.close_soon, 0.0 if show.record is not None else LAST_FIGURES_S)
 
-    for number in (signal.SIGINT, signal.SIGTERM):  # a second one changes nothing: the end takes seconds, not more
+    for number in ending_signals():  # a second one changes nothing: the end takes seconds, not more
         signal.signal(number, lambda *_: overview.close_soon())
     thread.start()
     pyglet.clock.schedule_interval(look, POLL_S)

@@ -5,13 +5,13 @@ Knows no pyglet. What it publishes is one frozen value, so the window may look a
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Callable
 from pathlib import Path
 from types import TracebackType
 from typing import Self
 
+from demo_game.portability import replace_file
 from demo_game.showcase.display import BANNER_S
 from demo_game.showcase.figures import Figures, RunningFigures
 from demo_game.showcase.players import Players
@@ -105,7 +105,7 @@ class WindowDisplay:
             return
         count = self._pictures[name] = self._pictures.get(name, 0) + 1
         taken = self._picture(self._players.shots(player), name)
-        os.replace(taken, into / (f"{name}.png" if count == 1 else f"{name}-{count}.png"))
+        replace_file(taken, into / (f"{name}.png" if count == 1 else f"{name}-{count}.png"))
         if name == "banner":
             self._picture(into, "director")
 

@@ -24,7 +24,7 @@ CTRL_BREAK = 1
 class Process:
     """On Windows every signal but Ctrl+Break, which needs a console, ends a process at once, with status 1."""
 
-    has_console = True
+    failure: Exception | None = None
 
     def __init__(self, *_: Any, creationflags: int = 0, **__: Any) -> None:
         self.returncode: int | None = None
@@ -35,10 +35,10 @@ class Process:
             self.returncode = 0 if number == signal.SIGTERM else -number
         elif number != CTRL_BREAK or not self._has_group:
             self.returncode = 1
-        elif self.has_console:
+        elif self.failure is None:
             self.returncode = 0
         else:
-            raise OSError(6, "The handle is invalid")
+            raise self.failure
 
     def kill(self) -> None:
         self.returncode = 1
@@ -51,12 +51,20 @@ class Process:
         return self.returncode
 
 
-@pytest.mark.parametrize(("platform", "has_console"), [("linux", True), ("win32", True), ("win32", False)])
+@pytest.mark.parametrize(
+    ("platform", "failure"),
+    [
+        ("linux", None),
+        ("win32", None),
+        ("win32", OSError(6, "The handle is invalid")),
+        ("win32", SystemError("<built-in function kill> returned a result with an exception set")),
+    ],
+)
 def test_players_that_are_asked_to_leave_have_ended_well(
-    platform: str, has_console: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    platform: str, failure: Exception | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(subprocess, "Popen", Process)
-    monkeypatch.setattr(Process, "has_console", has_console)
+    monkeypatch.setattr(Process, "failure", failure)
     monkeypatch.setattr(sys, "platform", platform)
     players = Players(tmp_path, 3, "small", time.monotonic() + 5, stop=threading.Event())
     for name in ("Ada", "Björn"):

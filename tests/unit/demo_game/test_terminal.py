@@ -21,7 +21,9 @@ SIZES = [(80, 24), (100, 30), (132, 40), (90, 25)]
 
 
 def shown(scene: Scene, width: int, height: int) -> str:
-    console = Console(record=True, width=width, height=height, file=io.StringIO(), force_terminal=True)
+    console = Console(
+        record=True, width=width, height=height, file=io.StringIO(), force_terminal=True, legacy_windows=False
+    )
     console.print(picture(scene, width, height))
     return console.export_text()
 
