@@ -1,5 +1,6 @@
 """Real sockets on loopback, port 0."""
 
+import errno
 import ipaddress
 import os
 import random
@@ -99,14 +100,14 @@ class Broken:
         self.calls += 1
         if self.calls > 3:
             raise BlockingIOError
-        raise ConnectionResetError(104, "reset")
+        raise ConnectionResetError(errno.ECONNRESET, "reset")
 
 
 def test_errors_on_receiving_do_not_end_the_loop():
     transport = UdpTransport("127.0.0.1")
     transport._recvfrom = Broken()
     assert transport.receive_nowait() is None
-    assert transport.counters == {"socket: receive ECONNRESET": 3}
+    assert transport.counters == {f"socket: receive {errno.errorcode[errno.ECONNRESET]}": 3}
     transport.close()
 
 

@@ -63,7 +63,8 @@ def test_a_second_object_in_the_same_process_is_kept_out_and_does_not_break_the_
 
 
 def test_directories_are_made_and_the_file_is_for_its_owner_alone(tmp_path):
-    path = tmp_path / "player one" / "games #2?" / "50% ö.db"
+    folder = "games #2?" if os.name == "posix" else "games #2"  # Windows does not allow "?" in names
+    path = tmp_path / "player one" / folder / "50% ö.db"
     storage = SqliteStorage(path)
     assert sorted(os.listdir(path.parent)) == [
         "50% ö.db",

@@ -80,6 +80,7 @@ def test_a_directory_is_refused(path):
     assert os.listdir(path) == []
 
 
+@pytest.mark.skipif(not hasattr(os, "mkfifo"), reason="Windows has no named pipes in the file system")
 def test_a_pipe_is_refused_and_not_waited_for(path):
     os.mkfifo(path)
     with pytest.raises(StorageCorrupt, match="not a plain file"):
