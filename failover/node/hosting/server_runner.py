@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable
 
 import trio
 
-from failover.errors import FailoverError, UsageError
+from failover.errors import FailoverError, NotHost, OutcomeUnknown, UsageError
 from failover.events import BecomeHost, StopHost
 from failover.ids import Epoch, MemberId, Term
 from failover.messages import Ask, KeyedAsk
@@ -48,6 +48,11 @@ async def propose_all(host: Host) -> None:
         await request.propose()
 
 
+def _is_expected_when_stopping(error: Exception) -> bool:
+    """Return whether the error is a normal consequence of losing the host role."""
+    return ExceptionGroup("", [error]).split((NotHost, OutcomeUnknown, ServeReturned))[1] is None
+
+
 @unbroken
 class ServerRunner:
     """One member's tenures, one after another."""
@@ -72,8 +77,8 @@ class ServerRunner:
         """Requests for a term in which this member leads and does not host yet."""
         self._failure: BaseException | None = None
         """What the server function raised, if that ends the tenure."""
-        self._failures = 0
         self._back_off_s = 0.0
+        """The backoff after the latest failure; 0 once a period as host has ended without one."""
         self._has_told_held = False
 
     # --- tenure ---
@@ -102,7 +107,7 @@ class ServerRunner:
         tenure.end()
         failure, self._failure = self._failure, None
         if failure is None:
-            self._failures = 0
+            self._back_off_s = 0.0
         self._context.events.put(StopHost(tenure.epoch, reason.value, failure))
         self._scope.cancel()
         self._intake.end()
@@ -133,12 +138,13 @@ class ServerRunner:
                 await tenure.over.wait()
             self._loop.host_stopped()
             raise
-        if error is None:
-            self._failures = 0
-        elif self.tenure is tenure:
-            if tenure.is_running():  # else the end of the tenure made it fail, and the core has yet to say so
+        if error is not None:
+            if tenure.is_running() and self._failure is None:
                 self.give_up(error)
-            await tenure.over.wait()
+            elif not _is_expected_when_stopping(error):
+                log.error("the server function raised an exception while it was being stopped", exc_info=error)
+            if self.tenure is tenure:
+                await tenure.over.wait()
         self._loop.host_stopped()
 
     def give_up(self, error: Exception) -> None:
@@ -148,8 +154,7 @@ class ServerRunner:
         self._failure = error
         # With the place where it happened: who writes a game looks at the terminal first.
         log.error("the server function failed; another member hosts next, or this one later", exc_info=error)
-        self._back_off_s = min(self._context.settings.serve_back_off_s * 2**self._failures, LAST_BACK_OFF_S)
-        self._failures += 1
+        self._back_off_s = min(2 * self._back_off_s or self._context.settings.serve_back_off_s, LAST_BACK_OFF_S)
         self._let_go()
 
     def _let_go(self) -> None:
