@@ -15,7 +15,7 @@ from failover.node.joining.group import SAID, Elsewhere, Founded, Hello, Lost, N
 from failover.node.joining.group_contact import LOOK_S, NOT_STARTED, NOTE_FOUNDING, GroupLine
 from failover.node.joining.group_start import HERE_S
 from failover.node.parts import Parts
-from failover.node.status import status_of
+from failover.node.status import members_of
 from failover.state.log_records import Depart
 from failover.storage.memory import MemoryStorage
 
@@ -110,15 +110,21 @@ class GroupMembers:
 
     async def _ticket(self, key: MemberId) -> str:
         now = self._parts.loop.clock()
-        self._tickets = {each: known for each, known in self._tickets.items() if now - known[0] < TICKET_S}
+        self._expire_tickets(now)
         if key not in self._tickets:
             ticket = Ticket.parse(await self._parts.invites.open(1, 2 * TICKET_S))
             self._tickets.setdefault(key, (now, ticket.text_within(TICKET_SIZE_MAX)))
         return self._tickets[key][1]
 
+    def _expire_tickets(self, now: float) -> None:
+        self._tickets = {each: known for each, known in self._tickets.items() if now - known[0] < TICKET_S}
+
     async def _tidy(self) -> None:
         """The host ends the membership of one that another machine has taken the place of."""
-        now, members = self._parts.loop.clock(), status_of(self._parts, None).members
+        now = self._parts.loop.clock()
+        self._expire_tickets(now)
+        with self._parts.loop.turns:
+            members = members_of(self._parts, now)
         is_here = {each.member: each.is_connected for each in members}
         self._away_since = {
             each: self._away_since.get(each, now) for each, is_connected in is_here.items() if not is_connected

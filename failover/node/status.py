@@ -125,8 +125,8 @@ def status_of(parts: Parts, epoch: Epoch | None) -> Status:
         applied_index=core.applied_index,
         durable_index=core.durable_index,
         snapshot_index=core.log.snapshot_index,
-        digest=parts.replica.digest(),
-        members=_members(parts, now),
+        digest=parts.replica.cached_digest(),
+        members=members_of(parts, now),
         left_behind=tuple(cluster_info.former) if cluster_info else (),
         failures_survived=_survivable(parts, now) if leader_role else None,
         next_hosts=core.fitness.next_hosts(membership, core.leader),
@@ -150,7 +150,8 @@ def _survivable(parts: Parts, now: float) -> int | None:
     return min((each.survivable(here) for each in memberships), default=None)
 
 
-def _members(parts: Parts, now: float) -> tuple[MemberStatus, ...]:
+def members_of(parts: Parts, now: float) -> tuple[MemberStatus, ...]:
+    """Return the status of each active member, as this member sees it."""
     core = parts.core
     hints = {**core.fitness.hints(), parts.context.me: core.fitness.hint}
     links = parts.peers.links(now)

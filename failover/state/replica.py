@@ -67,6 +67,7 @@ class Replica:
         """Whether all who went since the newest secrets only made room. Were there new ones each time, tickets
         and friends who were away would soon know none that counts."""
         self.applied_index = LogIndex(0)
+        self._cached_digest: tuple[LogIndex, bytes] | None = None
         with blaming("view", self.applied_index, self.outside):
             self.view: object = machine.view()
 
@@ -117,6 +118,12 @@ class Replica:
                 raise TypeError(f"it returned {digest!r:.80}, not 4 to {DIGEST_SIZE_MAX} bytes")
             return digest
 
+    def cached_digest(self) -> bytes:
+        """Return `digest`, computed at most once per applied index, because it may hash the whole state."""
+        if self._cached_digest is None or self._cached_digest[0] != self.applied_index:
+            self._cached_digest = (self.applied_index, self.digest())
+        return self._cached_digest[1]
+
     def knows_invite(self, invite: bytes) -> bool:
         """Whether it was not closed since it was opened."""
         return self.cluster_info is not None and invite in self.cluster_info.invites
@@ -157,7 +164,7 @@ class Replica:
         self.answered_requests.load(tables.sessions, with_replies=not self.is_witness)
         self.answered_keys.load(tables.keys)
         self.only_made_room = False  # it does not say
-        self.applied_index = index
+        self.applied_index, self._cached_digest = index, None
         self.refresh_view()
 
     def _once(

@@ -13,6 +13,7 @@ from world import AirTransport, World, host_of, in_virtual_time, until, voters
 
 import failover
 from failover.net.addresses import Address
+from failover.node import group_members
 from failover.storage.memory import MemoryStorage
 from tests.tiers import slow_after
 
@@ -160,6 +161,37 @@ async def test_a_machine_that_lost_its_disk_joins_again_and_its_old_membership_e
     await until(lambda: machines.host() and machines.names() == ["machine 0", "machine 1", "machine 2"], 60)
     await until(lambda: voters(machines.host()) == 3)
     assert machines.running[1].member.state == (b"kept",)
+
+
+async def test_an_unused_ticket_delays_the_removal_of_a_replaced_machine_only_until_it_expires(world, monkeypatch):
+    monkeypatch.setattr(group_members, "TICKET_S", 8.0)
+    machines = Machines(world, 3)
+    await machines.start_all(range(3))
+    await until(lambda: machines.host() and voters(machines.host()) == 3)
+    number, old = next(each for each in machines.running.items() if not each[1].member.is_host)
+    world.air.lose(old.address)
+    await old.close()
+
+    async def crash(*_):
+        raise failover.Unreachable("the replacement crashed after it received its ticket")
+
+    with monkeypatch.context() as patch, pytest.raises(failover.Unreachable, match="crashed"):
+        patch.setattr("failover.member.open_identity", crash)
+        machines.storages[number] = Disk()
+        await machines.start(number)
+    machines.storages[number] = Disk()
+    await machines.start(number)
+    await until(lambda: machines.host() and machines.names() == ["machine 0", "machine 1", "machine 2"])
+
+
+async def test_idle_machines_do_not_compute_digests(world, monkeypatch):
+    machines = Machines(world, 1)
+    await machines.start(0)
+    await machines.running[0].member.request(b"a move")
+    calls = []
+    monkeypatch.setattr(machines.running[0].machine, "digest", lambda: calls.append(1) or b"same")
+    await trio.sleep(3)
+    assert not calls
 
 
 async def test_all_restart_with_what_they_had(world):

@@ -95,3 +95,13 @@ async def test_a_host_that_says_it_may_go_may_go_at_that_very_moment(world, air,
             await trio.sleep(0.0002)
     air.lose(founder.address)
     await until(lambda: any(other.member.is_host for other in others))
+
+
+async def test_the_digest_is_computed_once_for_each_state(world, monkeypatch):
+    (alone,) = await world.cluster(1)
+    digest, calls = alone.machine.digest, []
+    monkeypatch.setattr(alone.machine, "digest", lambda: calls.append(1) or digest())
+    for moves in (1, 2):
+        await alone.member.request(b"a move")
+        assert {alone.member.status().digest for _ in range(10)} == {digest()}
+        assert len(calls) == moves
