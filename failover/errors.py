@@ -138,6 +138,11 @@ class MachineFailed(FailoverError):
         )
         self.method = method
         self.index = index
+        self._arguments: tuple[object, ...] = (method, index, message)
+
+    def __reduce__(self) -> tuple[object, ...]:
+        # By default, unpickling would call the constructor with the formatted message alone.
+        return type(self), self._arguments, self.__dict__
 
 
 class ApplyFailed(MachineFailed):
@@ -146,6 +151,7 @@ class ApplyFailed(MachineFailed):
     def __init__(self, index: int, message: str) -> None:
         """Say where it happened and what was raised."""
         super().__init__("apply", index, message)
+        self._arguments = (index, message)
 
 
 class MalformedBytes(FailoverError):

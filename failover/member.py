@@ -203,7 +203,7 @@ class Member(Generic[View]):
 
         Raises:
             OutcomeUnknown: no host in time; ask again.
-            UsageError: the number of uses.
+            UsageError: `uses` or `expires_s` is out of range or has the wrong type.
         """
         return await self._parts.invites.open(uses, expires_s)
 
@@ -257,8 +257,10 @@ class Member(Generic[View]):
 
         Raises:
             OutcomeUnknown: no host in time; ask again.
+            UsageError: `invite_id` is not an `Invite.id`.
         """
         self._parts.lifetime.check_open()
+        given.check_invite_id(invite_id)
         await self._parts.requests.act(CloseInvite(invite_id))
 
     @property
@@ -369,8 +371,10 @@ class Member(Generic[View]):
         Raises:
             Refused: it is no member, or the only voter.
             OutcomeUnknown: no host in time.
+            UsageError: `member` is not a member id.
         """
         self._parts.lifetime.check_open()
+        given.check_member_id(member)
         await self._parts.requests.act(Depart(member))
 
     async def leave(self) -> None:
@@ -449,7 +453,8 @@ async def open_member(
     For the whole process, `sys.setswitchinterval` is lowered to 0.1 ms (on Windows 1 ms), since the library has
     threads of its own, and what is there already is kept out of garbage collections until the block is left
     (`gc.freeze`, so that no collection costs a heartbeat); `Surroundings(tends_garbage=False)` leaves the
-    collector alone. Until then Windows has timers of 1 ms, and macOS no App Nap for this process.
+    collector alone, and so does a member in a program that calls `gc.freeze` itself. While the member is open,
+    Windows uses 1 ms timers and macOS disables App Nap for this process.
 
     Leaving the block, also by cancellation, hands over and stays a member; `leave()` ends the membership. Ctrl+C
     ends the block as cleanly, and `KeyboardInterrupt` comes out of `trio.run`, in a group where the

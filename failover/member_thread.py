@@ -80,6 +80,7 @@ class MemberThread(Generic[View]):
         self._token: trio.lowlevel.TrioToken | None = None
         self._has_begun = threading.Event()
         """Whether there is a token, or never will be."""
+        self._is_closed = False
         self._scope = trio.CancelScope()
         self._nursery: trio.Nursery | None = None
         self._to_send: deque[tuple[bytes, MemberId | Literal["host", "all"]]] = deque(maxlen=TO_SEND_MAX)
@@ -104,6 +105,9 @@ class MemberThread(Generic[View]):
         `async with`, or `await asyncio.to_thread(member.close)`: a server function that ends by way of a loop
         that stands still would never end, so there this gives up after ten seconds.
         """
+        self._is_closed = True
+        if self._thread.ident is None:
+            return  # not started; if it is started later, the thread sees the flag
         self._has_begun.wait()
         if self._token is not None:
             with suppress(trio.RunFinishedError):
@@ -151,6 +155,8 @@ class MemberThread(Generic[View]):
     async def _main(self) -> None:
         self._token = trio.lowlevel.current_trio_token()
         self._has_begun.set()
+        if self._is_closed:
+            return
         with self._scope:
             async with open_member(self._machine, **self._options) as member, trio.open_nursery() as nursery:
                 self._nursery = nursery

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from typing import SupportsFloat
 
 import trio
 
@@ -14,7 +15,7 @@ from failover.node.reads import ReadBarriers
 from failover.node.requests import Requests
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import unbroken
-from failover.state.log_records import USES_MAX, OpenInvite, OpenInviteFor
+from failover.state.log_records import LIFETIME_MAX_S, USES_MAX, OpenInvite, OpenInviteFor
 
 INVITE_SECRET_SIZE = 32
 
@@ -39,8 +40,10 @@ class Invites:
 
     async def open(self, uses: int, expires_s: float) -> str:
         """Open one and return its ticket; see `Member.invite`."""
-        if not 1 <= uses <= USES_MAX:
-            raise UsageError(f"an invite lets in 1 to {USES_MAX} members, not {uses}")
+        if not isinstance(uses, int) or not 1 <= uses <= USES_MAX:
+            raise UsageError(f"uses must be an integer from 1 to {USES_MAX}, got {uses!r}")
+        if expires_s and not (isinstance(expires_s, SupportsFloat) and 0 < expires_s <= LIFETIME_MAX_S):
+            raise UsageError(f"expires_s must be a positive number of seconds, or 0 for never, got {expires_s!r}")
         entropy = self._context.surroundings.entropy
         lifetime_s = max(1, math.ceil(expires_s)) if expires_s else 0
         asked = OpenInviteFor(entropy(INVITE_ID_SIZE), entropy(INVITE_SECRET_SIZE), uses, lifetime_s)

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import gc
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
-from contextlib import asynccontextmanager, contextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager, nullcontext
 
 import trio
 
@@ -15,6 +14,7 @@ from failover.node.group_members import GroupMembers
 from failover.node.handler import NodeHandler
 from failover.node.joining.group_contact import GroupLine
 from failover.node.parts import Parts
+from failover.node.runtime.frozen_heap import frozen_heap
 from failover.node.runtime.process_timing import punctual_timers
 from failover.node.runtime.stand_in import StandIn
 from failover.node.runtime.surroundings import system_clock
@@ -52,7 +52,8 @@ class Node:
         tasks = (lambda: self._guarded(loop.read), lambda: self._guarded(loop.keep_time), self._attend)
         scopes = [trio.CancelScope(shield=True) for _ in tasks]
         stand_in = None
-        with self._little_garbage(), punctual_timers():
+        tends_garbage = self.parts.context.surroundings.tends_garbage
+        with frozen_heap() if tends_garbage else nullcontext(), punctual_timers():
             try:
                 for scope, task in zip(scopes, tasks, strict=True):
                     self._nursery.start_soon(self._shielded, scope, task)
@@ -80,22 +81,6 @@ class Node:
         if self.parts.replica.is_witness or is_own or not isinstance(transport, UdpTransport):
             return None
         return StandIn(loop, transport, settings.serve_hang_s, self.parts.failed)
-
-    @contextmanager
-    def _little_garbage(self) -> Iterator[None]:
-        """Have the garbage collector leave alone what is there already.
-
-        It stops everything while it looks at all that lives, up to 30 ms beside busy processes. A lease has 50.
-        """
-        if not self.parts.context.surroundings.tends_garbage:
-            yield
-            return
-        gc.collect()
-        gc.freeze()
-        try:
-            yield
-        finally:
-            gc.unfreeze()
 
     # --- tasks ---
 

@@ -72,6 +72,8 @@ class Promise:
         is_under_way = self.ceiling_written_s > self.ceiling_s
         if is_under_way or asked_s <= self.ceiling_s or self.ceiling_s >= max_s:
             return False
+        if self.ceiling_written_s <= 0:  # the default of `HardState`, which no doubling would raise
+            self.ceiling_written_s = asked_s
         while self.ceiling_written_s < min(asked_s, max_s):
             self.ceiling_written_s *= 2
         self.ceiling_written_s = min(self.ceiling_written_s, max_s)

@@ -14,6 +14,7 @@ from typing import Any
 import trio
 
 from failover.errors import BadAddress, UsageError
+from failover.ids import MEMBER_ID_SIZE
 from failover.net import host_names
 from failover.state.log_records import NAME_SIZE_MAX
 from failover.state.replica import DIGEST_SIZE_MAX
@@ -22,6 +23,8 @@ from failover.state.state_machine import StateMachine, WitnessMachine
 log = logging.getLogger("failover")
 
 GIVEN_MAX = 4
+INVITE_ID_SIZE_MAX = 32
+"""The most that a log record can hold."""
 
 
 def check(
@@ -40,6 +43,18 @@ def check(
     if not isinstance(port, int):
         raise BadAddress(f"port={port!r} is no number; leave it out for any free one")
     return _check_addresses(addresses)
+
+
+def check_member_id(member: object) -> None:
+    """Raise UsageError unless this is a member id. The host would reject anything else as an unknown action."""
+    if not isinstance(member, bytes) or len(member) != MEMBER_ID_SIZE:
+        raise UsageError(f"member must be a member id of {MEMBER_ID_SIZE} bytes, got {member!r:.80}")
+
+
+def check_invite_id(invite_id: object) -> None:
+    """Raise UsageError unless this can be the id of an invite."""
+    if not isinstance(invite_id, bytes) or len(invite_id) > INVITE_ID_SIZE_MAX:
+        raise UsageError(f"invite_id must be the bytes of an `Invite.id`, got {invite_id!r:.80}")
 
 
 def _check_loop() -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 
 import pytest
@@ -100,3 +101,24 @@ async def test_an_older_host_opens_invites_as_it_always_did(world):
     assert Ticket.parse(ticket).expires_at == calendar.now + 60 + HOUR_S
     await world.open(ticket=ticket)
     assert len(host.member.status().members) == 3
+
+
+@pytest.mark.parametrize(
+    ("call", "message"),
+    [
+        (lambda member: member.invite(expires_s=math.inf), "expires_s must be .* got inf"),
+        (lambda member: member.invite(expires_s=math.nan), "expires_s must be .* got nan"),
+        (lambda member: member.invite(expires_s=-5), "expires_s must be .* got -5"),
+        (lambda member: member.invite(expires_s="60"), "expires_s must be .* got '60'"),
+        (lambda member: member.invite(uses=2.0), "uses must be an integer .* got 2.0"),
+        (lambda member: member.short_code(uses=2.0), "uses must be an integer .* got 2.0"),
+        (lambda member: member.close_invite("x"), "invite_id must be .* got 'x'"),
+        (lambda member: member.remove(member.id.hex()), "member must be .* 32 bytes"),
+        (lambda member: member.remove(member.id[:4]), "member must be .* 32 bytes"),
+    ],
+)
+async def test_an_invalid_argument_is_a_usage_error(world, call, message):
+    alone = await world.open(found=True)
+    with pytest.raises(failover.UsageError, match=message):
+        await call(alone.member)
+    assert alone.member.invites() == ()

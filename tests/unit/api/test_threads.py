@@ -67,6 +67,17 @@ def test_a_member_that_cannot_open_raises_in_the_callers_thread(tmp_path):
         failover.start_member(Ledger(), found=True, prot=7)
 
 
+def test_closing_before_starting_returns_and_makes_start_raise_closed(tmp_path):
+    member = failover.MemberThread(Ledger(), {"found": True, "bind": "127.0.0.1", "storage": tmp_path / "game.db"})
+    closing = threading.Thread(target=member.close, daemon=True)
+    closing.start()
+    closing.join(30)
+    assert not closing.is_alive()
+    with pytest.raises(failover.Closed):
+        member.start()
+    assert not list(tmp_path.iterdir())
+
+
 def test_a_hand_over_between_threads():
     with failover.start_member(Ledger(), found=True, bind="127.0.0.1") as first:
         wait_for(lambda: first.is_host)

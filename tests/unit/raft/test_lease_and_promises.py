@@ -454,3 +454,13 @@ def test_members_without_a_vote_that_are_away_are_asked_now_and_then():
         if any(isinstance(message, Heartbeat) for _, message in leader.sent):
             asked += len(leader.answer_heartbeats(B, C).take(Heartbeat, D))
     assert 3 <= asked <= 5
+
+
+@pytest.mark.timeout(30)
+def test_a_ceiling_of_zero_can_be_raised():
+    """Zero is the default of `HardState`, so a custom storage may return it."""
+    promise = Promise(0.0, restarted_at=0.0)
+    assert promise.raise_ceiling(0.075, 1.5)
+    assert promise.grant(None, 0.075, 0.0) == 0.0, "nothing is promised before the ceiling is durable"
+    promise.ceiling_is_durable()
+    assert promise.grant(None, 0.075, 0.0) == 0.075

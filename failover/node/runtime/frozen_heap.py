@@ -1,0 +1,49 @@
+"""Keeps long-lived objects out of garbage collections while members are open.
+
+A full collection stops every thread, for up to 30 ms on a busy computer, and a default lease leaves about 50.
+`gc.unfreeze` has no scope, so it must wait for the last member and must not undo the application's own freeze.
+"""
+
+from __future__ import annotations
+
+import gc
+import sys
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+
+class _Freezer:
+    """Shared by all members of the process, which may run in different threads."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._members = 0
+        self._marker: object = sys.modules
+        """An object that the library has not frozen. If it is frozen, the application called `gc.freeze`.
+
+        `gc.get_freeze_count` cannot show that: Python 3.12 moves objects to the frozen generation by itself.
+        """
+
+    @contextmanager
+    def frozen(self) -> Iterator[None]:
+        """Freeze the heap for the duration of the block, unless the application manages freezing itself."""
+        with self._lock:
+            self._members += 1
+            if not self._has_application_frozen():
+                gc.collect()
+                gc.freeze()
+                self._marker = []
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._members -= 1
+                if not self._members and not self._has_application_frozen():
+                    gc.unfreeze()
+
+    def _has_application_frozen(self) -> bool:
+        return not any(each is self._marker for each in gc.get_objects())  # which omits frozen objects
+
+
+frozen_heap = _Freezer().frozen

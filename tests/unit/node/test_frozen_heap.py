@@ -1,0 +1,46 @@
+"""A member freezes the heap while it is open, and never undoes the application's own `gc.freeze()`."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+import pytest
+
+# Freezing affects the whole process, and the test runner has frozen its own heap.
+PROGRAM = """
+import gc
+
+import failover
+from failover.machines import DictionaryMachine
+
+
+def start():
+    settings = failover.Settings(lan_discovery=False)
+    return failover.start_member(DictionaryMachine(), found=True, bind="127.0.0.1", settings=settings)
+
+
+def is_frozen():
+    return not any(each is assets for each in gc.get_objects())
+
+
+assets = []
+first, second = start(), start()
+first.close()
+assert is_frozen(), "the heap was unfrozen while a member was still open"
+second.close()
+assert not is_frozen(), "the heap stayed frozen after the last member closed"
+
+with start():
+    gc.freeze()
+assert is_frozen(), "a freeze made while the member was open was undone"
+
+start().close()
+assert is_frozen(), "a freeze made before the member opened was undone"
+"""
+
+
+@pytest.mark.slow
+def test_members_undo_only_their_own_freeze():
+    result = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, check=False)
+    assert result.returncode == 0, result.stderr.decode(errors="replace")
