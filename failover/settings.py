@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import dataclasses
-import json
 import tomllib
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field
 from typing import Any, cast
+
+import tomli_w
 
 from failover.errors import BadSettings
 from failover.net.settings import NetSettings
@@ -139,7 +140,7 @@ class Settings:
 
     def to_toml(self) -> str:
         """All settings as TOML that `from_toml` reads back to an equal value."""
-        return "\n".join(_table_lines(self, ""))
+        return tomli_w.dumps(dataclasses.asdict(self))
 
 
 def _tables(cls: type[Any]) -> dict[str, type[Any]]:
@@ -170,21 +171,3 @@ def _read_table(cls: type[Any], values: dict[str, Any], where: str) -> object:
             raise BadSettings(f"{name} = {value!r} must be {kind}")
         read[name] = value
     return cls(**read)
-
-
-def _table_lines(table: Any, path: str) -> list[str]:
-    """The options of `table`, then its tables, under their full names."""
-    tables = _tables(type(table))
-    plain = [f.name for f in fields(table) if f.name not in tables]
-    lines = [f"[{path}]"] if path else []
-    lines += [f"{name} = {_as_toml(getattr(table, name))}" for name in plain]
-    for name in tables:
-        lines += ["", *_table_lines(getattr(table, name), f"{path}.{name}" if path else name)]
-    return lines if path else [*lines, ""]
-
-
-def _as_toml(value: object) -> str:
-    """TOML's basic strings are those of JSON, but for DEL."""
-    if isinstance(value, str):
-        return json.dumps(value).replace("\x7f", "\\u007f")
-    return str(value).lower() if isinstance(value, bool) else repr(value)

@@ -91,13 +91,18 @@ class Timing:
     fitter_rest_s: float = 60.0
     """... and no sooner than so long after it became host, or last tried."""
 
+    @property
+    def lease_s(self) -> float:
+        """The lease that a heartbeat gives the host when promises are at their shortest, `promise_s`."""
+        return self.promise_s * LEASE_FRACTION - self.margin_s
+
     def __post_init__(self) -> None:
         """Refuse what cannot work."""
         for name, (least, most) in _BOUNDS.items():
             if not least <= (value := getattr(self, name)) <= most:
                 limit = "" if most == math.inf else f" and at most {most}"
                 raise BadSettings(f"{name} = {value} must be at least {least}{limit}")
-        usable_s = self.promise_s * LEASE_FRACTION - self.margin_s
+        usable_s = self.lease_s
         if not self.heartbeat_s < usable_s:
             raise BadSettings(
                 f"heartbeat_s = {self.heartbeat_s} must be below {usable_s:.4f}, which is what "

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import base64
-import json
 import tomllib
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
+
+import tomli_w
 
 import failover
 from failover.node.runtime.portability import decode_text
@@ -67,13 +68,12 @@ class ClusterFile:
 
     def text(self) -> str:
         """The file."""
-        members = "".join(f"    {json.dumps(each)},\n" for each in self.group.addresses)
+        name_and_members = tomli_w.dumps({"name": self.name, "members": self.group.addresses})
         size = f"size = {self.group.size}   # machines behind the names above\n" if self.group.size else ""
         secret = base64.b32encode(self.group.secret).decode().rstrip("=").lower()
         return (
             "# Copy this file as it is to every machine. Whoever has it can read and change everything.\n"
-            f"name = {json.dumps(self.name)}\n"
-            f"members = [\n{members}]\n{size}"
+            f"{name_and_members}{size}"
             f'secret = "{secret}"\n'
             f'token = "{self.token}"   # for HTTP\n'
             "\n[settings]\n# request_timeout_s = 10.0\n"
@@ -101,7 +101,7 @@ def _settings(table: Mapping[str, Any], environment: Mapping[str, str]) -> failo
             said = environment.get(f"{VARIABLE}{name.upper()}")
             if said is not None and not isinstance(before, dict):
                 each[name] = _value(name, said, before)
-    return failover.Settings.from_toml("\n".join(_lines(values, "")))
+    return failover.Settings.from_toml(tomli_w.dumps(values))
 
 
 def _value(name: str, said: str, before: object) -> object:
@@ -112,19 +112,3 @@ def _value(name: str, said: str, before: object) -> object:
     except ValueError:
         raise failover.BadSettings(f"{VARIABLE}{name.upper()}={said[:40]!r} must be like {before}") from None
     return float(value) if type(before) is float and type(value) is int else value
-
-
-def _lines(values: Mapping[str, Any], path: str) -> list[str]:
-    """As TOML; its texts are those of JSON."""
-    lines = [f"[{path}]"] if path else []
-    lines += [f"{name} = {_as_toml(value)}" for name, value in values.items() if not isinstance(value, dict)]
-    for name, value in values.items():
-        if isinstance(value, dict):
-            lines += _lines(value, f"{path}.{name}" if path else name)
-    return lines
-
-
-def _as_toml(value: object) -> str:
-    if isinstance(value, str):
-        return json.dumps(value).replace("\x7f", "\\u007f")
-    return str(value).lower() if isinstance(value, bool) else repr(value)

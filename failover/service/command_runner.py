@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import math
 import shlex
 import socket
 import sys
@@ -32,6 +33,8 @@ STARTS_WITHIN_S = 60.0
 """A command may not be well for so long, before it was so once."""
 STARTS_WITH_S = 0.5
 """Nothing begins in the last moments of a lease."""
+SHORT_LEASE_WARNING_S = 2.0
+"""How long the lease may stay below `STARTS_WITH_S` before a warning is logged."""
 FAILURES_MAX = 5
 """At once, one after another; then another member may try."""
 STOPPED_WITHIN_S = 2.0
@@ -81,8 +84,7 @@ class CommandRunner:
         while not self._is_ending:
             began = trio.current_time()
             self._was_unwell = False
-            while host.lease_s < STARTS_WITH_S:  # noqa: ASYNC110 - it is renewed, or this is cancelled
-                await trio.sleep(TELL_S)
+            await self._wait_for_lease(host)
             status = await self._run(host)
             if self._is_ending:
                 break
@@ -93,6 +95,20 @@ class CommandRunner:
             log.warning("%s ended (%s); it starts again in %.1f s", self.name, _words(status), pause_s)
             await trio.sleep(pause_s)
         await trio.sleep_forever()
+
+    async def _wait_for_lease(self, host: failover.Host) -> None:
+        """Wait until enough of the lease remains to start the command. Losing the lease cancels this."""
+        warn_at = trio.current_time() + SHORT_LEASE_WARNING_S
+        while host.lease_s < STARTS_WITH_S:
+            if trio.current_time() >= warn_at:
+                warn_at = math.inf
+                log.warning(
+                    "%s has not started: it needs %g s of lease, and this host has %.2f s; raise promise_s",
+                    self.name,
+                    STARTS_WITH_S,
+                    host.lease_s,
+                )
+            await trio.sleep(TELL_S)
 
     async def end(self) -> None:
         """End the command while this member still hosts, so that it has its time; it starts no more here."""
@@ -171,6 +187,18 @@ class CommandRunner:
                 self._was_unwell = True
                 self._say(f"stop {self.stop_within_s}")
                 return
+
+
+def check_lease(timing: failover.Timing) -> None:
+    """Raise BadSettings if a host with other voters would never have enough lease to start a command."""
+    if timing.lease_s <= STARTS_WITH_S:
+        lease_fraction = (timing.lease_s + timing.margin_s) / timing.promise_s
+        enough_s = (STARTS_WITH_S + timing.heartbeat_s + timing.margin_s) / lease_fraction
+        raise failover.BadSettings(
+            f"promise_s = {timing.promise_s:g} is too short to run a command: it gives a lease of "
+            f"{timing.lease_s:.2f} s, and a command needs {STARTS_WITH_S:g} s to start; "
+            f"set it to at least {math.ceil(enough_s * 100) / 100:g}"
+        )
 
 
 def _until(host: failover.Host) -> float:

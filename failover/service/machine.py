@@ -17,7 +17,7 @@ from failover.node.runtime.portability import shutdown_signals
 from failover.node.runtime.trio_tools import open_hidden_nursery
 from failover.service import command_guard
 from failover.service.cluster_file import ClusterFile
-from failover.service.command_runner import CommandRunner
+from failover.service.command_runner import CommandRunner, check_lease
 from failover.service.http.server import serve_http
 from failover.service.state import ServiceMachine
 
@@ -53,6 +53,8 @@ async def run_machine(
     Raises:
         FailoverError: it cannot go on; the words say why.
     """
+    if make_runner is not None and cluster.group.machines > 1:  # a single machine's lease never ends
+        check_lease(cluster.settings.timing)
     runner = make_runner(_told(cluster, place)) if make_runner is not None else None
     ending = trio.Event()
     async with open_hidden_nursery() as nursery:

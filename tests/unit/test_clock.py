@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import ast
+import runpy
 import sys
 import time
 from pathlib import Path
 
 import pytest
 
+from failover.node.runtime import surroundings
 from failover.node.runtime.surroundings import system_clock
+from failover.service import command_guard
 
 LIBRARY = Path(__file__).parents[2] / "failover"
 CAN_BE_SET = {
@@ -55,3 +58,14 @@ def test_the_clock_counts_suspend():
 def test_the_clock_never_goes_back():
     times = [system_clock() for _ in range(1000)]
     assert times == sorted(times)
+
+
+@pytest.mark.parametrize("platform", ["linux", "darwin"])
+def test_the_command_guard_reads_the_same_clock_as_the_member(monkeypatch, platform):
+    """Otherwise a command could outlive its lease when the computer wakes from sleep."""
+    with monkeypatch.context() as patch:
+        patch.setattr(sys, "platform", platform)
+        patch.setattr(time, "clock_gettime", lambda clock: clock, raising=False)
+        for name in ("CLOCK_BOOTTIME", "CLOCK_MONOTONIC_RAW"):
+            patch.setattr(time, name, name, raising=False)
+        assert command_guard.now() == runpy.run_path(surroundings.__file__)["system_clock"]()

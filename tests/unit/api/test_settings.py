@@ -24,6 +24,7 @@ import failover
                 ),
             )
         ),
+        failover.Settings(net=failover.NetSettings(capture="\N{GAME DIE}.pcap")),
         failover.Settings(request_timeout_s=3.5, digest_every=7, timing=failover.Timing(snapshot_entries=9_000)),
         failover.Settings(timing=failover.Timing(fitter_margin=64, fitter_dwell_s=20.0, voter_grace_s=5.0)),
     ],

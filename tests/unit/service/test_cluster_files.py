@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import sys
+
 import pytest
 from click.testing import CliRunner
 
 import failover
 from failover.cli.main import main
 from failover.service.cluster_file import ClusterFile
+from failover.service.command_runner import check_lease
 
 MEMBERS = "10.0.0.1:7700,10.0.0.2:7700,10.0.0.3:7700"
 
@@ -78,6 +81,28 @@ def test_a_mistake_is_named_in_one_line(raw, change, words):
     with pytest.raises((failover.BadSettings, failover.BadAddress)) as raised:
         ClusterFile.parse(raw.decode().replace(*change, 1).encode(), {})
     assert words in str(raised.value) and "\n" not in str(raised.value)
+
+
+def test_names_and_settings_may_contain_any_character(tmp_path):
+    file, die = tmp_path / "office.toml", "\N{GAME DIE}"
+    CliRunner().invoke(main, ["init", str(file), "--members", MEMBERS, "--name", die])
+    cluster = ClusterFile.parse(file.read_bytes() + f'[settings.net]\ncapture = "{die}"'.encode(), {})
+    assert (cluster.name, cluster.settings.net.capture) == (die, die)
+
+
+def test_a_promise_too_short_for_a_command_is_rejected_with_a_value_that_works(raw):
+    with pytest.raises(failover.BadSettings, match=r"promise_s = 0\.6 is too short .* at least 0\.78"):
+        check_lease(ClusterFile.parse(raw, {"FAILOVER_PROMISE_S": "0.6"}).settings.timing)
+    check_lease(ClusterFile.parse(raw, {"FAILOVER_PROMISE_S": "0.78"}).settings.timing)
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="`failover run` needs POSIX")
+def test_run_exits_if_its_command_could_never_start(tmp_path):
+    file = str(tmp_path / "office.toml")
+    CliRunner().invoke(main, ["init", file, "--members", "127.0.0.1:7700,127.0.0.1:7702"])
+    arguments = ["run", file, "--ephemeral", "--port", "7700", "--", "true"]
+    done = CliRunner().invoke(main, arguments, env={"FAILOVER_PROMISE_S": "0.6"})
+    assert done.exit_code == 1 and "promise_s = 0.6 is too short" in done.output
 
 
 def test_a_mistyped_variable_is_named(raw):

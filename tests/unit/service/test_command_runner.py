@@ -44,6 +44,15 @@ async def test_a_command_that_cannot_run_here_is_left_to_another_machine(caplog)
     assert sum("ended (status 3)" in line for line in caplog.messages) == 4
 
 
+async def test_a_host_whose_lease_stays_too_short_logs_why_the_command_does_not_start(autojump_clock, caplog):
+    host = FakeHost()
+    host.lease_s = 0.4
+    with trio.move_on_after(30):
+        await runner_of("pass").serve(host)
+    (warning,) = caplog.messages
+    assert "has not started" in warning and "promise_s" in warning
+
+
 async def test_a_command_that_is_not_there_is_named(capfd, caplog):
     with pytest.raises(CommandFails):
         await CommandRunner(["/no/such/program"], {}).serve(FakeHost())

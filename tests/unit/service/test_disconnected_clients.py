@@ -11,6 +11,7 @@ from http_client import Client, opened, services
 from trio.testing import memory_stream_pair, wait_all_tasks_blocked
 from world import in_virtual_time, until
 
+import failover
 from failover.service.http.connection import Connection
 from failover.service.http.messages import Refusal
 from failover.service.http.relay import relay
@@ -23,7 +24,7 @@ both_ways_to_take = pytest.mark.parametrize("method", ["GET", "POST"])
 @pytest.fixture
 async def server(world):
     """The HTTP server of a follower, so that a commit takes a round trip. The topic `mail` exists."""
-    _, follower = await services(world, 2)
+    _, follower = await services(world, 2, settings=failover.Settings.steady())
     async with opened(follower) as served:
         await served.connect().ask("PUT", "/topic", '{"topic": "mail"}')
         yield served
