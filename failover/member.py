@@ -228,8 +228,7 @@ class Member(Generic[View]):
         title = codes.check(uses, valid_s, listed)
         ticket = await self.invite(uses=uses, expires_s=valid_s + INVITE_LONGER_S)
         self._parts.lifetime.check_open()
-        invite = Ticket.parse(ticket).invite_id
-        replica = self._parts.replica
+        invite, replica = Ticket.parse(ticket).invite_id, self._parts.replica
         return self._parts.own_short_code.open(ticket, uses, valid_s, lambda: replica.knows_invite(invite), title)
 
     def relist(self, title: str) -> None:
@@ -270,8 +269,7 @@ class Member(Generic[View]):
 
     @property
     def joiners(self) -> tuple[JoinRequested, ...]:
-        """The joiners that wait for `admit` or `refuse`, the first one first; empty unless this member
-        hosts."""
+        """The joiners waiting for `admit` or `refuse`, oldest first; empty unless this member is host."""
         return self._parts.approval.waiting
 
     def admit(self, member: MemberId) -> None:
@@ -311,9 +309,8 @@ class Member(Generic[View]):
             loop.send(core.leader, AskHandOver(to))
         else:
             with loop.turns:
-                is_begun = core.hand_over(to, loop.clock())
-            if not is_begun:
-                raise NotHost("nobody else can take over now: no other voter that may host is in reach")
+                if not core.hand_over(to, loop.clock()):
+                    raise NotHost("nobody else can take over now: no other voter that may host is in reach")
         loop.kick()
 
     def loss(self) -> Loss:
