@@ -15,7 +15,8 @@ from tests.__main__ import ROOT
 
 NOT_NEEDED = ("atheris", "ruff", "mypy", "types-")
 """Tools that run beside the tests chosen here."""
-PLAY = ("demo_game", "showcase", "--plain", "--kills", "1", "--rounds", "6")
+PIP_INSTALL = ("pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile")
+SHOWCASE = ("demo_game", "showcase", "--headless", "--plain", "--kills", "1", "--rounds", "6")
 TESTS = ("pytest", "-q", "-m", "not slow and not long", "tests/unit/node/test_membership.py")
 
 
@@ -32,8 +33,11 @@ def main() -> int:
     with TemporaryDirectory() as folder:
         venv.create(folder, with_pip=True)
         python = Path(folder) / ("Scripts" if sys.platform == "win32" else "bin") / "python"
-        pip = ("pip", "install", "--quiet", "--disable-pip-version-check")
-        for command in ((*pip, *oldest([*project["dependencies"], *extras["game"], *tools])), PLAY, TESTS):
+        for command in (
+            (*PIP_INSTALL, *oldest([*project["dependencies"], *extras["game"], *tools])),
+            SHOWCASE,
+            TESTS,
+        ):
             done = subprocess.run((python, "-m", *command), cwd=ROOT, check=False)
             if done.returncode:
                 return done.returncode
