@@ -1,77 +1,98 @@
-"""`python -m tests`: style, types and the quick tests, from the quickest; stops at the first that fails.
+"""Run the linter, the type checker and one tier of tests.
 
-  python -m tests               three to six minutes; needs only what pip installed
-  python -m tests --all         then all others, too: the oldest libraries allowed, simulators,
-                                real processes, networks, windows (Linux, root)
-  python -m tests ARGUMENTS     style and types, then pytest with these: `python -m tests tests/unit -k storage`
+  python -m tests             the quick tests; needs only what pip installed
+  python -m tests --all       what CI runs: adds simulators, real processes, networks and windows (Linux, root),
+                              the oldest and newest supported versions, and Windows under Wine
+  python -m tests --long      only the tests that --all leaves out: more seeds and longer scenarios
+  python -m tests ARGUMENTS   pytest with these arguments, for example `tests/unit -k storage`
 
-Quick are the tests in tests/unit, but for those marked as slow; what takes minutes on purpose is a command of its
-own, listed in CONTRIBUTING.md.
+CONTRIBUTING.md describes the tiers.
 """
 
 from __future__ import annotations
 
 import argparse
 import os
-import signal
 import subprocess
 import sys
+import time
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
+CORES = os.cpu_count() or 1
+
 Command = tuple[str, ...]
+"""A Python module and its arguments."""
+Stage = tuple[Command, ...]
+"""Commands that run at the same time. The first prints as it goes, the others when they finish."""
 
-CHECKS: tuple[Command, ...] = (("ruff", "check", "."), ("ruff", "format", "--check", "."), ("mypy",))
-# Who fails while the machine stood still may try again (tests/real_time.py).
-PYTEST = ("pytest", "-p", "tests.real_time", "--reruns=4", "--reruns-delay=5", "--only-rerun=MachineStoodStill")
-# One more than there are cores, because some wait for a disk or a clock.
-SIDE_BY_SIDE = f"--numprocesses={(os.cpu_count() or 1) + 1}"
-QUICK_TESTS = (
-    *(*PYTEST, SIDE_BY_SIDE, "--dist=worksteal", "--durations=5", "--durations-min=5"),
-    *("-m", "not slow and not long", "tests/unit"),
+LINT: tuple[Stage, ...] = ((("ruff", "check", "."),), (("ruff", "format", "--check", "."),))
+TYPES = ("mypy",)
+QUICK = (
+    *("pytest", "-m", "not slow and not long", "tests/unit", "--hypothesis-profile=quick"),
+    *(f"--numprocesses={CORES}", "--dist=worksteal"),
 )
-FEW_EXAMPLES = "--hypothesis-profile=quick"
-INSTALLED: tuple[Command, ...] = (("tests.lowest",),)
-OTHER_TESTS: tuple[Command, ...] = (
-    (*PYTEST, SIDE_BY_SIDE, "--dist=loadgroup", "--durations=25", "-m", "slow and not long and not alone"),
-    (*PYTEST, "--durations=25", "-m", "slow and not long and alone"),
-)
+# Tests on real processes spend much of their time waiting, so these tiers use more workers than cores.
+IN_PARALLEL = (f"--numprocesses={2 * CORES}", "--dist=loadgroup", "--durations=15")
+ALL = ("pytest", "-m", "not long", *IN_PARALLEL)
+LONG = ("pytest", "-m", "long", *IN_PARALLEL)
+OTHER_ENVIRONMENTS: Stage = (("tests.wine", "--short"), ("tests.newest",), ("tests.lowest",))
 
 
-def commands(wishes: Sequence[str]) -> tuple[Command, ...]:
-    """Return what to run, in this order; a wish that cannot be met ends the program with a helpful word."""
+def stages(argv: Sequence[str]) -> tuple[Stage, ...]:
+    """Return what to run for these command-line arguments."""
     parser = argparse.ArgumentParser(
         prog="python -m tests",
-        usage="%(prog)s [--all | ARGUMENTS FOR PYTEST]",
+        usage="%(prog)s [--all | --long | ARGUMENTS FOR PYTEST]",
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,
     )
-    parser.add_argument("--all", action="store_true", help="run the tests that take longer, too")
-    options, arguments = parser.parse_known_args(wishes)
-    if options.all and arguments:
-        parser.error(f"--all runs everything; leave it out to run {' '.join(arguments)} alone")
+    tier = parser.add_mutually_exclusive_group()
+    tier.add_argument("--all", action="store_true", help="run everything that CI runs")
+    tier.add_argument("--long", action="store_true", help="run the extra seeds and long scenarios")
+    options, arguments = parser.parse_known_args(argv)
+    if arguments and (options.all or options.long):
+        parser.error(f"--all and --long run a whole tier; leave them out to run only {' '.join(arguments)}")
     if arguments and not arguments[0].startswith("-") and not (ROOT / arguments[0].split("::")[0]).exists():
-        parser.error(f"there is no {arguments[0]} to run; --help says what there is")
-    if arguments:
-        return *CHECKS, ("pytest", *arguments)
+        parser.error(f"no such file or folder: {arguments[0]}; see --help")
     if options.all:
-        return *CHECKS, QUICK_TESTS, *INSTALLED, *OTHER_TESTS
-    return *CHECKS, (*QUICK_TESTS, FEW_EXAMPLES)
+        return *LINT, (ALL, TYPES), OTHER_ENVIRONMENTS
+    if options.long:
+        return ((LONG,),)
+    return *LINT, (("pytest", *arguments) if arguments else QUICK, TYPES)
+
+
+def run(command: Command, *, is_live: bool) -> int:
+    """Run a command with this interpreter and return its exit status."""
+    environment = os.environ | {
+        "PYTHONDONTWRITEBYTECODE": "",  # hundreds of processes import the same modules
+        "PYTHONHASHSEED": os.environ.get("PYTHONHASHSEED", "0"),  # the order of sets is reproducible, too
+    }
+    title, started = " ".join(command), time.monotonic()
+    if is_live:
+        print(f"--- {title}", flush=True)
+    output = {} if is_live else {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+    done = subprocess.run([sys.executable, "-m", *command], cwd=ROOT, env=environment, check=False, **output)
+    if not is_live:
+        sys.stdout.buffer.write(f"\n--- {title} ({time.monotonic() - started:.0f} s)\n".encode() + done.stdout)
+        sys.stdout.flush()
+    return done.returncode
 
 
 def main() -> int:
-    """Run the checks with the interpreter that runs this; return the exit status of the last one run."""
-    # A shell that runs this in the background has it ignore Ctrl+C, and all that tests start would, too.
-    signal.signal(signal.SIGINT, signal.default_int_handler)
-    # Hundreds of processes import the same files: each would compile them again where none may be kept.
-    environment = os.environ | {"PYTHONDONTWRITEBYTECODE": ""}
-    for tool, *arguments in commands(sys.argv[1:]):
-        print(f"--- {tool} {' '.join(arguments)}", flush=True)
-        done = subprocess.run([sys.executable, "-m", tool, *arguments], cwd=ROOT, env=environment, check=False)
-        if done.returncode:
-            return done.returncode
+    """Run the stages in order, and stop after the first in which a command fails."""
+    started = time.monotonic()
+    for stage in stages(sys.argv[1:]):
+        with ThreadPoolExecutor() as pool:
+            running = {command: pool.submit(run, command, is_live=command is stage[0]) for command in stage}
+        failed = [" ".join(command) for command, status in running.items() if status.result()]
+        if failed:
+            print(f"--- FAILED: {'; '.join(failed)}")
+            return 1
+    print(f"--- all checks succeeded in {time.monotonic() - started:.0f} s")
     return 0
 
 

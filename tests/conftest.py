@@ -1,42 +1,80 @@
-"""Which tests are quick, and what all tests may ask for."""
+"""Assigns tests to tiers, seeds every source of randomness, and provides the fixtures that all folders share."""
 
 from __future__ import annotations
 
 import gc
+import inspect
 import os
+import random
+import signal
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 import hypothesis
 import pytest
+import trio
 
-# How long one example took says how busy the machine is, and nothing of what is tested.
-hypothesis.settings.register_profile("failover", deadline=None)
-hypothesis.settings.register_profile("quick", deadline=None, max_examples=30)
-hypothesis.settings.load_profile("failover")
+from failover import Settings
+from tests.instrumentation import RELAXED_VARIABLE, Observer, instrument, relaxed_settings_init
+from tests.lab.namespaces import NoLab, enter_private_network
+from tests.unit.api.world import in_virtual_time
+
+# Hypothesis draws the same examples in every run, unless `--hypothesis-profile=explore` asks for new ones. Its
+# deadline and its speed check would only measure how busy the computer is.
+_untimed = hypothesis.settings(deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow])
+hypothesis.settings.register_profile("default", _untimed, derandomize=True, max_examples=100)
+hypothesis.settings.register_profile("quick", _untimed, derandomize=True, max_examples=30)
+hypothesis.settings.register_profile("explore", _untimed, derandomize=False, max_examples=500, print_blob=True)
+hypothesis.settings.load_profile("default")
 
 Require = Callable[[bool, str], None]
 
 TESTS = Path(__file__).parent
-WHOLE_MACHINE = {TESTS / "lab", TESTS / "ui"}
-"""Here are bad links, and windows that are drawn without a graphics card."""
-WITHOUT_CLOCK = TESTS / "ui" / "test_pages.py"
 
 
-@pytest.hookimpl(tryfirst=True)  # before those that are not asked for are left out
+def pytest_configure() -> None:
+    """Handle Ctrl+C even in a background job, whose children would otherwise inherit that it is ignored."""
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+@pytest.hookimpl(tryfirst=True)  # before `-m` deselects by marker
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark by folder: all outside tests/unit are slow, and some need the machine for themselves."""
+    """Mark everything outside tests/unit as slow, and put the tests that ask for it on a virtual clock."""
     for item in items:
         if TESTS / "unit" not in item.path.parents:
             item.add_marker("slow")
-        if WHOLE_MACHINE.intersection(item.path.parents) and item.path != WITHOUT_CLOCK:
-            item.add_marker("alone")
+        if _asks_for_virtual_time(item) and inspect.iscoroutinefunction(item.obj):
+            item.add_marker(pytest.mark.trio(run=in_virtual_time), append=False)  # before that of `trio_mode`
+
+
+def _asks_for_virtual_time(item: pytest.Item) -> bool:
+    return any(mark.name == "virtual_time" or "run" in mark.kwargs for mark in item.iter_markers())
 
 
 def pytest_collection_finish() -> None:
     """Keep thousands of collected tests out of every garbage collection to come."""
     gc.collect()
     gc.freeze()
+
+
+@pytest.fixture(scope="session", autouse=True)
+def private_network() -> None:
+    """Give this pytest process a LAN of its own, where permitted.
+
+    Tests that run in parallel then cannot take each other's ports or discover each other's games.
+    """
+    with suppress(NoLab):
+        enter_private_network()
+
+
+@pytest.fixture(autouse=True)
+def seeded(request: pytest.FixtureRequest) -> None:
+    """Seed the global RNG and trio's scheduler from the test's name."""
+    random.seed(request.node.nodeid)
+    # trio has no public switch for this; pytest-trio uses the same two names to support Hypothesis.
+    trio._core._run._ALLOW_DETERMINISTIC_SCHEDULING = True
+    trio._core._run._r.seed(request.node.nodeid)
 
 
 @pytest.fixture(scope="session")
@@ -54,3 +92,19 @@ def require() -> Require:
         pytest.skip(reason)
 
     return check
+
+
+@pytest.fixture
+def observer(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> Observer:
+    """Instrument the Python processes that the test starts, and return what reads their status."""
+    folder = tmp_path_factory.mktemp("status")
+    for name, value in instrument(folder).items():
+        monkeypatch.setenv(name, value)
+    return Observer(folder)
+
+
+@pytest.fixture
+def relaxed_timing(observer: Observer, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Make `RELAXED` the default timing, in the test and in the Python processes that it starts."""
+    monkeypatch.setattr(Settings, "__init__", relaxed_settings_init)
+    monkeypatch.setenv(RELAXED_VARIABLE, "1")

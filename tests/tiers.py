@@ -1,4 +1,4 @@
-"""Parameters of which the first are among the quick tests, and the others run with `--all`."""
+"""Spreads the parameters of one test over the tiers."""
 
 from __future__ import annotations
 
@@ -8,9 +8,12 @@ from typing import Any
 import pytest
 
 
-def slow_after(count: int, values: Iterable[Any]) -> list[Any]:
-    """Return the values for `parametrize`; those after the first `count` are marked as slow."""
-    return [
-        value if number < count else pytest.param(value, marks=pytest.mark.slow)
-        for number, value in enumerate(values)
-    ]
+def by_tier(count: int, values: Iterable[Any]) -> list[Any]:
+    """Return values for `parametrize`: the first `count` are quick, the next `count` slow, and the rest long."""
+    marks = ((), pytest.mark.slow, pytest.mark.long)
+    return [pytest.param(value, marks=marks[min(number // count, 2)]) for number, value in enumerate(values)]
+
+
+def long(*values: Any) -> list[Any]:
+    """Return values for `parametrize` that only `python -m tests --long` runs."""
+    return [pytest.param(value, marks=pytest.mark.long) for value in values]

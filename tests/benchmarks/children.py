@@ -16,8 +16,9 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any
 
+from tests.waiting import DEADLINE_S
+
 ROOT = Path(__file__).parents[2]
-ANSWER_S = 60.0
 
 
 class ChildFailed(Exception):
@@ -66,7 +67,7 @@ class Child:
             raise ChildFailed(self._obituary(do)) from None
         return self._number
 
-    def wait(self, number: int, seconds: float = ANSWER_S) -> dict[str, Any]:
+    def wait(self, number: int, seconds: float = DEADLINE_S) -> dict[str, Any]:
         """Return the answer with this number; answers may come in any order."""
         until = time.monotonic() + seconds
         while number not in self._kept:
@@ -82,7 +83,7 @@ class Child:
             raise ChildFailed(f"{self.name}: {answer['error']}")
         return answer
 
-    def ask(self, do: str, seconds: float = ANSWER_S, **arguments: Any) -> dict[str, Any]:
+    def ask(self, do: str, seconds: float = DEADLINE_S, **arguments: Any) -> dict[str, Any]:
         """Ask and wait."""
         return self.wait(self.send(do, **arguments), seconds)
 
@@ -94,7 +95,7 @@ class Child:
         """Kill it with SIGKILL; returns the moment just before, on CLOCK_MONOTONIC."""
         moment = time.monotonic()
         os.kill(self._process.pid, signal.SIGKILL)
-        self._end(10)
+        self._end()
         return moment
 
     def signal(self, number: signal.Signals) -> float:
@@ -103,7 +104,7 @@ class Child:
         os.kill(self._process.pid, number)
         return moment
 
-    def wait_for_end(self, seconds: float = 10.0) -> tuple[int, list[str]]:
+    def wait_for_end(self, seconds: float = DEADLINE_S) -> tuple[int, list[str]]:
         """Wait until it ends by itself; returns its exit status and what it said on stderr."""
         try:
             self._end(seconds)
@@ -112,15 +113,15 @@ class Child:
         return self._process.returncode, list(self._errors)
 
     def close(self) -> None:
-        """End it, kindly for two seconds, then not."""
+        """Ask it to exit by closing its input, and kill it if it does not."""
         if self._process.stdin is not None and not self._process.stdin.closed:
             with suppress(OSError):
                 self._process.stdin.close()
         try:
-            self._end(3)
+            self._end()
         except subprocess.TimeoutExpired:
             self._process.kill()
-            self._end(10)
+            self._end()
 
     def __enter__(self) -> Child:
         return self
@@ -129,13 +130,13 @@ class Child:
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
         self._process.kill()
-        self._end(10)
+        self._end()
 
-    def _end(self, seconds: float) -> None:
+    def _end(self, seconds: float = DEADLINE_S) -> None:
         """Wait for its end, and free what belongs to it here."""
         self._process.wait(seconds)
         for reader in self._readers:
-            reader.join(5)
+            reader.join(seconds)
         for pipe in (self._process.stdin, self._process.stdout, self._process.stderr):
             if pipe is not None:
                 with suppress(OSError):

@@ -10,9 +10,9 @@ from types import TracebackType
 from typing import Any
 
 from tests.benchmarks.children import Child, ChildFailed
+from tests.waiting import DEADLINE_S
 
 WORKER = "tests.benchmarks.worker"
-READY_S = 40.0
 VOTERS_MAX = 5
 
 
@@ -43,7 +43,7 @@ class Cluster:
             options: for all of them.
         """
         self.size = size
-        self.ready_s = READY_S
+        self.ready_s = DEADLINE_S
         """How long a member may take to open; a large state over a thin line takes longer."""
         self.members: list[Child] = []
         self.ids: dict[Child, str] = {}
@@ -148,7 +148,7 @@ class Cluster:
 
         self.wait_for(look, "the cluster is not complete")
 
-    def wait_for(self, condition: Callable[[], bool], complaint: str, seconds: float = READY_S) -> None:
+    def wait_for(self, condition: Callable[[], bool], complaint: str, seconds: float = DEADLINE_S) -> None:
         """Ask again and again, for so long at most."""
         until = time.monotonic() + seconds
         while not condition():

@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 from service import TOKEN
 
+pytestmark = pytest.mark.xdist_group("browser")  # one browser for all of these tests
+
 SHOUT = "<img src=x onerror=\"document.title='broken'\"><b>bold</b>"
 
 

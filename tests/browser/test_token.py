@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import pytest
 from service import TOKEN
+
+pytestmark = pytest.mark.xdist_group("browser")  # one browser for all of these tests
 
 
 def test_a_member_that_others_reach_shows_its_page_to_who_has_the_token(browser, service):

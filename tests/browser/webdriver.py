@@ -6,7 +6,6 @@ import base64
 import json
 import os
 import subprocess
-import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterator
@@ -14,6 +13,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
+
+from tests.waiting import DEADLINE_S, wait_for
 
 ELEMENT = "element-6066-11e4-a52e-4f735466cecf"  # how the protocol calls an element
 ARGUMENTS = (
@@ -25,7 +26,6 @@ ARGUMENTS = (
     "--disable-component-update",
     "--disable-sync",
 )
-PATIENCE_S = 15.0
 
 
 class Browser:
@@ -45,7 +45,7 @@ class Browser:
             self._url + path, data, {"content-type": "application/json"}, method=method
         )
         try:
-            with urllib.request.urlopen(request, timeout=60) as response:
+            with urllib.request.urlopen(request, timeout=DEADLINE_S) as response:
                 return json.load(response)["value"]
         except urllib.error.HTTPError as error:
             raise AssertionError(json.load(error)["value"]["message"]) from None
@@ -64,10 +64,7 @@ class Browser:
 
     def until(self, what: str, condition: Callable[[], object]) -> None:
         """Wait for it."""
-        end = time.monotonic() + PATIENCE_S
-        while not condition():
-            assert time.monotonic() < end, f"waited in vain until {what}; the page says: {self.text('body')}"
-            time.sleep(0.05)
+        wait_for(condition, lambda: f"{what}; the page shows: {self.text('body')}")
 
     def until_text(self, selector: str, part: str) -> None:
         """Wait until a text is there."""
@@ -76,19 +73,23 @@ class Browser:
     def click(self, words: str, within: str = "body") -> None:
         """Press the button with these words."""
         script = (
-            "return [...document.querySelector(arguments[0]).querySelectorAll('button')]"
+            "return [...document.querySelector(arguments[0])?.querySelectorAll('button') ?? []]"
             ".find((button) => button.innerText === arguments[1] && button.checkVisibility())"
         )
-        for tries_left in (4, 3, 2, 1, 0):
+
+        def try_click() -> bool:
             element = self.run(script, within, words)
-            assert element is not None, f"no button {words!r} in {within}"
+            if element is None:
+                return False
             try:
                 self._ask("POST", f"/element/{element[ELEMENT]}/click")
-            except AssertionError as error:  # the page was drawn again between the two
-                if "stale element" not in str(error) or not tries_left:
+            except AssertionError as error:
+                if "stale element" not in str(error):
                     raise
-            else:
-                return
+                return False  # the page was redrawn between the two calls
+            return True
+
+        self.until(f"a button {words!r} in {within}", try_click)
 
     def type(self, selector: str, text: str) -> None:
         """Type into a field, in place of what is there."""

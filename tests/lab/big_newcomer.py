@@ -11,7 +11,7 @@ import json
 import sys
 import tempfile
 import time
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
 from failover.settings import Settings
@@ -41,15 +41,12 @@ class Measured:
     longest_commit_ms: float
 
 
-def measure(homes: Homes, folder: Path, megabytes: float) -> Measured:
+def measure(homes: Homes, folder: Path, megabytes: float, settings: Settings) -> Measured:
     """Four homes are needed; the fourth is the newcomer's."""
     pieces = int(megabytes * 1e6) // PIECE_SIZE
     size = pieces * PIECE_SIZE
-    settings = Settings.internet().to_toml()
-    settings = settings.replace("snapshot_bytes = ", f"snapshot_bytes = {size}  # ").replace(
-        "kept_entries = ", "kept_entries = 0  # "
-    )
-    with Cluster(3, folder, settings=settings, places=homes.places()) as cluster:
+    settings = replace(settings, timing=replace(settings.timing, snapshot_bytes=size, kept_entries=0))
+    with Cluster(3, folder, settings=settings.to_toml(), places=homes.places()) as cluster:
         host = cluster.host
         host.ask("ballast", count=pieces, size=PIECE_SIZE)
         cluster.wait_for(lambda: host.ask("status")["snapshot"] > 0, "no snapshot was taken")
@@ -59,7 +56,7 @@ def measure(homes: Homes, folder: Path, megabytes: float) -> Measured:
         term = host.ask("status")["term"]
         play = {"count": 10**6, "size": ENTRY_SIZE, "every_s": 1 / COMMITS_PER_S}
         number = host.send("commit_latency", **play, seconds=size * 8 / BITS_PER_S * 1.2 + 5)
-        cluster.ready_s = 30 + 2 * size * 8 / BITS_PER_S
+        cluster.ready_s += 2 * size * 8 / BITS_PER_S
         new = cluster.join()
         cluster.wait_for(lambda: new.ask("status")["keys"] >= pieces, "the state did not come")
         seconds = cluster.opened_s[new]
@@ -75,7 +72,7 @@ def main() -> int:
     parser.add_argument("--megabytes", type=float, default=50.0, help="of state; 50")
     megabytes = parser.parse_args().megabytes
     with Homes(*[Router.NONE] * 4) as homes, tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
-        print(json.dumps(asdict(measure(homes, Path(folder), megabytes)), indent=1))
+        print(json.dumps(asdict(measure(homes, Path(folder), megabytes, Settings.internet())), indent=1))
     return 0
 
 

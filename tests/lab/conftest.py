@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parents[2]))  # pytest's importlib mode leaves `sys.path` alone
-
+from tests.benchmarks.cluster import Cluster
+from tests.instrumentation import RELAXED
 from tests.lab.homes import Home, Homes, Router
 from tests.lab.lan import Lan
 from tests.lab.namespaces import NoLab, check_machine
@@ -46,3 +45,13 @@ def open_homes(require) -> Iterator[OpenHomes]:
                 raise
 
         yield build
+
+
+@pytest.fixture
+def play_in(open_homes, tmp_path: Path) -> Iterator[Callable[[Homes], Cluster]]:
+    """Return a function that starts one member in each place of the homes; the first creates the cluster."""
+    options = {"worker": "tests.processes.worker", "folder_": str(tmp_path), "settings": RELAXED.to_toml()}
+    with ExitStack() as stack:
+        yield lambda homes: stack.enter_context(
+            Cluster(len(homes.members), tmp_path, places=homes.places(), **options)
+        )

@@ -53,7 +53,7 @@ from tests.lab.links import Line, Way
 from tests.lab.namespaces import Namespaces, inside, ip, run, set_kernel_values
 
 LAN = "192.168.1"
-PLUGGED_IN_S = 5.0
+PLUGGED_IN_S = 60.0
 FIRST_HOST = 10
 """The last number of the address of a home's first member."""
 

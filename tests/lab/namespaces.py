@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import TypeVar
 
 T = TypeVar("T")
-COMMAND_S = 10.0
+COMMAND_S = 60.0
 _CLONE_NEWNET = 0x4000_0000
 _OWNED = re.compile(r"fo-([0-9]+)-")
 _numbers = itertools.count(1)
@@ -82,12 +82,32 @@ class Namespaces:
         self._names.clear()
 
 
+def enter_private_network() -> None:
+    """Move this thread, and all that it starts, into a new network with a loopback and one empty LAN."""
+    check_machine()
+    if ctypes.CDLL(None, use_errno=True).unshare(_CLONE_NEWNET):
+        raise NoLab(f"cannot create a network namespace: {os.strerror(ctypes.get_errno())}")
+    commands = (
+        "link set lo up",
+        "link add eth0 type veth peer name switch",
+        "link set eth0 addrgenmode none",
+        "link set switch addrgenmode none",
+        "link set switch up",
+        "address add 10.76.0.1/24 broadcast + dev eth0",
+        "link set eth0 up",
+        "route add default dev eth0",
+    )
+    run("ip", "-batch", "-", text="\n".join(commands))
+
+
 def remove_orphans() -> None:
     """Remove what processes that are gone have left."""
     for path in Path("/run/netns").glob("fo-*"):
         owner = _OWNED.match(path.name)
         if owner is not None and not Path("/proc", owner[1]).exists():
-            subprocess.run(["ip", "netns", "delete", path.name], capture_output=True, timeout=10, check=False)
+            subprocess.run(
+                ["ip", "netns", "delete", path.name], capture_output=True, timeout=COMMAND_S, check=False
+            )
 
 
 def ip(namespace: str, *lines: str) -> None:

@@ -9,7 +9,7 @@ import pytest
 
 from tests.benchmarks.children import Child
 from tests.benchmarks.cluster import Cluster
-from tests.guarantee import guarantee
+from tests.instrumentation import RELAXED
 from tests.processes.watching import check_exactly_once, events_of, wait_for_event
 
 WORKER = "tests.processes.worker"
@@ -19,7 +19,9 @@ WORKER = "tests.processes.worker"
 def cluster(lan, tmp_path) -> Iterator[Cluster]:
     """A member in each namespace; all are killed before the network is taken apart."""
     places = iter({"prefix": lan.inside(number), "bind": address} for number, address in enumerate(lan.addresses))
-    with Cluster(3, tmp_path, worker=WORKER, folder_=str(tmp_path), places=places) as cluster:
+    with Cluster(
+        3, tmp_path, worker=WORKER, folder_=str(tmp_path), places=places, settings=RELAXED.to_toml()
+    ) as cluster:
         yield cluster
 
 
@@ -36,33 +38,31 @@ def boot_time() -> float:
 def check_the_others_go_on(cluster: Cluster, host: Child, cut_at: float) -> Child:
     """One of the others hosts, and began only when the old host had heard of its end; returns the new host."""
     others = [child for child in cluster.members if child is not host]
-    cluster.wait_for(lambda: any(child.ask("look")["is_host"] for child in others), "the others have no host", 10)
+    cluster.wait_for(lambda: any(child.ask("look")["is_host"] for child in others), "the others have no host")
     new_host = next(child for child in others if child.ask("look")["is_host"])
     for child in others:
         assert child.ask("request", body=f"meanwhile {child.name}")["reply"] == "1"
     stopped, began = heard_after(host, "StopHost", cut_at), heard_after(new_host, "BecomeHost", cut_at)
-    guarantee(stopped < began, f"two hosts for {(stopped - began) * 1e3:.1f} ms")
+    assert stopped < began, f"two hosts for {(stopped - began) * 1e3:.1f} ms"
     return new_host
 
 
-@pytest.mark.parametrize("attempt", range(3))
-def test_a_host_that_is_cut_off_stops_before_another_begins(lan, cluster, tmp_path, attempt):
+def test_a_host_that_is_cut_off_stops_before_another_begins(lan, cluster, tmp_path):
     host = cluster.host
     place = cluster.members.index(host)
     assert host.ask("commit", body="before")["reply"] == "1"
-    time.sleep(0.011 * attempt)  # at another place between two heartbeats
     cut_at = boot_time()
     lan.cut(place)
     try:
         new_host = check_the_others_go_on(cluster, host, cut_at)
         assert host.ask("commit", body="cut off")["refused"] == "NotHost"
         assert host.ask("request", body="cut off, asking", within_s=1.0)["refused"] == "NotHost"
-        wait_for_event(cluster, host, "QuorumLost", 5)
+        wait_for_event(host, "QuorumLost")
         assert not host.ask("look")["is_host"]
         term = new_host.ask("status")["term"]
     finally:
         lan.mend(place)
-    cluster.wait_for(lambda: host.ask("status")["host"] is not None, "it does not follow", 10)
+    cluster.wait_for(lambda: host.ask("status")["host"] is not None, "it does not follow")
     cluster.wait_until_complete()
     if (now := new_host.ask("status")["term"]) != term:
         told = {child.name: [e for e in events_of(child) if e["at"] > cut_at] for child in cluster.members}
@@ -71,7 +71,7 @@ def test_a_host_that_is_cut_off_stops_before_another_begins(lan, cluster, tmp_pa
     assert host.ask("request", body="after")["reply"] == "1"
     assert check_exactly_once(cluster, tmp_path) == 3
     done = [body for body in new_host.ask("counts")["counts"] if body.startswith("cut off")]
-    guarantee(not done, f"refused, and done: {done}")
+    assert not done, f"refused, and done: {done}"
 
 
 def test_a_host_that_nobody_hears_stops_before_another_begins(lan, cluster, tmp_path):
@@ -94,7 +94,7 @@ def test_a_follower_that_is_cut_off_changes_nothing(lan, cluster, tmp_path):
     lan.cut(place)
     try:
         asked = follower.send("request", body="cut off")
-        wait_for_event(cluster, follower, "QuorumLost", 5)
+        wait_for_event(follower, "QuorumLost")
         assert host.ask("commit", body="meanwhile")["reply"] == "1"
     finally:
         lan.mend(place)

@@ -10,12 +10,10 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from tests.lab.namespaces import run
+from tests.waiting import DEADLINE_S, wait_for
 
 ROOT = Path(__file__).parents[2]
-SAID_WITHIN_S = 40.0
 MEMBER = """
 import json, sys, threading, trio, failover
 from tests.unit.node.tally import Tally
@@ -48,28 +46,20 @@ def member(lan: Any, place: int, **options: Any) -> Iterator[Any]:
         yield next_line
     finally:
         process.terminate()
-        process.wait(10)
+        process.wait(DEADLINE_S)
         process.stdout.close()
 
 
-def until(next_line: Any, condition: Any) -> None:
-    for _ in range(int(SAID_WITHIN_S / 0.2)):
-        if condition(next_line()):
-            return
-    raise AssertionError(f"not within {SAID_WITHIN_S:g} s")
-
-
-@pytest.mark.timeout(150)
 def test_a_code_read_aloud_lets_in_and_members_that_both_moved_find_each_other(lan, tmp_path):
     files = [str(tmp_path / f"{number}.db") for number in (0, 1)]
     with member(lan, 0, storage=files[0], found=True, name="Ada", gives_code=True) as ada:
         code = ada()["code"]
         with member(lan, 1, storage=files[1], ticket=code, name="Bob") as bob:
             assert bob()["open"]
-            until(bob, lambda said: said.get("sees") == 2 and said["voters"] == 2)
+            wait_for(lambda: bob() == {"sees": 2, "voters": 2}, "two voters")
     for place in (0, 1):
         run("ip", "-n", lan.namespaces[place], "addr", "flush", "dev", "eth0")
         run("ip", "-n", lan.namespaces[place], "addr", "add", f"10.77.0.{101 + place}/24", "dev", "eth0")
     with member(lan, 0, storage=files[0]) as ada, member(lan, 1, storage=files[1]) as bob:
         for each in (ada, bob):
-            until(each, lambda said: said.get("sees") == 2)
+            wait_for(lambda read=each: read().get("sees") == 2, "the members to find each other")

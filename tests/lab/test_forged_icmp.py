@@ -11,6 +11,7 @@ import pytest
 from failover.net.sockets import UdpTransport
 from tests.lab.namespaces import call_inside, udp_socket
 from tests.lab.wireguard import checksum
+from tests.waiting import DEADLINE_S
 
 ICMP_UNREACHABLE, FRAGMENTATION_NEEDED = 3, 4
 FORGED_MTU = 576
@@ -50,7 +51,10 @@ def fragments_made(namespace: str) -> int:
 def test_a_forged_icmp_too_big_changes_nothing(lan, bind):
     """Also where one socket serves both families, as those of members do."""
     victim, peer, attacker = lan.namespaces
-    with udp_socket(peer, lan.addresses[1]) as receiver, udp_socket(victim, lan.addresses[0]) as ordinary:
+    with (
+        udp_socket(peer, lan.addresses[1], timeout_s=DEADLINE_S) as receiver,
+        udp_socket(victim, lan.addresses[0]) as ordinary,
+    ):
         target = receiver.getsockname()
         ours = call_inside(victim, lambda: UdpTransport(bind))
         for source in (ordinary.getsockname(), (lan.addresses[0], ours.address.port)):

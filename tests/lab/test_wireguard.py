@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import socket
 import struct
 import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack
+from random import Random
 
 import pytest
 
@@ -16,8 +16,9 @@ from failover.net.crypto import noise
 from tests.lab import wireguard
 from tests.lab.namespaces import NoLab, check_machine, inside
 from tests.lab.wireguard import COOKIE, DATA, INITIATION, RESPONSE, SIZES, Tunnel, WireGuardGo
+from tests.waiting import DEADLINE_S
 
-OURS, PSK = os.urandom(32), os.urandom(32)
+OURS, PSK = Random(1).randbytes(32), Random(2).randbytes(32)
 ICMP, UDP = 1, 17
 BURST, BURSTS_MAX = 400, 50
 
@@ -73,7 +74,7 @@ def test_we_initiate_and_a_ping_goes_through_the_tunnel_and_back(go):
 
 
 def test_wireguard_go_initiates_and_a_ping_goes_through_the_tunnel_and_back(go):
-    command = [*inside(go.namespace), "ping", "-c", "1", "-W", "5", wireguard.HERE]
+    command = [*inside(go.namespace), "ping", "-c", "1", "-W", "60", wireguard.HERE]
     if shutil.which("ping") is None:  # a UDP packet does as well, but nobody there waits for its answer
         command = [*inside(go.namespace), "bash", "-c", f"echo hello > /dev/udp/{wireguard.HERE}/9"]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL) as pinging:
@@ -82,7 +83,7 @@ def test_wireguard_go_initiates_and_a_ping_goes_through_the_tunnel_and_back(go):
         assert asked[116:132] == wireguard.mac1(noise.public_key(OURS), asked[:116])
         responder = noise.Responder(static=OURS, prologue=wireguard.PROLOGUE, message=asked[8:116])
         assert responder.initiator_static == go.static and len(responder.payload) == 12
-        message, keys = responder.respond(ephemeral=os.urandom(32), psk=PSK, payload=b"")
+        message, keys = responder.respond(ephemeral=Random(3).randbytes(32), psk=PSK, payload=b"")
         (remote_index,) = struct.unpack_from("<I", asked, 4)
         go.send(wireguard.with_macs(go.static, struct.pack("<III", RESPONSE, 9, remote_index) + message))
         tunnel = Tunnel(keys.responder_sends, keys.initiator_sends, remote_index)
@@ -93,7 +94,7 @@ def test_wireguard_go_initiates_and_a_ping_goes_through_the_tunnel_and_back(go):
             go.send(tunnel.seal(wireguard.ip_packet(ICMP, answer)))
         else:
             assert packet.protocol == UDP and packet.content.endswith(b"hello\n")
-        assert pinging.wait(10) == 0
+        assert pinging.wait(DEADLINE_S) == 0
 
 
 def test_a_wrong_preshared_key_completes_nothing(go):
@@ -116,7 +117,9 @@ def test_a_wrong_mac1_gets_nothing(go):
 def cookie_under_load(go: WireGuardGo) -> bytes:
     """Flood it until it answers our own initiation with a cookie."""
     garbage = [
-        wireguard.with_macs(go.static, struct.pack("<II", INITIATION, 1000 + number) + os.urandom(108))
+        wireguard.with_macs(
+            go.static, struct.pack("<II", INITIATION, 1000 + number) + Random(number).randbytes(108)
+        )
         for number in range(BURST)
     ]
     go.socket.settimeout(0.05)
@@ -154,7 +157,7 @@ def test_its_cookie_under_load_is_read_and_mac2_lets_us_in(go):
     cookie = cookie_under_load(go)
     while not asked_with_a_wrong_cookie(go, 11):  # the machine was busy elsewhere for a second
         cookie = cookie_under_load(go)
-    go.socket.settimeout(3.0)
+    go.socket.settimeout(DEADLINE_S)
     started, body = wireguard.initiation(OURS, go.static, 12)
     go.send(wireguard.with_macs(go.static, body, cookie))
     tunnel = complete(started, go.receive(RESPONSE), 12)

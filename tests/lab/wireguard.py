@@ -27,7 +27,6 @@ SIZES = {INITIATION: 148, RESPONSE: 92, COOKIE: 64}
 PORT = 51820
 HERE, THERE = "10.99.0.1", "10.99.0.2"
 """Inside the tunnel: ours, and wireguard-go's."""
-UAPI_S = 5.0
 
 
 def timestamp() -> bytes:
@@ -187,13 +186,13 @@ class WireGuardGo:
     def ask(self, question: str) -> dict[str, str]:
         """Through its own socket, in its own plain text; of doubled names the last counts."""
         path = Path("/var/run/wireguard", f"{self.interface}.sock")
-        until = time.monotonic() + UAPI_S
+        until = time.monotonic() + COMMAND_S
         while not path.exists():
             if self._process.poll() is not None or time.monotonic() > until:
                 raise RuntimeError("wireguard-go does not start: it needs /dev/net/tun and root")
             time.sleep(0.01)
         with socket.socket(socket.AF_UNIX) as talk:
-            talk.settimeout(UAPI_S)
+            talk.settimeout(COMMAND_S)
             talk.connect(str(path))
             talk.sendall(question.encode() + b"\n")
             answer = b""

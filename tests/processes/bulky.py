@@ -6,12 +6,10 @@ import hashlib
 import json
 import random
 import sys
-import time
 from collections.abc import Iterable, Iterator
 from typing import Any
 
 import failover
-from failover.state.replica import Replica
 from tests.processes.worker import Worker, main
 
 BLOCK = 65_536
@@ -22,6 +20,7 @@ class Bulky:
 
     def __init__(self) -> None:
         self.blocks: list[bytes] = []
+        self.restores = 0
         self.counts: dict[str, int] = {}
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
@@ -44,6 +43,7 @@ class Bulky:
 
     def restore(self, chunks: Iterable[bytes]) -> None:
         """Takes one chunk at a time, as a state machine with a large state should."""
+        self.restores += 1
         held, self.blocks, self.counts, head_size = bytearray(), [], {}, -1
         for chunk in chunks:
             held += chunk
@@ -62,29 +62,19 @@ class Bulky:
 
 
 class BulkyWorker(Worker):
-    """The same worker with that machine; it notes how long it takes to be restored."""
+    """The test worker, with `Bulky` as its state machine."""
 
     def __init__(self, options: dict[str, Any]) -> None:
         super().__init__(options)
         self.machine = Bulky()  # type: ignore[assignment]
-        self.restored: list[tuple[float, float]] = []
-        restore = Replica.restore
-
-        def noting(replica: Replica, *arguments: Any) -> None:
-            began = time.monotonic()
-            restore(replica, *arguments)
-            self.restored.append((began, time.monotonic()))
-
-        Replica.restore = noting  # type: ignore[method-assign]
 
     async def do_restored(self) -> dict[str, Any]:
-        """When the state was restored, from and to; how many blocks it has; how slow its snapshots are."""
+        """Report the number of restores, the number of blocks and the index of the last snapshot."""
         assert self.member is not None
         return {
-            "restored": self.restored,
+            "restores": self.machine.restores,
             "blocks": len(self.machine.blocks),  # type: ignore[attr-defined]
             "snapshot": self.member.status().snapshot_index,
-            "slow_ms": self.member.status().slow_snapshot_ms,
         }
 
 

@@ -27,8 +27,8 @@ import click
 
 from tests.benchmarks.children import Child
 from tests.benchmarks.cluster import Cluster
+from tests.processes.stalls import SLEEP_S, Sleeper, Stall, stolen_here
 from tests.processes.watching import events_of
-from tests.real_time import SLEEP_S, Sleeper, Stall, stolen_here
 
 BESIDE = ("nothing", "busy", "window", "game")
 WHERE = ("task", "serve", "apply", "digest")

@@ -1,8 +1,7 @@
-"""Makes `tests` importable, and gives clusters of real processes that end with the test."""
+"""Provides clusters of real processes that end with the test."""
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -10,9 +9,9 @@ from typing import Any
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parents[2]))  # pytest's importlib mode leaves `sys.path` alone
-
+from failover import Settings
 from tests.benchmarks.cluster import Cluster
+from tests.instrumentation import RELAXED
 
 WORKER = "tests.processes.worker"
 OpenCluster = Callable[..., Cluster]
@@ -23,7 +22,8 @@ def open_cluster(tmp_path: Path) -> Iterator[OpenCluster]:
     """Return a function that starts members on SQLite; all of them are killed when the test ends."""
     with ExitStack() as stack:
 
-        def start(size: int, **options: Any) -> Cluster:
-            return stack.enter_context(Cluster(size, tmp_path, worker=WORKER, folder_=str(tmp_path), **options))
+        def start(size: int, settings: Settings = RELAXED, **options: Any) -> Cluster:
+            options |= {"worker": WORKER, "folder_": str(tmp_path), "settings": settings.to_toml()}
+            return stack.enter_context(Cluster(size, tmp_path, **options))
 
         yield start

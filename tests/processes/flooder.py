@@ -8,9 +8,9 @@ what came back.
 from __future__ import annotations
 
 import json
-import os
 import random
 import socket
+import subprocess
 import sys
 import time
 from typing import Any
@@ -18,7 +18,10 @@ from typing import Any
 from failover.ids import MemberId
 from failover.net.crypto import handshake
 from failover.net.tickets import Ticket
+from tests.benchmarks.children import ROOT
+from tests.benchmarks.cluster import Cluster
 from tests.benchmarks.parentage import die_with_parent
+from tests.waiting import DEADLINE_S
 
 DIFFERENT = 2_000
 """Datagrams made for each target; then they begin anew. Who answers with cookies remembers none of them."""
@@ -41,7 +44,7 @@ def flood(options: dict[str, Any]) -> dict[str, Any]:
     """Send; returns counts and the seconds that it took."""
     rate, seconds = min(options["rate"], RATE_MAX), min(options["seconds"], SECONDS_MAX)
     ticket = options.get("ticket")
-    entry_key = Ticket.parse(ticket).entry_key if ticket else os.urandom(32)
+    entry_key = Ticket.parse(ticket).entry_key if ticket else bytes(32)
     targets = [
         (("127.0.0.1", port), initiations(MemberId(bytes.fromhex(member)), entry_key))
         for member, port in options["targets"].items()
@@ -50,7 +53,6 @@ def flood(options: dict[str, Any]) -> dict[str, Any]:
         sender.bind((SOURCE, 0))
         sender.setblocking(False)
         sent, answers, answered_bytes = 0, 0, 0
-        longest_pause_s = 0.0
         began = time.monotonic()
         while (passed := time.monotonic() - began) < seconds:
             for number in range(sent, min(int(passed * rate), sent + rate // 10)):
@@ -59,16 +61,13 @@ def flood(options: dict[str, Any]) -> dict[str, Any]:
                 sent += 1
             while (size := received(sender)) is not None:
                 answers, answered_bytes = answers + 1, answered_bytes + size
-            ready = time.monotonic()
             time.sleep(STEP_S)
-            longest_pause_s = max(longest_pause_s, time.monotonic() - ready)
         took = time.monotonic() - began
     return {
         "sent": sent,
         "answers": answers,
         "answered_bytes": answered_bytes,
         "took": took,
-        "longest_pause_s": longest_pause_s,
     }
 
 
@@ -78,6 +77,15 @@ def received(sender: socket.socket) -> int | None:
         return len(sender.recv(2048))
     except BlockingIOError:
         return None
+
+
+def flood_cluster(cluster: Cluster, ticket: str | None, *, rate: int, seconds: float) -> dict[str, Any]:
+    """Flood every member of a cluster from another process; return what `flood` returned there."""
+    ports = {cluster.ids[child]: child.ask("status")["port"] for child in cluster.members}
+    options = {"targets": ports, "ticket": ticket, "rate": rate, "seconds": seconds}
+    command = [sys.executable, "-m", "tests.processes.flooder", json.dumps(options)]
+    done = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, timeout=seconds + DEADLINE_S, check=True)
+    return json.loads(done.stdout)
 
 
 def main() -> int:

@@ -6,14 +6,12 @@ import os
 import subprocess
 import sys
 import threading
-import time
-from collections.abc import Callable
 from pathlib import Path
 
-from tests.benchmarks.children import ROOT, ChildFailed
+from tests.benchmarks.children import ROOT
+from tests.waiting import DEADLINE_S, wait_for
 
 COMMAND = [sys.executable, "-c", "from failover.cli.main import main; main()", "witness"]
-SAYS_S = 20.0
 
 
 class KeeperProcess:
@@ -48,13 +46,9 @@ class KeeperProcess:
         for line in self._process.stdout:
             self.lines.append(line.rstrip("\n"))
 
-    def wait_for(self, text: str, times: int = 1, seconds: float = SAYS_S) -> None:
-        """Wait until so many of its lines hold the text."""
-        wait_until(
-            lambda: sum(text in line for line in self.lines) >= times,
-            lambda: f"it did not say {text!r} {times} times: {self.lines}",
-            seconds,
-        )
+    def wait_for(self, text: str) -> None:
+        """Wait for a line of output that contains `text`."""
+        wait_for(lambda: any(text in line for line in self.lines), lambda: f"{text!r} in {self.lines}")
 
     def kill(self) -> None:
         """With SIGKILL."""
@@ -66,10 +60,10 @@ class KeeperProcess:
         self._process.terminate()
         return self.wait_for_end()
 
-    def wait_for_end(self, seconds: float = SAYS_S) -> int:
+    def wait_for_end(self) -> int:
         """Wait until it has ended; returns its exit status."""
-        status = self._process.wait(seconds)
-        self._reader.join(5)
+        status = self._process.wait(DEADLINE_S)
+        self._reader.join(DEADLINE_S)
         return status
 
     def __enter__(self) -> KeeperProcess:
@@ -80,12 +74,3 @@ class KeeperProcess:
         self.wait_for_end()
         assert self._process.stdout is not None
         self._process.stdout.close()
-
-
-def wait_until(condition: Callable[[], bool], complaint: Callable[[], str], seconds: float = SAYS_S) -> None:
-    """Ask again and again, for so long at most."""
-    until = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > until:
-            raise ChildFailed(complaint())
-        time.sleep(0.02)

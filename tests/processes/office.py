@@ -7,9 +7,15 @@ import signal
 import socket
 import subprocess
 import sys
-import time
+import urllib.error
+import urllib.request
 from pathlib import Path
 from typing import Any
+
+from click.testing import CliRunner
+
+from failover.cli.main import main
+from tests.waiting import DEADLINE_S, wait_for
 
 FAILOVER = (sys.executable, "-c", "from failover.cli.main import main; main()")
 MACHINES = ("ann", "ben", "cleo")
@@ -25,9 +31,10 @@ class Office:
         self.do("init", self.file, "--members", ",".join(f"127.0.0.1:{port}" for port in self.ports.values()))
 
     def do(self, *arguments: str) -> str:
-        done = subprocess.run([*FAILOVER, *arguments], capture_output=True, text=True, check=False)
-        assert done.returncode == 0, done.stderr
-        return done.stdout
+        """Run a client command in this process, which saves starting an interpreter for each."""
+        result = CliRunner().invoke(main, arguments, catch_exceptions=False)
+        assert result.exit_code == 0, result.output
+        return result.stdout
 
     def ask(self, name: str, command: str, *arguments: str) -> str:
         return self.do(command, self.file, "--at", f"127.0.0.1:{self.ports[name] + 1}", *arguments)
@@ -43,24 +50,36 @@ class Office:
         for name in names:
             self.running[name].send_signal(by)
         for name in names:
-            assert self.running.pop(name).wait(20) == (0 if by == signal.SIGTERM else -by)
+            assert self.running.pop(name).wait(DEADLINE_S) == (0 if by == signal.SIGTERM else -by)
 
-    def status(self, name: str) -> dict[str, Any]:
-        return json.loads(self.ask(name, "status", "--json"))
+    def status(self, name: str) -> dict[str, Any] | None:
+        """Return a member's status, or None while it is still starting."""
+        try:
+            with urllib.request.urlopen(f"http://127.0.0.1:{self.ports[name] + 1}/status") as response:
+                return json.load(response)
+        except OSError as error:
+            if isinstance(error, urllib.error.HTTPError):
+                error.close()
+            return None
 
     def until_all_are_here(self) -> str:
-        """Return who hosts, once every running member knows it and has its vote."""
-        until = time.monotonic() + 60
-        while time.monotonic() < until:
-            try:
-                told = [self.status(name) for name in self.running]
-            except AssertionError:  # one does not answer yet
-                continue
-            hosts = {each["host"] for each in told}
-            names = {each["member"]: each["name"] for each in told[0]["members"]}
-            if len(hosts) == 1 and None not in hosts and sorted(names.values()) == sorted(MACHINES):
-                return names[hosts.pop()]
-        raise AssertionError("they do not find each other")
+        """Return the host's name, once all members agree on it and the cluster would survive a failure."""
+
+        def host() -> str | None:
+            statuses = [self.status(name) for name in self.running]
+            if None in statuses or len({each["host"] for each in statuses}) != 1:
+                return None
+            for name, status in zip(self.running, statuses, strict=True):
+                names = sorted(each["name"] for each in status["members"])
+                if (
+                    status["host"] == status["member"]
+                    and status["failures_survived"]
+                    and names == sorted(MACHINES)
+                ):
+                    return name
+            return None
+
+        return wait_for(host, "the members to form a complete cluster")
 
 
 def free_ports() -> list[int]:

@@ -10,6 +10,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from tests.waiting import DEADLINE_S
+
 
 class Programs:
     """Several of them, and what they print, line by line, with the number of the one that did."""
@@ -39,11 +41,19 @@ class Programs:
                 self.printed.put((number, line.strip()))
 
     def wait_for(self, condition: Callable[[int, str], bool]) -> tuple[int, str]:
-        until = time.monotonic() + 60
+        until = time.monotonic() + DEADLINE_S
         while True:
+            assert time.monotonic() < until, "timed out waiting for a matching line"
             number, line = self.printed.get(timeout=max(0.01, until - time.monotonic()))
             if condition(number, line):
                 return number, line
+
+    def kill(self, pid: int) -> list[int]:
+        """Kill the program with this process id; return the numbers of the programs that still run."""
+        (program,) = (each for each in self.running.values() if each.pid == pid)
+        program.kill()
+        program.wait()
+        return [number for number, each in self.running.items() if each.poll() is None]
 
     def close(self) -> None:
         for program in self.running.values():

@@ -14,21 +14,23 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.request
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 import click
 
+from tests.lab.namespaces import call_inside
 from tests.processes.torture.ground import Ground
+from tests.waiting import DEADLINE_S, wait_for
 
 ROOT = Path(__file__).parents[2]
 FAILOVER = (sys.executable, "-c", "from failover.cli.main import main; main()")
 PORT = 7700
-AGAIN_WITHIN_S = 20.0
 STALL_S = 1.0
 REST_S = 4.0
-"""Between two faults, with everything mended: whoever is back has caught up."""
+"""How long to watch for a restart of the command after a stall."""
 FAULTS = ("kill", "stop", "cable", "term", "kill command")
 
 
@@ -80,13 +82,27 @@ class Machines:
 
     def wait_for_service(self, after: float) -> float:
         """Return when one began after that moment; it must."""
-        until = time.monotonic() + AGAIN_WITHIN_S
-        while time.monotonic() < until:
-            began = [run.began for run in self.runs() if run.began > after]
-            if began:
-                return min(began)
-            time.sleep(0.05)
-        raise AssertionError(f"nothing runs for {AGAIN_WITHIN_S:g} s")
+        return min(wait_for(lambda: [run.began for run in self.runs() if run.began > after], "the command to run"))
+
+    def wait_until_healthy(self) -> None:
+        """Wait until the cluster would survive a failure, and the command is running on its host."""
+
+        def status() -> dict[str, Any]:
+            try:
+                with urllib.request.urlopen(f"http://127.0.0.1:{PORT + 1}/status", timeout=DEADLINE_S) as response:
+                    return json.load(response)
+            except OSError:  # still starting
+                return {}
+
+        def is_healthy() -> bool:
+            statuses = [call_inside(name, status) for name in self.ground.namespaces]
+            if not all(statuses) or len({(each["host"], each["term"]) for each in statuses}) != 1:
+                return False
+            now = time.clock_gettime(time.CLOCK_BOOTTIME)
+            is_running = any(run.epoch == statuses[0]["term"] and run.ended > now - 1 for run in self.runs())
+            return is_running and any(each["failures_survived"] for each in statuses)
+
+        wait_for(is_healthy, "a healthy cluster")
 
     def host(self) -> int:
         """The machine on which the newest one runs."""
@@ -103,7 +119,7 @@ class Machines:
             process.send_signal(signal.SIGCONT)
             process.terminate()
         for process in self.running.values():
-            process.wait(20)
+            process.wait(DEADLINE_S)
 
 
 def family(process: int) -> list[int]:
@@ -133,15 +149,13 @@ def strike(machines: Machines, fault: str) -> tuple[float, float]:
             os.kill(family(process.pid)[2], signal.SIGKILL)  # the child of the guard, a child of the member
     again = machines.wait_for_service(began)
     if fault == "stop":
-        time.sleep(max(0.0, began + 10 - time.clock_gettime(time.CLOCK_BOOTTIME)))
         process.send_signal(signal.SIGCONT)
     elif fault == "cable":
-        time.sleep(3)
         machines.ground.plug_in(number)
     elif fault != "kill command":
-        process.wait(30)
+        process.wait(DEADLINE_S)
         machines.start(number)
-    time.sleep(REST_S)
+    machines.wait_until_healthy()
     return began, again
 
 
@@ -169,17 +183,17 @@ def judge(machines: Machines) -> list[str]:
     return found
 
 
-def run(faults: list[str], idle_s: float = 0.0) -> dict[str, Any]:
+def run(faults: list[str], idle_s: float = 0.0, *, with_stall: bool = True) -> dict[str, Any]:
     """Strike again and again; return how long nothing ran each time, and what was wrong."""
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder, Ground(3, Path(folder)) as ground:
         machines = Machines(ground, Path(folder))
         try:
             for number in range(3):
                 machines.start(number)
-            machines.wait_for_service(0.0)
-            time.sleep(REST_S + idle_s)
+            machines.wait_until_healthy()
+            time.sleep(idle_s)
             moved = len({each.epoch for each in machines.runs()}) - 1
-            moved += stall(machines)
+            moved += with_stall and stall(machines)
             gaps: dict[str, list[float]] = {}
             for fault in faults:
                 began, again = strike(machines, fault)

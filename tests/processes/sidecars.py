@@ -12,11 +12,15 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+from tests.waiting import DEADLINE_S
+
 FAILOVER = (sys.executable, "-W", "error", "-c", "from failover.cli.main import main; main()")
-ENVIRONMENT = {**os.environ, "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
-"""In which games of other languages find the command `failover`."""
-PATIENCE_S = 30.0
 Message = dict[str, Any]
+
+
+def game_environment() -> dict[str, str]:
+    """Return an environment in which games in other languages find the `failover` command."""
+    return {**os.environ, "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
 
 
 class Sidecar:
@@ -45,7 +49,7 @@ class Sidecar:
 
     def wait(self) -> tuple[int, str]:
         """Its exit status, and what it has written on the standard error."""
-        words = self.process.communicate(timeout=PATIENCE_S)[1]
+        words = self.process.communicate(timeout=DEADLINE_S)[1]
         return self.process.returncode, words
 
     def close(self) -> None:
@@ -63,7 +67,7 @@ class Game:
     """What it hears is kept in `heard`, in order."""
 
     def __init__(self, port: int) -> None:
-        self._socket = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_S)
+        self._socket = socket.create_connection(("127.0.0.1", port), timeout=DEADLINE_S)
         self._file = self._socket.makefile("rwb")
         self.heard: list[Message] = []
         self._last = 100

@@ -1,6 +1,6 @@
 """Players of docs/examples/street: copies of the game in any of its languages, each with its sidecar.
 
-Each walks by itself, and says of every step how long it took, by the game's own clock.
+Each is a bot that prints the number of every step it makes.
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ import signal
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
@@ -22,7 +21,8 @@ from typing import Any
 from urllib.parse import urlencode
 
 from tests.browser.webdriver import Browser, open_browser
-from tests.processes.sidecars import ENVIRONMENT, Sidecar
+from tests.processes.sidecars import Sidecar, game_environment
+from tests.waiting import wait_for
 
 ROOT = Path(__file__).parents[2]
 GAMES, CLIENTS = ROOT / "docs/examples/street", ROOT / "failover/service/sidecar/clients"
@@ -33,7 +33,6 @@ COMMANDS = {
     "godot3": ("stdbuf", "-oL", "godot3-server", "--path", "godot3"),
 }
 NAMES = ("ada", "ben", "cyn")
-PATIENCE_S = 40.0
 
 
 class Player:
@@ -61,27 +60,18 @@ class Player:
             lambda: next(filter(None, (re.fullmatch(pattern, each) for each in self.lines()[since:])), None)
         )
 
-    def walk_on(self, steps: int = 20) -> None:
+    def walk_on(self, steps: int = 5) -> None:
         """Wait until it has made so many more."""
         wanted = len(self.steps()) + steps
         self.wait(lambda: len(self.steps()) >= wanted)
 
     def wait(self, condition: Callable[[], Any]) -> Any:
         """Return what it comes to."""
-        until = time.monotonic() + PATIENCE_S
-        while not (value := condition()):
-            assert time.monotonic() < until, f"{self.name} said: {self.lines()[-5:]}"
-            time.sleep(0.02)
-        return value
+        return wait_for(condition, lambda: f"{self.name}, whose last lines are {self.lines()[-5:]}")
 
     def steps(self) -> list[int]:
         """The numbers of the steps that were accepted."""
         return [int(match[1]) for match in (re.match(r"step (\d+),", line) for line in self.lines()) if match]
-
-    def longest_ms(self, since: int) -> int:
-        """What the slowest answer has taken."""
-        found = (re.search(r", (\d+) ms$", line) for line in self.lines()[since:])
-        return max(int(match[1]) for match in found if match)
 
 
 class Program(Player):
@@ -93,7 +83,7 @@ class Program(Player):
         command = [*COMMANDS[language], *arguments, f"--name={name}", f"--storage={folder / name}.db", "--bot"]
         pipe = subprocess.PIPE
         self._process = subprocess.Popen(
-            command, cwd=folder, env=ENVIRONMENT, stdin=pipe, stdout=pipe, text=True, start_new_session=True
+            command, cwd=folder, env=game_environment(), stdin=pipe, stdout=pipe, text=True, start_new_session=True
         )
         self._reader = threading.Thread(target=self._read)
         self._reader.start()

@@ -5,12 +5,12 @@ from __future__ import annotations
 import json
 import signal
 import subprocess
-import time
 import urllib.request
 
 import pytest
 
 from tests.processes.office import FAILOVER, MACHINES, Office
+from tests.waiting import wait_for
 
 
 @pytest.fixture
@@ -42,9 +42,7 @@ def test_an_administrator_s_day(office):
     assert office.ask(host, "get", "without the host") == "2"
 
     office.ask("ann", "hand-over", host)
-    deadline = time.monotonic() + 10
-    while office.until_all_are_here() != host and time.monotonic() < deadline:
-        time.sleep(0.1)
+    wait_for(lambda: office.until_all_are_here() == host, f"{host} to host again")
     assert host in next(line for line in office.ask("ann", "status").splitlines() if " host " in line)
 
     office.stop(*MACHINES)

@@ -22,7 +22,7 @@ def last_words(path: Path, folder: Path) -> str:
     """What a member says that cannot open this file."""
     options = {"name": "copy", "bind": "127.0.0.1", "storage": str(path), "folder_": str(folder)}
     with Child(WORKER, options) as child:
-        status, said = child.wait_for_end(20)
+        status, said = child.wait_for_end()
     assert status == 1 and len(said) == 1, said
     return said[0]
 
@@ -54,7 +54,7 @@ def with_a_backup(cluster) -> tuple[Child, bytes]:
 
 def check_found_out(cluster, victim: Child, folder: Path) -> None:
     """It has stopped with the reason, took part in nothing, and its file refuses from now on."""
-    stopped = wait_for_event(cluster, victim, "Stopped", 20)
+    stopped = wait_for_event(victim, "Stopped")
     assert stopped["error"].startswith("StorageCopied(")
     heard = {event["kind"] for event in events_of(victim)}
     assert heard <= {"QuorumLost", "Stopped"}, "it took part in something"
@@ -99,6 +99,7 @@ def test_a_backup_put_back_is_stopped_by_those_who_play(open_cluster, tmp_path):
     check_exactly_once(cluster, tmp_path)
 
 
+@pytest.mark.long  # tests/unit/api/test_copies.py has it in virtual time
 def test_a_backup_put_back_is_stopped_when_everybody_was_killed_since(open_cluster, tmp_path):
     """It comes back first: what the others know of it is on their disks."""
     cluster = open_cluster(3)

@@ -10,6 +10,7 @@ import pytest
 from tests.benchmarks.children import Child, ChildFailed
 from tests.processes.conftest import WORKER
 from tests.processes.watching import check_exactly_once
+from tests.tiers import long
 
 STATEMENTS = (2, 6, 11, 16, 21)
 """A transaction has three or more; opening has about seven of them. `unit/storage` tries all of a storage's."""
@@ -21,7 +22,7 @@ def killed(folder: Path, statement: int, **options: object) -> bool:
     asked = {"name": "crashing", "bind": "127.0.0.1", "storage": str(path), "folder_": str(folder)}
     with Child(WORKER, asked | options | {"dies_at": statement}) as child:
         try:
-            child.wait(0, 20)
+            child.wait(0)
         except ChildFailed:
             return True
     return False
@@ -35,7 +36,7 @@ def opened_again(tmp_path: Path) -> Iterator[object]:
         path = tmp_path / "crashing.db"
         asked = {"name": "crashing", "bind": "127.0.0.1", "storage": str(path), "folder_": str(tmp_path)}
         children.append(Child(WORKER, asked | options))
-        children[-1].wait(0, 20)
+        children[-1].wait(0)
         return children[-1]
 
     yield start
@@ -55,7 +56,7 @@ def test_founding_goes_on_wherever_it_was_cut_off(tmp_path, opened_again):
     assert died >= 3, "it opened before it died: this test tests little"
 
 
-@pytest.mark.parametrize("statement", STATEMENTS[2:4])
+@pytest.mark.parametrize("statement", [STATEMENTS[2], *long(STATEMENTS[3])])
 def test_joining_goes_on_wherever_it_was_cut_off(open_cluster, tmp_path, opened_again, statement):
     cluster = open_cluster(2)
     ticket = cluster.members[0].ask("invite", uses=1)["ticket"]

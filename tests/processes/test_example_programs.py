@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import re
 import socket
 import subprocess
 import sys
-import time
-import urllib.error
 import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -16,6 +15,9 @@ from pathlib import Path
 import pytest
 
 from tests.processes.programs import Programs
+from tests.waiting import DEADLINE_S, wait_for
+
+pytestmark = pytest.mark.usefixtures("relaxed_timing")
 
 ROOT = Path(__file__).parents[2]
 EXAMPLES = ROOT / "docs" / "examples"
@@ -41,7 +43,7 @@ def local(source: Path, folder: Path, *replaced: tuple[str, str]) -> Path:
     return script
 
 
-def test_a_counter_counts_on_when_the_host_is_killed(tmp_path):
+def test_a_counter_counts_on_when_the_host_is_killed(tmp_path, observer):
     script = local(
         EXAMPLES / "counter.py", tmp_path, ("found=ticket is None", 'found=ticket is None, bind="127.0.0.1"')
     )
@@ -50,12 +52,13 @@ def test_a_counter_counts_on_when_the_host_is_killed(tmp_path):
         _, ticket = counters.wait_for(lambda number, line: line.startswith("failover1-"))
         counters.start(str(tmp_path / "b.db"), ticket)
         counters.start(str(tmp_path / "c.db"), ticket)
-        _, before = counters.wait_for(lambda number, line: number == 2 and int(line) > 12)
+        observer.wait_for_host()
+        _, before = counters.wait_for(lambda number, line: number == 2)
         counters.running[0].kill()
-        counters.wait_for(lambda number, line: number == 1 and int(line) > int(before) + 3)
+        counters.wait_for(lambda number, line: number == 1 and int(line) > int(before) + 6)
 
 
-def test_a_quiz_keeps_its_points_when_the_host_is_killed(tmp_path):
+def test_a_quiz_keeps_its_points_when_the_host_is_killed(tmp_path, observer):
     script = local(EXAMPLES / "quiz.py", tmp_path, ('"name": name,', '"name": name, "bind": "127.0.0.1",'))
     with programs(script) as quiz:
         quiz.start("ada")
@@ -63,7 +66,7 @@ def test_a_quiz_keeps_its_points_when_the_host_is_killed(tmp_path):
         quiz.start("ben", ticket)
         quiz.start("cyn", ticket)
         quiz.wait_for(lambda number, line: number == 2 and "7 * 8" in line)
-        time.sleep(3)  # until all three have a vote
+        observer.wait_for_host()
         quiz.type(1, "56")
         quiz.wait_for(lambda number, line: number == 2 and "{'ben': 1} Which planet" in line)
         quiz.running[0].kill()
@@ -82,29 +85,26 @@ def free_ports(count: int, kind: socket.SocketKind) -> list[int]:
     return ports
 
 
-def test_a_page_is_served_by_one_of_three_and_counts_on(tmp_path, monkeypatch):
+def test_a_page_is_served_by_one_of_three_and_counts_on(tmp_path, monkeypatch, observer):
     monkeypatch.chdir(tmp_path)
     ports, [page] = free_ports(3, socket.SOCK_DGRAM), free_ports(1, socket.SOCK_STREAM)
     changes = [(f"127.0.0.1:{7701 + number}", f"127.0.0.1:{port}") for number, port in enumerate(ports)]
     script = local(EXAMPLES / "service.py", tmp_path, *changes, ("PAGE_PORT = 8080", f"PAGE_PORT = {page}"))
 
+    def try_visit() -> int | None:
+        with suppress(OSError), urllib.request.urlopen(f"http://127.0.0.1:{page}") as response:
+            return int(re.fullmatch(r"You are visitor (\d+)\.\n", response.read().decode())[1])
+        return None
+
     def visit() -> int:
-        until = time.monotonic() + 30
-        while time.monotonic() < until:
-            with (
-                suppress(urllib.error.URLError, OSError),
-                urllib.request.urlopen(f"http://127.0.0.1:{page}") as got,
-            ):
-                return int(re.fullmatch(r"You are visitor (\d+)\.\n", got.read().decode())[1])
-            time.sleep(0.1)
-        raise AssertionError("nobody serves the page")
+        return wait_for(try_visit, "a member to serve the page")
 
     with programs(script) as service:
         for port in ports:
             service.start(str(port))
         first, _ = service.wait_for(lambda number, line: line == "this one serves the page")
         assert [visit(), visit()] == [1, 2]
-        time.sleep(3)  # until all three have a vote
+        observer.wait_for_host()
         service.running[first].kill()
         second, _ = service.wait_for(lambda number, line: line == "this one serves the page")
         assert second != first
@@ -132,8 +132,8 @@ def coins(line: str, name: str) -> int:
     return int((re.search(rf"'{name}', (\d+)", line) or [0, -1])[1])
 
 
-def test_an_arena_goes_on_when_the_host_is_killed(tmp_path, monkeypatch):
-    monkeypatch.setenv("PYTHONPATH", f"{EXAMPLES / 'arena'}:{ROOT}")
+def test_an_arena_goes_on_when_the_host_is_killed(tmp_path, monkeypatch, observer):
+    monkeypatch.setenv("PYTHONPATH", str(EXAMPLES / "arena"), prepend=os.pathsep)
     script = tmp_path / "player.py"
     script.write_text(PLAYER, encoding="utf-8")
     with programs(script) as arena:
@@ -142,11 +142,9 @@ def test_an_arena_goes_on_when_the_host_is_killed(tmp_path, monkeypatch):
         arena.start("ben", ticket)
         arena.start("cyn", ticket)
         arena.wait_for(lambda number, line: number == 1 and -1 not in (coins(line, "ada"), coins(line, "cyn")))
-        time.sleep(3)  # until all three have a vote
+        observer.wait_for_host()
         arena.running[0].kill()
-        killed = time.monotonic()
         _, line = arena.wait_for(lambda number, line: number == 1 and "ada" not in line and "cyn" in line)
-        assert time.monotonic() - killed < 5
         had = coins(line, "ben") + coins(line, "cyn")
         arena.wait_for(lambda number, line: number == 2 and coins(line, "ben") + coins(line, "cyn") != had)
 
@@ -160,16 +158,12 @@ def test_the_arena_has_a_window(window):
         pytest.skip(f"needs {', '.join(missing())}")
     display = Display()
     try:
-        environment = {**display.environment(), "PYTHONPATH": str(ROOT), "SDL_AUDIODRIVER": "dummy"}
+        environment = {**display.environment(), "SDL_AUDIODRIVER": "dummy"}
         program = subprocess.Popen(
             [sys.executable, f"{window}.py", "ada"], cwd=EXAMPLES / "arena", env=environment
         )
-        until = time.monotonic() + 30
-        while "Arena: ada" not in display.run("wmctrl", "-l"):
-            assert time.monotonic() < until and program.poll() is None
-            time.sleep(0.1)
-        time.sleep(1)
+        wait_for(lambda: "Arena: ada" in display.run("wmctrl", "-l"), "the window")
         display.run("wmctrl", "-c", "Arena: ada")
-        assert program.wait(timeout=20) == 0
+        assert program.wait(timeout=DEADLINE_S) == 0
     finally:
         display.close()

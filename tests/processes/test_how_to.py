@@ -10,6 +10,9 @@ from pathlib import Path
 import pytest
 
 from tests.processes.programs import Programs
+from tests.waiting import DEADLINE_S
+
+pytestmark = pytest.mark.usefixtures("relaxed_timing")
 
 HOW_TO = Path(__file__).parents[2] / "docs" / "how-to"
 
@@ -28,7 +31,7 @@ def run_example(page: str, folder: Path, *replaced: tuple[str, str]) -> str:
     script = folder / "example.py"
     script.write_text(example, encoding="utf-8")
     command = [sys.executable, "-W", "error", str(script)]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=DEADLINE_S, check=False)
     assert done.returncode == 0, done.stderr
     assert done.stderr == ""
     return done.stdout
@@ -75,17 +78,13 @@ def test_three_programs_count_over_tcp_and_go_on_when_the_host_is_killed(tmp_pat
         programs.close()
 
 
-def test_asyncio_programs_count_on_when_the_host_is_told_to_end(tmp_path):
+def test_asyncio_programs_count_on_when_the_host_is_told_to_end(tmp_path, observer):
     script = tmp_path / "counter.py"
     script.write_text(examples("use-asyncio.md")[0], encoding="utf-8")
-    programs, told = Programs(script), set()
+    programs = Programs(script)
 
     def counts(by: int):
-        def is_it(number: int, line: str) -> bool:
-            told.add(line)
-            return number == by and line.isdecimal()
-
-        return is_it
+        return lambda number, line: number == by and line.isdecimal()
 
     try:
         programs.start(str(tmp_path / "ada.db"))
@@ -93,13 +92,14 @@ def test_asyncio_programs_count_on_when_the_host_is_told_to_end(tmp_path):
         for number, name in enumerate(("ben", "cyn"), 1):
             programs.start(str(tmp_path / f"{name}.db"), ticket)
             programs.wait_for(counts(number))  # the ticket names only Ada: both must be in before she ends
+        observer.wait_for_host()
         programs.running[0].terminate()
-        assert programs.running[0].wait(60) == 0
-        for other in (1, 2) * 10:
+        assert programs.running[0].wait(DEADLINE_S) == 0
+        programs.wait_for(lambda number, line: line in ("ben hosts", "cyn hosts"))
+        for other in (1, 2) * 3:
             programs.wait_for(counts(other))
     finally:
         programs.close()
-    assert told & {"ben hosts", "cyn hosts"}
 
 
 def run_block(page: str, number: int, folder: Path) -> list[str]:
@@ -107,7 +107,11 @@ def run_block(page: str, number: int, folder: Path) -> list[str]:
     script = folder / f"block{number}.py"
     script.write_text(examples(page)[number], encoding="utf-8")
     done = subprocess.run(
-        [sys.executable, "-W", "error", str(script)], capture_output=True, text=True, timeout=60, check=False
+        [sys.executable, "-W", "error", str(script)],
+        capture_output=True,
+        text=True,
+        timeout=DEADLINE_S,
+        check=False,
     )
     assert (done.returncode, done.stderr) == (0, ""), done.stderr
     return done.stdout.splitlines()

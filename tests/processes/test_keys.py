@@ -5,23 +5,25 @@ from __future__ import annotations
 import random
 import time
 
+from failover import Settings
 from tests.processes.watching import wait_until_equal
 
-ROUNDS = 5
+ROUNDS = 3
 
 
 def test_a_requester_that_is_killed_asks_again_with_its_key_and_nothing_is_done_twice(open_cluster):
     """At every moment between asking and hearing, and once in a while the host dies with it."""
-    cluster = open_cluster(3)
+    cluster = open_cluster(3, Settings())
     dice = random.Random(1)
     heard: dict[str, str] = {}
     for kill in range(1, ROUNDS + 1):
-        asker = next(child for child in cluster.members if child is not cluster.host)
+        host = cluster.host
+        asker = next(child for child in cluster.members if child is not host)
         keys = {f"{asker.name} {kill:02} {number}": asker for number in range(5)}
         for key in keys:
             asker.send("request_with_key", body=f"do {key}", key=f"{kill:02} {key}")
         time.sleep(dice.choice((0.0, 0.0, 0.001, 0.002, 0.005, 0.02)))
-        dead = [asker, cluster.host] if kill % 3 == 0 else [asker]
+        dead = [asker, host] if kill % 3 == 0 else [asker]
         for child in dead:
             child.kill()
         back = [cluster.bring_back(child) for child in dead]
@@ -38,7 +40,7 @@ def test_a_requester_that_is_killed_asks_again_with_its_key_and_nothing_is_done_
 
 
 def test_a_key_is_refused_for_another_body_after_all_were_killed(open_cluster):
-    cluster = open_cluster(3)
+    cluster = open_cluster(3, Settings())
     asker = cluster.others[0]
     assert asker.ask("request_with_key", body="buy", key="1")["reply"] == "1"
     dead = list(cluster.members)

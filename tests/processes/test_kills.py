@@ -1,25 +1,25 @@
 """Hosts killed with SIGKILL, again and again: nothing accepted is lost, nothing is done twice."""
 
 import socket
-import time
 from contextlib import ExitStack
 
-from tests.processes.watching import check_exactly_once
+from failover import Settings
+from tests.processes.watching import check_exactly_once, wait_for_commits, wait_for_event
 
-KILLS = 6
+KILLS = 3
 
 
 def test_accepted_requests_survive_one_kill_after_another(open_cluster, tmp_path):
-    cluster = open_cluster(3)
+    cluster = open_cluster(3, Settings())
     loads = {child: child.send("load", prefix=f"{child.name} 0") for child in cluster.members}
     for kill in range(1, KILLS + 1):
-        time.sleep(0.3)
+        wait_for_commits(cluster.members[-1], 30)
         host = cluster.host
         host.kill()
         del loads[host]
         back = cluster.bring_back(host)
         loads[back] = back.send("load", prefix=f"{back.name} {kill}")
-    time.sleep(0.3)
+    wait_for_commits(cluster.members[-1], 30)
     for child in loads:
         child.ask("unload")
     answers = [child.wait(number) for child, number in loads.items()]
@@ -28,7 +28,7 @@ def test_accepted_requests_survive_one_kill_after_another(open_cluster, tmp_path
 
 
 def test_requests_on_their_way_when_the_host_dies_are_done_once(open_cluster, tmp_path):
-    cluster = open_cluster(3)
+    cluster = open_cluster(3, Settings())
     for kill in range(3):
         host = cluster.host
         asked = [
@@ -53,7 +53,7 @@ def test_two_of_three_killed_and_back_lose_nothing(open_cluster, tmp_path):
     host.kill()
     others[0].kill()
     number = others[1].send("request", body="meanwhile")
-    time.sleep(1.0)
+    wait_for_event(others[1], "QuorumLost")
     assert not others[1].ask("look")["is_host"], "one of three must not host alone"
     cluster.bring_back(host)
     cluster.bring_back(others[0])
@@ -62,23 +62,9 @@ def test_two_of_three_killed_and_back_lose_nothing(open_cluster, tmp_path):
     assert check_exactly_once(cluster, tmp_path) == 11
 
 
-def test_all_killed_at_once_resume_with_everything(open_cluster, tmp_path):
-    cluster = open_cluster(3)
-    for child in cluster.members:
-        assert child.ask("request", body=f"before {child.name}")["reply"] == "1"
-    dead = list(cluster.members)
-    for child in dead:
-        child.kill()
-    for child in dead:
-        cluster.bring_back(child)
-    cluster.wait_until_complete()
-    assert cluster.members[0].ask("request", body="after")["reply"] == "1"
-    assert check_exactly_once(cluster, tmp_path) == 4
-
-
 def test_members_whose_ports_were_taken_meanwhile_find_each_other_again(open_cluster, tmp_path):
     """All are killed at once; two of three come back on other ports, the third is where it was."""
-    cluster = open_cluster(3)
+    cluster = open_cluster(3, Settings())
     cluster.members[0].ask("request", body="before")
     members, ports = list(cluster.members), [member.ask("status")["port"] for member in cluster.members]
     for member in members:

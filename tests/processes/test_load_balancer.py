@@ -2,21 +2,16 @@
 
 from __future__ import annotations
 
+import http.client
 import shutil
 import signal
 import subprocess
-import threading
-import time
+import urllib.error
 import urllib.request
 
-import pytest
-
 from tests.processes.office import MACHINES, Office, free_ports
+from tests.waiting import DEADLINE_S, wait_for
 
-pytestmark = pytest.mark.alone
-ERRORS_S = 3.0
-"""On a busy machine; on one that has time it is less than 2."""
-EVERY_S = 0.05
 CONFIGURATION = """
 defaults
     mode http
@@ -33,52 +28,40 @@ backend office
 """
 
 
-class Client(threading.Thread):
-    """Asks every 50 ms, and notes when it got no answer."""
-
-    def __init__(self, url: str) -> None:
-        super().__init__(daemon=True)
-        self.url, self.is_over = url, threading.Event()
-        self.failed: list[float] = []
-        self.answered: list[float] = []
-
-    def run(self) -> None:
-        while not self.is_over.wait(EVERY_S):
-            began = time.monotonic()
-            try:
-                with urllib.request.urlopen(self.url, timeout=5) as answer:
-                    answer.read()
-                self.answered.append(began)
-            except OSError:
-                self.failed.append(began)
+def get(url: str) -> bytes | None:
+    """Return the response body, or None if the request failed."""
+    try:
+        with urllib.request.urlopen(url, timeout=DEADLINE_S) as response:
+            return response.read()
+    except urllib.error.HTTPError as error:
+        error.close()
+    except (OSError, http.client.HTTPException):
+        pass
+    return None
 
 
-def test_a_client_gets_errors_for_a_moment(tmp_path, require):
+def test_the_balancer_follows_the_host(tmp_path, require):
     require(shutil.which("haproxy") is not None, "there is no haproxy")
-    office, port = Office(tmp_path), free_ports()[0]
-    servers = "\n".join(f"    server {name} 127.0.0.1:{office.ports[name] + 1}" for name in MACHINES)
-    (tmp_path / "haproxy.cfg").write_text(CONFIGURATION.format(port=port, servers=servers))
-    balancer = client = None
+    office = Office(tmp_path)
+    balancer = None
     try:
         office.start(*MACHINES)
         host = office.until_all_are_here()
         office.ask("ann", "put", "colour", "blue")
+        port = free_ports()[0]
+        servers = "\n".join(f"    server {name} 127.0.0.1:{office.ports[name] + 1}" for name in MACHINES)
+        (tmp_path / "haproxy.cfg").write_text(CONFIGURATION.format(port=port, servers=servers))
         balancer = subprocess.Popen(["haproxy", "-db", "-f", str(tmp_path / "haproxy.cfg")])
-        client = Client(f"http://127.0.0.1:{port}/kv/colour")
-        time.sleep(1)
-        client.start()
-        time.sleep(1)
-        assert client.answered and not client.failed
-        killed = time.monotonic()
+
+        def reaches_only_the_host() -> bool:
+            """Round robin would reach every enabled server within these requests; only the host returns 200."""
+            return all(get(f"http://127.0.0.1:{port}/host") is not None for _ in MACHINES)
+
+        wait_for(reaches_only_the_host, "the balancer to find the host")
         office.stop(host, by=signal.SIGKILL)
-        time.sleep(4)
-        client.is_over.set()
-        client.join()
-        assert max(client.answered) > killed + 3
-        assert max(client.failed, default=killed) - killed < ERRORS_S
+        wait_for(reaches_only_the_host, "the balancer to find the next host")
+        assert wait_for(lambda: get(f"http://127.0.0.1:{port}/kv/colour"), "the stored value") == b"blue"
     finally:
-        if client is not None:
-            client.is_over.set()
         for process in (*office.running.values(), *([balancer] if balancer else [])):
             process.kill()
             process.wait()

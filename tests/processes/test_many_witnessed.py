@@ -2,28 +2,30 @@
 
 from __future__ import annotations
 
-import pytest
 import trio
 
 import failover
 from failover.net.tickets import Ticket
+from tests.instrumentation import RELAXED
 from tests.processes.keeper import KeeperProcess
 from tests.processes.worker import Ledger
+from tests.waiting import DEADLINE_S
 
 GAMES = 20
-pytestmark = pytest.mark.alone
 
 
 async def test_one_process_is_the_witness_of_twenty_games_and_none_of_them_harms_another(nursery, tmp_path):
     async def found(task_status) -> None:
-        async with failover.open_member(Ledger(), found=True, bind="127.0.0.1", name="ada") as member:
+        async with failover.open_member(
+            Ledger(), found=True, bind="127.0.0.1", name="ada", settings=RELAXED
+        ) as member:
             while not member.is_host:  # noqa: ASYNC110  # nobody tells of it
                 await trio.sleep(0.01)
             task_status.started(member)
             await trio.sleep_forever()
 
     async def all_are_witnessed(games: list[failover.Member]) -> None:
-        with trio.fail_after(40):
+        with trio.fail_after(DEADLINE_S):
             while not all(map(is_witnessed, games)):  # noqa: ASYNC110  # nobody tells of it
                 await trio.sleep(0.05)
 
@@ -40,8 +42,8 @@ async def test_one_process_is_the_witness_of_twenty_games_and_none_of_them_harms
         (member,) = (info.member for info in leaving.status().members if info.kind == "witness")
         await leaving.remove(member)
         await trio.to_thread.run_sync(witness.wait_for, "the members removed this witness")
-        assert all(map(is_witnessed, others))
-        with trio.fail_after(10):
+        await all_are_witnessed(others)
+        with trio.fail_after(DEADLINE_S):
             while is_witnessed(damaged):  # noqa: ASYNC110  # it was heard a moment ago, before it was damaged
                 await trio.sleep(0.05)
         assert sum("move it away" in line for line in witness.lines) == 1

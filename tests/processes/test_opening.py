@@ -18,7 +18,7 @@ def complaint(tmp_path):
 
     def check(**options) -> str:
         with start(tmp_path, **options) as child:
-            status, errors = child.wait_for_end(20)
+            status, errors = child.wait_for_end()
         assert status == 1, errors
         assert len(errors) == 1, errors
         return errors[0]

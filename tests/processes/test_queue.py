@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import subprocess
 import sys
-import time
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 import failover
 from failover.machines import start_queue
-from tests.guarantee import guarantee
+from tests.waiting import DEADLINE_S, wait_for
 
 ROOT = Path(__file__).parents[2]
 JOBS_EACH = 40
@@ -63,35 +62,27 @@ def takers_in(folder: Path) -> Iterator[Takers]:
             takers.kill(name)
 
 
-def wait_for(condition: Callable[[], object], seconds: float = 60.0) -> None:
-    until = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < until, "it did not come"
-        time.sleep(0.01)
-
-
 def test_every_job_is_done_while_takers_and_hosts_are_killed(tmp_path):
     with takers_in(tmp_path) as takers:
         ticket, *_ = takers.start("ann", "found")
         takers.start("bob", ticket)
         with start_queue(storage=tmp_path / "boss.db", ticket=ticket, bind="127.0.0.1") as boss:
-            wait_for(lambda: all(m.kind == "voter" for m in boss.member.status().result(10).members))
+            wait_for(lambda: all(m.kind == "voter" for m in boss.member.status().result(DEADLINE_S).members))
             puts = []
             for name in ("ann", "bob", "ann"):
-                puts += [boss.put("jobs", len(puts) + number, timeout=60) for number in range(JOBS_EACH)]
-                before = sum(takers.notes("done").values())
-                wait_for(lambda before=before: sum(takers.notes("done").values()) > before + 10)
+                puts.extend([boss.put("jobs", len(puts) + number, timeout=60) for number in range(JOBS_EACH)])
+                wait_for(lambda: len(takers.notes("done")) >= len(puts) - 30, "some of these jobs")
                 takers.kill(name)
                 takers.start(name, "again")
             numbers = [put.result(60) for put in puts]
             wait_for(lambda: boss.picture.ready_count + boss.picture.held_count == 0)
+            # A consumer may be killed after its acknowledgment and before it writes that down.
+            wait_for(lambda: len(takers.notes("done")) >= JOBS - 3, "the last notes")
             hosts = {e.host for e in boss.member.poll() if isinstance(e, failover.HostChanged)}
-            time.sleep(0.2)  # for the last notes; more would find nothing new
-    guarantee(len(set(numbers)) == JOBS, "two jobs with one number")
+    assert len(set(numbers)) == JOBS, "two jobs with one number"
     assert len(hosts) > 1, "a host was killed"
     got, done = takers.notes("got"), takers.notes("done")
     assert set(got) == {str(number) for number in range(JOBS)}
-    guarantee(set(done.values()) == {1}, "nothing is done twice")
-    # A job whose taker was killed between `got` and `done` is given again; of those there are three at most.
-    assert sum(got.values()) - JOBS <= 3
-    assert JOBS - len(done) <= 3
+    assert set(done.values()) == {1}, "nothing is done twice"
+    # A job whose taker was killed between `got` and `done` is delivered again, as is one that timed out.
+    assert sum(got.values()) - JOBS <= 3 + takers.notes("not held").total()

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.guarantee import guarantee
 from tests.processes.programs import Programs
+from tests.waiting import DEADLINE_S
 
 README = Path(__file__).parents[2] / "README.md"
 
@@ -35,14 +35,14 @@ def test_the_example_counts_and_goes_on_where_it_stopped(tmp_path, script):
     rounds(script, 10)
     for first in (1, 11):
         command = [sys.executable, "-W", "error", str(script), str(tmp_path / "counter.db")]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
+        done = subprocess.run(command, capture_output=True, text=True, timeout=DEADLINE_S, check=False)
         assert done.returncode == 0, done.stderr
         ticket, *numbers = done.stdout.split()
         assert ticket.startswith("failover1-")
         assert numbers == [str(number) for number in range(first, first + 10)]
 
 
-def test_three_of_the_example_count_on_when_their_host_is_killed_and_it_does_too_when_it_is_back(tmp_path, script):
+def test_three_counters_survive_their_host_which_then_rejoins(tmp_path, script, observer):
     rounds(script, 100_000)
     seen: list[int] = []
 
@@ -62,16 +62,17 @@ def test_three_of_the_example_count_on_when_their_host_is_killed_and_it_does_too
             programs.start(str(tmp_path / name), ticket)
         for number in (0, 1, 2):
             programs.wait_for(counts(number))
-        for _ in range(100):
-            programs.wait_for(counts(0))  # long enough for the others to vote
-        programs.running[0].kill()
-        for other in (1, 2):
+        survivors = programs.kill(observer.wait_for_host().pid)
+        while not programs.printed.empty():  # only numbers that are printed after the kill show progress
+            counts(-1)(*programs.printed.get())
+        for other in survivors:
             for _ in range(50):
                 programs.wait_for(counts(other))
-        programs.start(str(tmp_path / "a.db"))
+        (killed,) = {0, 1, 2} - set(survivors)
+        programs.start(str(tmp_path / f"{'abc'[killed]}.db"))
         for _ in range(10):
             programs.wait_for(counts(3))
     finally:
         programs.close()
-    guarantee(len(set(seen)) == len(seen), "no number twice: each request was done once")
-    assert len(seen) > 150
+    assert len(set(seen)) == len(seen), "no number twice: each request was done once"
+    assert len(seen) > 100

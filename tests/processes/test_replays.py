@@ -19,18 +19,9 @@ from demo_game.play import journal as records
 from demo_game.replay.replay import load_untrusted
 from demo_game.replay.verify import compare, verify
 from demo_game.table.commands import Attack, decode_order_untrusted
-from tests.guarantee import guarantee
+from tests.waiting import DEADLINE_S, wait_for
 
 GAME = (sys.executable, "-m", "demo_game")
-PATIENCE_S = 40.0
-
-
-def until(condition, what: str):
-    deadline = time.monotonic() + PATIENCE_S
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"not within {PATIENCE_S:g} s: {what}"
-        time.sleep(0.02)
-    return result
 
 
 class Player:
@@ -65,7 +56,7 @@ class Player:
         return [each for each in roles if each in ("BecomeHost", "StopHost")][-1:] == ["BecomeHost"]
 
     def ticket(self) -> str:
-        return until(lambda: self.records("ticket"), "a ticket")[0]["ticket"]
+        return wait_for(lambda: self.records("ticket"), "a ticket")[0]["ticket"]
 
     def has_attacked(self) -> bool:
         orders = [bytes.fromhex(record["order"]) for record in self.records("answer")]
@@ -76,7 +67,7 @@ class Player:
 
     def end(self, number: signal.Signals) -> int:
         self.process.send_signal(number)
-        return self.process.wait(PATIENCE_S)
+        return self.process.wait(DEADLINE_S)
 
     def close(self) -> None:
         self.process.kill()
@@ -84,7 +75,7 @@ class Player:
 
 
 @pytest.fixture
-def stack() -> Iterator[ExitStack]:
+def stack(relaxed_timing) -> Iterator[ExitStack]:
     with ExitStack() as opened:
         yield opened
 
@@ -97,21 +88,22 @@ def start(stack: ExitStack, *arguments, **options) -> Player:
 
 def kill_the_host(players: list[Player]) -> Player:
     """Kill whoever it is: on a busy machine it need not be the first one any more."""
-    host = until(lambda: next((player for player in players if player.is_host()), None), "somebody hosts")
+    host = wait_for(lambda: next((player for player in players if player.is_host()), None), "somebody hosts")
     host.end(signal.SIGKILL)
     return host
 
 
-def test_the_files_of_a_game_whose_host_was_killed_verify_and_agree(stack, tmp_path):
+def test_the_files_of_a_game_whose_host_was_killed_verify_and_agree(stack, tmp_path, observer):
     """Also that of the killed one, who comes back from its storage."""
     table = ["--players", "3", "--map", "small", "--rounds", "3"]
     ada = start(stack, tmp_path, "Ada", "host", *table)
     ticket = ada.ticket()
     players = [ada, *(start(stack, tmp_path, name, "join", ticket=ticket) for name in ("Björn", "Chloé"))]
-    until(lambda: all(player.has_attacked() for player in players), "a game goes on")
+    wait_for(lambda: all(player.has_attacked() for player in players), "a game goes on")
+    observer.wait_for_host()
     killed = kill_the_host(players)
     survivors = [player for player in players if player is not killed]
-    until(lambda: any(player.is_host() for player in survivors), "another one hosts")
+    wait_for(lambda: any(player.is_host() for player in survivors), "another one hosts")
     again = ["host", *table] if killed is ada else ["join"]
     players[players.index(killed)] = start(stack, tmp_path, killed.name, *again, ticket=ticket)
     copies = [tmp_path / f"copy of {player.name}" for player in players]
@@ -124,17 +116,21 @@ def test_the_files_of_a_game_whose_host_was_killed_verify_and_agree(stack, tmp_p
             copy.write_bytes(player.replay_file.read_bytes())
         replays = [load_untrusted(copy) for copy in copies]
         findings = [verify(each) for each in replays]
-        guarantee(all(each.is_right for each in findings), str(findings))
+        assert all(each.is_right for each in findings), str(findings)
         return all(each.is_over and each.host_changes for each in findings) and not any(
             compare(replays[0], other).problem for other in replays[1:]
         )
 
-    until(is_over, "the game in which the host was killed is over, and saved")
-    done = subprocess.run([*GAME, "verify", *copies], capture_output=True, text=True, timeout=30, check=False)
+    wait_for(is_over, "the game in which the host was killed is over, and saved")
+    done = subprocess.run(
+        [*GAME, "verify", *copies], capture_output=True, text=True, timeout=DEADLINE_S, check=False
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stdout.count("\n  verified\n") == 3 and done.stdout.count(": the same game, ") == 3
     assert len(set(re.findall("final digest +([0-9a-f]{8})", done.stdout))) == 1
-    told = subprocess.run([*GAME, "replay", copies[0]], capture_output=True, text=True, timeout=30, check=True)
+    told = subprocess.run(
+        [*GAME, "replay", copies[0]], capture_output=True, text=True, timeout=DEADLINE_S, check=True
+    )
     assert re.search("[^ ]+ hosts now. Same dice.", told.stdout) and "wins: " in told.stdout
 
     for player in players:
@@ -164,12 +160,12 @@ class Witness:
             self.lines.append(line.rstrip("\n"))
 
     def wait_for(self, words: str) -> None:
-        until(lambda: any(words in line for line in self.lines), f"{words!r}: {self.lines}")
+        wait_for(lambda: any(words in line for line in self.lines), lambda: f"{words!r} in {self.lines}")
 
     def end(self, number: signal.Signals) -> int:
         self.process.send_signal(number)
-        status = self.process.wait(PATIENCE_S)
-        self._reader.join(5)
+        status = self.process.wait(DEADLINE_S)
+        self._reader.join(DEADLINE_S)
         return status
 
 
@@ -183,20 +179,21 @@ def witness(folder: Path, ticket: str = "") -> Iterator[Witness]:
         opened.process.stdout.close()
 
 
-def test_two_players_with_a_witness_play_on_when_the_host_is_killed(stack, tmp_path):
+def test_two_players_with_a_witness_play_on_when_the_host_is_killed(stack, tmp_path, observer):
     ada = start(stack, tmp_path, "Ada", "host", "--players", "2", "--map", "small")
     ticket = ada.ticket()
     bjoern = start(stack, tmp_path, "Björn", "join", ticket=ticket)
-    until(lambda: ada.has_attacked() or bjoern.has_attacked(), "a game goes on")
+    wait_for(lambda: ada.has_attacked() or bjoern.has_attacked(), "a game goes on")
     third = stack.enter_context(witness(tmp_path / "third", ticket))
     third.wait_for("Voting, as a witness of Ada and Björn")
 
     assert third.end(signal.SIGTERM) == 0
     third = stack.enter_context(witness(tmp_path / "third"))  # from its storage, without a ticket
     third.wait_for("Voting, as a witness of Ada and Björn")
+    observer.wait_for_host()
     host = kill_the_host([ada, bjoern])
     killed, survivor = time.monotonic(), bjoern if host is ada else ada
-    until(lambda: survivor.answers_since(killed + 0.1) > 2, "the other one plays on")
+    wait_for(lambda: survivor.answers_since(killed + 0.1) > 2, "the other one plays on")
     assert third.end(signal.SIGINT) == 0
     assert len(third.lines) == 1, third.lines
     assert survivor.end(signal.SIGTERM) == 0

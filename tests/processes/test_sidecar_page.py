@@ -13,7 +13,7 @@ import pytest
 
 from failover.service import sidecar as package
 from failover.service.sidecar import calls, messages, sidecar
-from tests.processes.sidecars import ENVIRONMENT, sidecars
+from tests.processes.sidecars import game_environment, sidecars
 
 DOCS = Path(__file__).parents[2] / "docs"
 HOW_TO = DOCS / "how-to" / "use-from-any-language.md"
@@ -71,7 +71,9 @@ def test_the_game_in_20_lines_counts(tmp_path, require):
     shutil.copy(Path(package.__file__).parent / "clients" / "failover_client.js", tmp_path)
     command = ("node", "counter.js", "--found")
     pipe = subprocess.PIPE
-    with subprocess.Popen(command, cwd=tmp_path, env=ENVIRONMENT, stdin=pipe, stdout=pipe, text=True) as counter:
+    with subprocess.Popen(
+        command, cwd=tmp_path, env=game_environment(), stdin=pipe, stdout=pipe, text=True
+    ) as counter:
         ticket, *totals = [counter.stdout.readline().strip() for _ in range(4)]
         counter.kill()
     assert ticket.startswith("failover1-")

@@ -1,7 +1,6 @@
 """Two players and a witness: whoever crashes, real processes and real files (architecture.md has the table).
 
-That play goes on without a change of host is told in virtual time (tests/simulation/test_witness_stories.py): here
-a busy machine may keep any process waiting for longer than a lease.
+tests/simulation/test_witness_stories.py plays all of these stories in virtual time, so CI runs only some here.
 """
 
 from __future__ import annotations
@@ -15,6 +14,7 @@ import pytest
 
 from tests.benchmarks.children import Child
 from tests.benchmarks.cluster import Cluster
+from tests.instrumentation import RELAXED
 from tests.processes.keeper import KeeperProcess
 from tests.processes.watching import check_exactly_once, events_of, wait_for_event
 
@@ -60,11 +60,12 @@ def request(child: Child, body: str) -> None:
 
 def test_the_host_crashes_and_the_other_player_hosts(three, tmp_path):
     host, other = three.cluster.host, three.cluster.others[0]
+    assert sorted(kind for kind, _ in host.ask("status")["members"].values()) == ["voter", "voter", "witness"]
     request(other, "before")
     hosted = len(events_of(other, "BecomeHost"))  # it may be the founder
     host.kill()
     three.cluster.bury(host)
-    wait_for_event(three.cluster, other, "BecomeHost", 3, after=hosted)
+    wait_for_event(other, "BecomeHost", after=hosted)
     request(other, "after")
     three.cluster.members.append(host)
     three.cluster.bring_back(host)
@@ -72,6 +73,7 @@ def test_the_host_crashes_and_the_other_player_hosts(three, tmp_path):
     assert check_exactly_once(three.cluster, tmp_path) == 2
 
 
+@pytest.mark.long
 def test_the_other_player_crashes_and_the_host_goes_on(three, tmp_path):
     host, other = three.cluster.host, three.cluster.others[0]
     request(host, "before")
@@ -97,12 +99,13 @@ def test_the_witness_crashes_and_comes_back_from_its_storage(three, tmp_path):
     assert check_exactly_once(three.cluster, tmp_path) == 11
 
 
+@pytest.mark.long
 def test_the_host_and_the_witness_crash_and_nothing_is_accepted(three, tmp_path):
     host, other = three.cluster.host, three.cluster.others[0]
     request(other, "before")
     three.witness.kill()
     host.kill()
-    wait_for_event(three.cluster, other, "QuorumLost", 5)
+    wait_for_event(other, "QuorumLost")
     asked = other.send("request", body="meanwhile")
     assert other.ask("request", body="impatient", within_s=0.5)["refused"] == "NotHost"
     assert not other.ask("look")["is_host"]
@@ -113,6 +116,7 @@ def test_the_host_and_the_witness_crash_and_nothing_is_accepted(three, tmp_path)
     check_exactly_once(three.cluster, tmp_path)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("first_back", ["host", "other"])
 def test_both_players_crash_and_the_first_that_returns_hosts_with_all_that_was_accepted(
     three, tmp_path, first_back
@@ -126,7 +130,7 @@ def test_both_players_crash_and_the_first_that_returns_hosts_with_all_that_was_a
     back, late = (host, other) if first_back == "host" else (other, host)
     three.cluster.bury(late)
     back = three.cluster.bring_back(back)
-    wait_for_event(three.cluster, back, "BecomeHost", 10)
+    wait_for_event(back, "BecomeHost")
     counts = back.ask("counts")["counts"]
     assert counts == {f"before {number}": 1 for number in range(10)}
     request(back, "after")
@@ -146,7 +150,7 @@ def test_the_witness_alone_holds_what_was_accepted_and_brings_it(three, tmp_path
     host.kill()
     three.cluster.bury(host)
     other.signal(signal.SIGCONT)
-    wait_for_event(three.cluster, other, "BecomeHost", 5, after=hosted)
+    wait_for_event(other, "BecomeHost", after=hosted)
     assert other.ask("counts")["counts"] == {f"unseen {number}": 1 for number in range(20)}
     request(other, "after")
     three.cluster.members.append(host)
@@ -159,21 +163,17 @@ def test_a_witness_that_is_told_to_end_gives_up_its_vote_and_comes_back(three):
     host, other = three.cluster.host, three.cluster.others[0]
     assert three.witness.terminate() == 0
     assert "goes on when it is started again" in three.witness.lines[-1]
-    three.cluster.wait_for(lambda: host.ask("status")["survives"] == 0, "its vote is still there", 5)
+    three.cluster.wait_for(lambda: host.ask("status")["survives"] == 0, "its vote is still there")
     request(other, "meanwhile")
     three.start_witness_again()
     three.wait_until_complete()
 
 
-def test_players_see_what_it_is(three):
-    kinds = [kind for kind, _ in three.cluster.host.ask("status")["members"].values()]
-    assert sorted(kinds) == ["voter", "voter", "witness"]
-
-
+@pytest.mark.long
 def test_a_witness_that_was_asleep_does_no_harm(three, tmp_path):
     other = three.cluster.others[0]
     three.witness._process.send_signal(signal.SIGSTOP)
-    time.sleep(1.0)
+    time.sleep(1.5 * RELAXED.timing.promise_s)
     request(other, "while it sleeps")
     three.witness._process.send_signal(signal.SIGCONT)
     three.wait_until_complete()

@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
+from itertools import count
 from pathlib import Path
 from typing import Any
 
 from tests.benchmarks.children import Child
 from tests.benchmarks.cluster import Cluster
-from tests.guarantee import guarantee
+from tests.waiting import wait_for
+
+_load_rounds = count()
 
 
 def events_of(child: Child, *kinds: str) -> list[dict[str, Any]]:
@@ -16,10 +21,28 @@ def events_of(child: Child, *kinds: str) -> list[dict[str, Any]]:
     return [event for event in child.ask("look")["events"] if not kinds or event["kind"] in kinds]
 
 
-def wait_for_event(cluster: Cluster, child: Child, kind: str, seconds: float, after: int = 0) -> dict[str, Any]:
-    """Wait until the member has heard more than `after` events of this kind; returns the newest."""
-    cluster.wait_for(lambda: len(events_of(child, kind)) > after, f"{child.name} did not hear {kind}", seconds)
-    return events_of(child, kind)[-1]
+def wait_for_event(child: Child, kind: str, after: int = 0) -> dict[str, Any]:
+    """Wait until the member has received more than `after` events of this kind; return the newest."""
+    return wait_for(lambda: events_of(child, kind)[after:], lambda: f"{kind} at {child.name}: {events_of(child)}")[
+        -1
+    ]
+
+
+def wait_for_commits(child: Child, entries: int) -> None:
+    """Wait until the member has applied this many more entries."""
+    wanted = child.ask("status")["applied"] + entries
+    wait_for(lambda: child.ask("status")["applied"] >= wanted, f"{entries} commits at {child.name}")
+
+
+@contextmanager
+def under_load(*members: Child) -> Iterator[None]:
+    """Make the members send one request after another during the block. Every outcome must be known."""
+    round_ = next(_load_rounds)
+    loads = {member: member.send("load", prefix=f"{member.name} round {round_}") for member in members}
+    yield
+    for member, question in loads.items():
+        member.ask("unload")
+        assert member.wait(question)["unknown"] == 0
 
 
 def wait_until_equal(cluster: Cluster) -> None:
@@ -33,20 +56,20 @@ def wait_until_equal(cluster: Cluster) -> None:
         seen[:] = [child.ask("status") for child in cluster.members]
         return len({each["applied"] for each in seen}) == 1
 
-    cluster.wait_for(look, "the members differ", 10)
-    guarantee(len({each["digest"] for each in seen}) == 1, f"the same log has led to different states: {seen}")
+    cluster.wait_for(look, "the members differ")
+    assert len({each["digest"] for each in seen}) == 1, f"the same log has led to different states: {seen}"
 
 
 def check_exactly_once(cluster: Cluster, folder: Path) -> int:
     """Every request that anybody ever accepted is in every state exactly once; returns how many there are."""
     wait_until_equal(cluster)
     accepted = Counter(line for path in folder.glob("*.journal") for line in path.read_text().splitlines())
-    twice = {body for body, count in accepted.items() if count != 1}
-    guarantee(not twice, f"accepted twice: {twice}")
+    twice = {body for body, times in accepted.items() if times != 1}
+    assert not twice, f"accepted twice: {twice}"
     for child in cluster.members:
         counts = child.ask("counts")["counts"]
         wrong = {body: counts.get(body) for body in accepted if counts.get(body) != 1}
-        guarantee(not wrong, f"lost or doubled at {child.name}: {wrong}")
-        twice = {body for body, count in counts.items() if count != 1}
-        guarantee(not twice, f"took effect twice at {child.name}: {twice}")
+        assert not wrong, f"lost or doubled at {child.name}: {wrong}"
+        twice = {body for body, times in counts.items() if times != 1}
+        assert not twice, f"took effect twice at {child.name}: {twice}"
     return len(accepted)

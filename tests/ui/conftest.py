@@ -23,7 +23,7 @@ def display(require: Require) -> Iterator[Display]:
 
 
 @pytest.fixture
-def screen(display: Display, tmp_path: Path) -> Iterator[Screen]:
+def screen(display: Display, tmp_path: Path, relaxed_timing: None) -> Iterator[Screen]:
     """Yield what opens windows, and ends them."""
     shown = Screen(display, tmp_path)
     yield shown

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
 import shutil
@@ -16,13 +17,14 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from tests.ui.pixels import Pixels, read_window
+from tests.waiting import DEADLINE_S
 
 T = TypeVar("T")
 
 ROOT = Path(__file__).parents[2]
 TOOLS = ("Xvfb", "openbox", "xdotool", "wmctrl", "xwd")
 WIDTH, HEIGHT = 2600, 1500
-PATIENCE_S = 20.0
+_displays = itertools.count()
 
 
 def missing() -> list[str]:
@@ -33,11 +35,14 @@ def missing() -> list[str]:
 class Display:
     """One X server, with nothing but a window manager on it."""
 
-    def __init__(self, number: int | None = None) -> None:
+    def __init__(self) -> None:
+        # Xvfb would pick the same free number in each network namespace, and all of them share /tmp/.X11-unix.
+        self.name = f":{os.getpid()}{next(_displays):02}"
         read, write = os.pipe()
         self._server = subprocess.Popen(
             [
                 "Xvfb",
+                self.name,
                 "-displayfd",
                 str(write),
                 "-screen",
@@ -53,23 +58,24 @@ class Display:
         )
         os.close(write)
         with os.fdopen(read) as told:
-            self.name = f":{told.readline().strip()}"
+            told.readline()  # it accepts connections now
         self._manager = subprocess.Popen(
             ["openbox", "--sm-disable"],
             env=self.environment(),
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
         )
-        until(lambda: "openbox" in self.run("wmctrl", "-m").lower() or None, "no window manager", 10.0)
+        until(lambda: "openbox" in self.run("wmctrl", "-m").lower() or None, "no window manager")
 
     def environment(self) -> dict[str, str]:
         """Return the environment of programs on this screen."""
-        return {**os.environ, "DISPLAY": self.name, "LP_NUM_THREADS": "1", "LC_ALL": "C.UTF-8"}
+        path = os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), str(ROOT)]))
+        return {**os.environ, "PYTHONPATH": path, "DISPLAY": self.name, "LP_NUM_THREADS": "1", "LC_ALL": "C.UTF-8"}
 
     def run(self, *command: str) -> str:
         """Run a tool on this screen; return what it printed, also if it failed."""
         done = subprocess.run(
-            command, env=self.environment(), capture_output=True, text=True, check=False, timeout=20
+            command, env=self.environment(), capture_output=True, text=True, check=False, timeout=DEADLINE_S
         )
         return done.stdout
 
@@ -80,9 +86,9 @@ class Display:
             process.wait()
 
 
-def until(seen: Callable[[], T | None], or_else: str | Callable[[], str], at_most_s: float = PATIENCE_S) -> T:
+def until(seen: Callable[[], T | None], or_else: str | Callable[[], str]) -> T:
     """Look until there is something to see; it fails with these words if it takes too long."""
-    deadline = time.monotonic() + at_most_s
+    deadline = time.monotonic() + DEADLINE_S
     while True:
         value = seen()
         if value is not None and value is not False:
@@ -122,7 +128,7 @@ class Window:
         """All texts on the screen."""
         return [text[0] for text in self.facts.get("texts", [])]
 
-    def see(self, seen: Callable[[dict[str, Any]], T | None], what: str, at_most_s: float = PATIENCE_S) -> T:
+    def see(self, seen: Callable[[dict[str, Any]], T | None], what: str) -> T:
         """Wait until the window shows something."""
 
         def look() -> T | None:
@@ -131,19 +137,19 @@ class Window:
             facts = self.facts
             return seen(facts) if facts else None
 
-        return until(look, lambda: f"{self.name} never saw {what}; it shows {self.told()}", at_most_s)
+        return until(look, lambda: f"{self.name} never saw {what}; it shows {self.told()}")
 
-    def sees_scene(self, scene: str, at_most_s: float = PATIENCE_S) -> None:
+    def sees_scene(self, scene: str) -> None:
         """Wait for a screen, without an overlay."""
-        self.see(lambda f: (f["scene"] == scene and not f["overlays"]) or None, f"the {scene}", at_most_s)
+        self.see(lambda f: (f["scene"] == scene and not f["overlays"]) or None, f"the {scene}")
 
-    def sees_overlay(self, name: str, at_most_s: float = PATIENCE_S) -> None:
+    def sees_overlay(self, name: str) -> None:
         """Wait for an overlay."""
-        self.see(lambda f: name in f["overlays"] or None, f"the card {name}", at_most_s)
+        self.see(lambda f: name in f["overlays"] or None, f"the card {name}")
 
-    def sees_words(self, part: str, at_most_s: float = PATIENCE_S) -> str:
+    def sees_words(self, part: str) -> str:
         """Wait for a text with these words in it; return it whole."""
-        return self.see(lambda f: next((t[0] for t in f["texts"] if part in t[0]), None), repr(part), at_most_s)
+        return self.see(lambda f: next((t[0] for t in f["texts"] if part in t[0]), None), repr(part))
 
     def told(self) -> str:
         """Return what it shows, for messages of tests that fail."""
@@ -225,9 +231,9 @@ class Window:
         self.activate()
         self.display.run("xdotool", "mousemove", "--window", self.id, str(round(x)), str(round(y)))
 
-    def click(self, target: str, at_most_s: float = PATIENCE_S) -> None:
+    def click(self, target: str) -> None:
         """Click on a target, once it is there."""
-        box = self.see(lambda f: f["targets"].get(target), f"something to press called {target}", at_most_s)
+        box = self.see(lambda f: f["targets"].get(target), f"something to press called {target}")
         self.click_at(box[0] + box[2] / 2, box[1] + box[3] / 2)
 
     def keys(self, *names: str) -> None:
@@ -254,7 +260,7 @@ class Window:
     def close(self) -> int:
         """Close it as a person does; return the exit status."""
         self.display.run("wmctrl", "-i", "-c", self.id)
-        return self.process.wait(timeout=PATIENCE_S)
+        return self.process.wait(timeout=DEADLINE_S)
 
     def kill(self) -> None:
         """End it as a crash does."""
@@ -286,7 +292,7 @@ class Screen:
             process = subprocess.Popen(
                 [*within, sys.executable, "-m", "demo_game", *map(str, (command[0], *options, *command[1:]))],
                 cwd=folder,
-                env={**self.display.environment(), "XDG_DATA_HOME": str(folder), "PYTHONPATH": str(ROOT)},
+                env={**self.display.environment(), "XDG_DATA_HOME": str(folder)},
                 stdin=subprocess.DEVNULL,
                 stdout=errors,
                 stderr=errors,

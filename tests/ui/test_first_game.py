@@ -8,13 +8,12 @@ from demo_game.window.screens import advice
 from tests.ui.screen import Screen, Window
 from tests.ui.test_solo import attackable, my_turn
 from tests.ui.test_whole_game import play_once
-
-PATIENCE_S = 60.0
+from tests.waiting import DEADLINE_S
 
 
 def played_to_the_end(window: Window) -> None:
     """Let a person play as well as a medium bot."""
-    deadline = time.monotonic() + PATIENCE_S
+    deadline = time.monotonic() + 2 * DEADLINE_S
     while "over" not in window.facts["overlays"]:
         assert time.monotonic() < deadline, window.told()
         if not play_once(window):

@@ -9,34 +9,37 @@ from pathlib import Path
 
 import pytest
 
+from tests.tiers import long
 from tests.ui.scenes import NAMES
 from tests.ui.screen import ROOT, Display
 
-# One process: the pages are drawn once. That takes half a minute, and beside other tests up to two.
-pytestmark = [pytest.mark.xdist_group("pages"), pytest.mark.timeout(300)]
+pytestmark = pytest.mark.xdist_group("pages")  # one process, so that each size is drawn only once
 
-SIZES = ("960x540", "1280x720", "1920x1080", "1400x1050", "1920x800")
+SIZES = ("960x540", "1920x800", *long("1280x720", "1920x1080", "1400x1050"))
 SLACK = 1.5
 """Units of the page by which letters may reach into their neighbours' air."""
 
 
+@pytest.fixture(scope="module", params=SIZES)
+def size(request: pytest.FixtureRequest) -> str:
+    return request.param
+
+
 @pytest.fixture(scope="module")
-def facts(display: Display, tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[dict]]:
-    """Return what every screen really shows, by size; drawn in a process of its own, since pyglet wants one."""
+def screens(size: str, display: Display, tmp_path_factory: pytest.TempPathFactory) -> list[dict]:
+    """Return what every screen shows at this size. pyglet needs a process of its own to draw them."""
     out = tmp_path_factory.mktemp("pages") / "facts.json"
-    command = [sys.executable, "-m", "tests.ui.measured", str(out), *SIZES]
+    command = [sys.executable, "-m", "tests.ui.measured", str(out), size]
     done = subprocess.run(
-        command, cwd=ROOT, env=display.environment(), capture_output=True, text=True, check=False, timeout=280
+        command, cwd=ROOT, env=display.environment(), capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stderr
-    return json.loads(out.read_text(encoding="utf-8"))
+    return json.loads(out.read_text(encoding="utf-8"))[size]
 
 
-@pytest.mark.parametrize("size", SIZES)
-def test_no_text_is_wider_than_its_room_and_none_leaves_the_page(facts, size: str) -> None:
-    shown = facts[size]
-    assert len(shown) > 25, "the screens were drawn"
-    for screen in shown:
+def test_no_text_is_wider_than_its_room_and_none_leaves_the_page(screens, size: str) -> None:
+    assert len(screens) > 25, "the screens were drawn"
+    for screen in screens:
         width, height = screen["page"]
         for text in screen["texts"]:
             words, room, left, right, top, bottom = (
@@ -65,9 +68,8 @@ MAY_BE_CUT = (
 """What people chose, which may be too long; and what ends with an ellipsis by itself."""
 
 
-@pytest.mark.parametrize("size", SIZES)
-def test_nothing_but_names_and_tickets_is_cut(facts, size: str) -> None:
-    for screen in facts[size]:
+def test_nothing_but_names_and_tickets_is_cut(screens, size: str) -> None:
+    for screen in screens:
         for text in screen["texts"]:
             words = text["words"]
             if not words.endswith("…"):
@@ -76,9 +78,8 @@ def test_nothing_but_names_and_tickets_is_cut(facts, size: str) -> None:
             assert known, f"{screen['name']} at {size}: {words!r} is cut"
 
 
-@pytest.mark.parametrize("size", SIZES)
-def test_no_text_lies_on_another(facts, size: str) -> None:
-    for screen in facts[size]:
+def test_no_text_lies_on_another(screens, size: str) -> None:
+    for screen in screens:
         texts = screen["texts"]
         for number, one in enumerate(texts):
             for other in texts[:number]:
@@ -91,9 +92,8 @@ def test_no_text_lies_on_another(facts, size: str) -> None:
                 )
 
 
-@pytest.mark.parametrize("size", SIZES)
-def test_whatever_can_be_pressed_is_on_the_page_and_large_enough(facts, size: str) -> None:
-    for screen in facts[size]:
+def test_whatever_can_be_pressed_is_on_the_page_and_large_enough(screens, size: str) -> None:
+    for screen in screens:
         width, height = screen["page"]
         for name, (x, y, wide, high) in screen["targets"].items():
             where = f"{screen['name']} at {size}: {name}"
@@ -104,7 +104,7 @@ def test_whatever_can_be_pressed_is_on_the_page_and_large_enough(facts, size: st
 def test_the_gallery_writes_a_picture_of_every_screen_at_both_sizes(display: Display, tmp_path: Path) -> None:
     command = [sys.executable, "-m", "tests.ui.gallery", str(tmp_path), "menu"]
     done = subprocess.run(
-        command, cwd=ROOT, env=display.environment(), capture_output=True, text=True, check=False, timeout=280
+        command, cwd=ROOT, env=display.environment(), capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stderr
     names = {path.name for path in tmp_path.iterdir()}

@@ -13,13 +13,16 @@ from pathlib import Path
 
 import pytest
 
-from tests.ui.screen import ROOT, Display, until
+from tests.ui.screen import Display, until
+from tests.waiting import DEADLINE_S
+
+pytestmark = pytest.mark.usefixtures("relaxed_timing")
 
 PNG = b"\x89PNG\r\n\x1a\n"
 
 
 def start(display: Display, folder: Path, *arguments: str) -> subprocess.Popen[str]:
-    home = {"XDG_DATA_HOME": str(folder / "home"), "TMPDIR": str(folder), "PYTHONPATH": str(ROOT)}
+    home = {"XDG_DATA_HOME": str(folder / "home"), "TMPDIR": str(folder)}
     return subprocess.Popen(
         [sys.executable, "-m", "demo_game", "showcase", *arguments],
         cwd=folder,
@@ -57,7 +60,7 @@ def test_a_kill_in_windows_its_figures_and_its_pictures(display: Display, tmp_pa
     pictures = tmp_path / "pictures"
     options = ("--players", "3", "--windows", "2", "--kills", "1", "--rounds", "1")
     show = start(display, tmp_path, *options, "--record", str(pictures))
-    out, errors = show.communicate(timeout=150)
+    out, errors = show.communicate(timeout=3 * DEADLINE_S)
     assert show.returncode == 0, errors
     figures = json.loads(out)
     assert len(figures["kills"]) == 1 and figures["kills"][0]["gap_ms"] > 0
@@ -70,12 +73,11 @@ def test_a_kill_in_windows_its_figures_and_its_pictures(display: Display, tmp_pa
     assert not (tmp_path / "home").exists(), "players that are programs leave a person's settings alone"
 
 
+@pytest.mark.long
 def test_the_plug_is_pulled_by_whoever_watches(display: Display, tmp_path: Path) -> None:
     show = start(display, tmp_path, "--players", "3", "--windows", "1", "--kills", "0")
-    director = until(
-        lambda: [w.split()[0] for w in windows(display) if "showcase" in w] or None, "no window", 40.0
-    )
-    first = until(lambda: set(each) if len(each := players_in(tmp_path)) >= 3 else None, "three players", 40.0)
+    director = until(lambda: [w.split()[0] for w in windows(display) if "showcase" in w] or None, "no window")
+    first = until(lambda: set(each) if len(each := players_in(tmp_path)) >= 3 else None, "three players")
 
     def pressed() -> bool | None:
         # Only while a game is on does it count: so it is pressed until somebody is gone.
@@ -84,8 +86,8 @@ def test_the_plug_is_pulled_by_whoever_watches(display: Display, tmp_path: Path)
         time.sleep(0.7)
         return not first <= set(players_in(tmp_path)) or None
 
-    until(pressed, "nobody was killed", 60.0)
-    out, errors = show.communicate(timeout=90)
+    until(pressed, "nobody was killed")
+    out, errors = show.communicate(timeout=3 * DEADLINE_S)
     figures = json.loads(out)
     assert show.returncode == 0, errors
     assert figures["kills"] and figures["kills"][0]["gap_ms"] > 0
@@ -97,14 +99,14 @@ def test_ended_in_the_middle_it_leaves_nothing_behind(
     display: Display, tmp_path: Path, number: signal.Signals | None
 ) -> None:
     show = start(display, tmp_path, "--players", "3", "--windows", "1")
-    until(lambda: len(windows(display)) == 2 or None, "two windows", 40.0)
+    until(lambda: len(windows(display)) == 2 or None, "two windows")
     assert players_in(tmp_path)
     if number is not None:
         os.kill(show.pid, number)
     else:
         director = next(line.split()[0] for line in windows(display) if "showcase" in line)
         display.run("wmctrl", "-i", "-c", director)
-    out, errors = show.communicate(timeout=40)
+    out, errors = show.communicate(timeout=DEADLINE_S)
     assert show.returncode == 1 and "ended early" in errors and "Traceback" not in errors
     assert json.loads(out)["kills"] == []
     assert not players_in(tmp_path) and not windows(display)
@@ -112,9 +114,9 @@ def test_ended_in_the_middle_it_leaves_nothing_behind(
 
 def test_a_display_that_cannot_be_used_is_named_in_one_line(display: Display, tmp_path: Path) -> None:
     command = [sys.executable, "-m", "demo_game", "showcase", "--record", str(tmp_path / "pictures")]
-    environment = {**display.environment(), "DISPLAY": ":4095", "PYTHONPATH": str(ROOT)}
+    environment = {**display.environment(), "DISPLAY": ":99"}
     done = subprocess.run(
-        command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False, timeout=30
+        command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False, timeout=DEADLINE_S
     )
     assert done.returncode == 1 and len(done.stderr.splitlines()) == 1
     assert "no window can be opened" in done.stderr and not list(tmp_path.iterdir())

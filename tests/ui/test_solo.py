@@ -7,10 +7,11 @@ from typing import Any
 
 import pytest
 
+from tests.tiers import long
 from tests.ui.screen import HEIGHT, WIDTH, Screen, Window, until
 
 
-def at_the_board(screen: Screen, *options: str, at_most_s: float = 20.0) -> Window:
+def at_the_board(screen: Screen, *options: str) -> Window:
     """Return a window on a small solo game, at the player's turn."""
     window = screen.open(
         "Ada",
@@ -28,18 +29,18 @@ def at_the_board(screen: Screen, *options: str, at_most_s: float = 20.0) -> Wind
         *options,
     )
     window.sees_scene("board")
-    my_turn(window, at_most_s)
+    my_turn(window)
     return window
 
 
-def my_turn(window: Window, at_most_s: float = 20.0) -> int:
+def my_turn(window: Window) -> int:
     """Wait for the player's turn; return its number."""
 
     def turn(facts: dict[str, Any]) -> int | None:
         table = facts["table"]
         return table["turn"] if table["seat"] == table["place"] else None
 
-    return window.see(turn, "its own turn", at_most_s)
+    return window.see(turn, "its own turn")
 
 
 def move_cursor(window: Window, key: str) -> int:
@@ -117,7 +118,7 @@ def test_solo_by_keys(screen: Screen) -> None:
         window.see(lambda f: f["focus"] == "solo" or None, "the focus back on the button")
     window.keys("Return")
     window.sees_scene("board")
-    my_turn(window, 60.0)
+    my_turn(window)
     first = move_cursor(window, "Tab")
     across = [x for x, _ in window.table["spots"]]
     is_in_left_half = across[first] < (min(across) + max(across)) / 2  # at the map's edge an arrow does nothing
@@ -159,8 +160,7 @@ def test_solo_by_keys(screen: Screen) -> None:
 
 
 def test_a_window_that_is_not_in_front_calls_its_player(screen: Screen) -> None:
-    bots_turn_s = 60.0  # a lucky bot makes many moves, and waits before each
-    window = at_the_board(screen, "--bot-delay", "1.5", at_most_s=bots_turn_s)
+    window = at_the_board(screen, "--bot-delay", "1.5")
     until(lambda: window.title == "Your turn · Hexhold · Ada", lambda: f"its title is {window.title}")
     assert not window.is_urgent, "it is in front"
     other = screen.open("Björn", "menu")
@@ -170,7 +170,7 @@ def test_a_window_that_is_not_in_front_calls_its_player(screen: Screen) -> None:
     window.click("end turn")
     other.activate()
     window.see(lambda f: f["table"]["turn"] > turn or None, "the end of the turn")
-    my_turn(window, bots_turn_s)
+    my_turn(window)
     until(lambda: window.is_urgent, "nobody was called")
     assert window.title.startswith("Your turn")
     window.activate()
@@ -198,7 +198,7 @@ def test_the_window_is_resized_and_fills_the_screen(screen: Screen) -> None:
     assert window.close() == 0
 
 
-@pytest.mark.parametrize("size", ["960x540", "1280x720", "1600x900"])
+@pytest.mark.parametrize("size", ["960x540", *long("1280x720", "1600x900")])
 def test_every_territory_has_its_owners_colour(screen: Screen, size: str) -> None:
     from collections import Counter
 

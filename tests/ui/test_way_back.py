@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from demo_game.window.member.saved import Saved
 from tests.ui.screen import Screen, Window, until
-from tests.ui.test_story import hosted, joined, joined_by_code, play_on, started
+from tests.ui.test_story import hosted, joined, joined_by_code, play_on, started, wait_for_votes
+import pytest
 
 
 def type_code(window: Window, code: str) -> None:
@@ -29,7 +30,7 @@ def test_the_same_command_leads_back_after_a_mistyped_code_and_a_crash(screen: S
     chloe = screen.open("Chloé", "menu", "--anim", "off", "--data", data)
     chloe.sees_scene("menu")
     type_code(chloe, "AAAA-AAAA")
-    chloe.sees_words("not this one", 30.0)
+    chloe.sees_words("not this one")
     assert "AAAA-AAAA" in chloe.words
     joined(chloe, lambda: type_code(chloe, ada.see(lambda f: f["table"]["code"] or None, "a code")))
     started([ada, bjorn, chloe])
@@ -41,11 +42,13 @@ def test_the_same_command_leads_back_after_a_mistyped_code_and_a_crash(screen: S
     play_on([ada, bjorn, again])
 
 
+@pytest.mark.long
 def test_the_game_that_goes_on_is_on_top_whatever_was_opened_since(screen: Screen) -> None:
     ada = hosted(screen, players=3)
     others = [joined_by_code(screen, "Björn", [ada])]
     others.append(joined_by_code(screen, "Chloé", [ada]))
     started([ada, *others])
+    wait_for_votes([ada, *others])
     until(lambda: has_noted_a_game(ada) or None, "Ada never noted her game")
     ada.kill()
     ada = screen.open("Ada", "host")  # in a hurry, and another table is open

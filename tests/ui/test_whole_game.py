@@ -4,17 +4,13 @@ from __future__ import annotations
 
 import time
 
-import pytest
-
 from demo_game.replay.replay import load_untrusted
 from demo_game.replay.verify import compare, verify
 from demo_game.rules import rules
 from demo_game.rules.bots import Skill, decide
-from tests.guarantee import guarantee
 from tests.ui.screen import Screen, Window
-from tests.ui.test_story import host_of, joined_by_code, moved_from, started
-
-PATIENCE_S = 150.0
+from tests.ui.test_story import host_of, joined_by_code, moved_from, started, wait_for_votes
+from tests.waiting import DEADLINE_S
 
 
 def play_once(window: Window) -> bool:
@@ -71,9 +67,8 @@ def play_until(windows: list[Window], done: object, deadline: float) -> None:
             time.sleep(0.05)
 
 
-@pytest.mark.timeout(300)
 def test_two_people_two_bots_the_host_killed_twice_and_the_game_played_to_its_end(screen: Screen) -> None:
-    deadline = time.monotonic() + PATIENCE_S
+    deadline = time.monotonic() + 4 * DEADLINE_S
     ada = table_from_the_menu(screen)
     # Two people whose machine dies one after the other need a third vote: a friend who watches.
     bjorn = joined_by_code(screen, "Björn", [ada])
@@ -85,6 +80,7 @@ def test_two_people_two_bots_the_host_killed_twice_and_the_game_played_to_its_en
     for kill in (1, 2):
         people = [windows["Ada"], windows["Björn"]]
         play_until(people, lambda k=kill: max(w.table["round"] for w in windows.values()) > k, deadline)
+        wait_for_votes(list(windows.values()))
         host = host_of(list(windows.values()))
         killed_at = time.monotonic()
         host.kill()
@@ -105,8 +101,8 @@ def test_two_people_two_bots_the_host_killed_twice_and_the_game_played_to_its_en
         folder = window.folder / "hexhold" / "replays"
         games.append(load_untrusted(next(folder.glob("*.hexhold"))))
     for game in games:
-        guarantee(verify(game).is_right, verify(game).problem)
-        guarantee(not (problem := compare(games[0], game).problem), problem)
+        assert verify(game).is_right, verify(game).problem
+        assert not (problem := compare(games[0], game).problem), problem
         assert verify(game).is_over
     windows["Ada"].click("rematch")
     for window in windows.values():

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.ui.screen import ROOT, Display
+from tests.ui.screen import Display
 
 PROGRAM = """
 import sys, tempfile
@@ -35,7 +35,7 @@ window.close()
 
 def size_on(display: Display, home: Path, *arguments: str) -> tuple[int, ...]:
     """Return how many pixels wide and high a window is. It is also given a key that pyglet does not know."""
-    environment = {**display.environment(), "PYTHONPATH": str(ROOT)}
+    environment = display.environment()
     command = [sys.executable, "-c", PROGRAM, arguments[0], arguments[1], str(home), *arguments[2:]]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 0, done.stderr

@@ -7,37 +7,52 @@ import sys
 
 import pytest
 
-from tests.__main__ import FEW_EXAMPLES, ROOT, commands
+from tests.__main__ import ROOT, TYPES, main, stages
 
 
-def test_all_begins_with_what_runs_by_default_and_draws_more_examples():
-    *checks, quick = commands([])
-    assert quick[-1] == FEW_EXAMPLES
-    assert commands(["--all"])[: len(checks) + 1] == (*checks, quick[:-1])
-
-
-@pytest.mark.parametrize("slow", [False, True])
-@pytest.mark.parametrize("alone", [False, True])
-def test_with_all_every_test_runs_once_and_long_ones_never(slow, alone):
-    names = {"slow": slow, "alone": alone}
-    chosen = [command[command.index("-m") + 1] for command in commands(["--all"]) if command[0] == "pytest"]
-    assert [eval(marked, names | {"long": False}) for marked in chosen].count(True) == 1
-    assert not any(eval(marked, names | {"long": True}) for marked in chosen)
-
-
-def test_arguments_are_pytests():
-    assert commands(["-k", "storage"])[-1] == ("pytest", "-k", "storage")
-    assert commands(["tests/unit/test_tiers.py::test_it"])[-1][1:] == ("tests/unit/test_tiers.py::test_it",)
+def selects(arguments, **marks):
+    """Whether the pytest command for these arguments runs a test with these marks."""
+    (command,) = (command for stage in stages(arguments) for command in stage if command[0] == "pytest")
+    return eval(command[command.index("-m") + 1], {"slow": False, "long": False} | marks)
 
 
 @pytest.mark.parametrize(
-    ("wishes", "says"), [(["al"], "there is no al to run"), (["--all", "-x"], "leave it out")]
+    ("marks", "tiers"),
+    [
+        ({}, ["quick", "all"]),
+        ({"slow": True}, ["all"]),
+        ({"long": True}, ["long"]),
+        ({"slow": True, "long": True}, ["long"]),
+    ],
 )
-def test_a_wish_that_cannot_be_met_gets_a_helpful_word(capsys, wishes, says):
+def test_every_test_belongs_to_a_tier(marks, tiers):
+    arguments = {"quick": [], "all": ["--all"], "long": ["--long"]}
+    assert [name for name in arguments if selects(arguments[name], **marks)] == tiers
+
+
+def test_other_arguments_go_to_pytest():
+    assert stages(["-k", "storage"])[-1] == (("pytest", "-k", "storage"), TYPES)
+    assert stages(["tests/unit/test_tiers.py::test_it"])[-1][0] == ("pytest", "tests/unit/test_tiers.py::test_it")
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"), [(["al"], "no such file or folder: al"), (["--all", "-x"], "leave them out")]
+)
+def test_bad_arguments_are_explained(capsys, arguments, message):
     with pytest.raises(SystemExit) as stopped:
-        commands(wishes)
+        stages(arguments)
     assert stopped.value.code == 2
-    assert says in capsys.readouterr().err
+    assert message in capsys.readouterr().err
+
+
+def test_a_failure_in_the_background_is_shown_and_stops_the_run(monkeypatch, capfd):
+    planned = ((("platform",), ("no_such_module",)), (("this",),))
+    monkeypatch.setattr("tests.__main__.stages", lambda argv: planned)
+    assert main() == 1
+    output = capfd.readouterr().out
+    assert "No module named no_such_module" in output
+    assert output.splitlines()[-1] == "--- FAILED: no_such_module"
+    assert "Zen of Python" not in output
 
 
 IMPORT_ALL = """

@@ -26,12 +26,10 @@ from tests.processes.torture.notes import read_notes
 from tests.processes.torture.planted import SHOWS_IN
 from tests.processes.torture.seats import OPEN_S, Seat, host_among
 from tests.processes.torture.strokes import CUTS, Kind, Stroke, draw_clock, draw_storm
+from tests.waiting import DEADLINE_S
 
 MEMBERS = 5
 STORM_S, CALM_S = 14.0, 3.0
-HEALED_S = 20.0
-"""When nothing is wrong any more, every member's request is accepted within this time."""
-EQUAL_S = 20.0
 LOOK_S = 0.02
 COUNTED = ("storms", "lives", "kills", "pauses", "cuts", "fills", "replacements", "hand-overs asked")
 NEEDED = ("kills", "pauses", "cuts", "fills", "tenures", "operations")
@@ -90,12 +88,12 @@ class Torture:
         founder, *others = self._seats
         self._start(founder, found=True)
         founder.wait_until_open()
-        self._until(lambda: founder.ask("status")["is_host"], "the founder does not host", HEALED_S)
+        self._until(lambda: founder.ask("status")["is_host"], "the founder does not host", DEADLINE_S)
         ticket = founder.ask("invite", uses=len(others))["ticket"]
         for seat in others:
             self._start(seat, ticket=ticket)
             seat.wait_until_open()
-        self._until(self._is_complete, "the members do not vote", HEALED_S)
+        self._until(self._is_complete, "the members do not vote", DEADLINE_S)
 
     def _storm(self) -> None:
         """Let strokes fall, and end each when its time is over."""
@@ -133,7 +131,7 @@ class Torture:
         for seat, number in asked:
             assert seat.child is not None
             try:
-                seat.child.wait(number, max(0.0, began + HEALED_S - time.monotonic()))
+                seat.child.wait(number, max(0.0, began + DEADLINE_S - time.monotonic()))
             except ChildFailed as error:
                 raise NoProgress(f"all is well, and {seat.name} has nothing accepted: {error}") from None
         self._healed_s = max(self._healed_s, time.monotonic() - began)
@@ -154,8 +152,8 @@ class Torture:
         asked = [(seat, seat.child.send("rest")) for seat in self._seats if seat.child is not None]
         for seat, number in asked:
             assert seat.child is not None
-            seat.child.wait(number, HEALED_S)
-        self._until(self._is_complete, "the members do not become equal", EQUAL_S)
+            seat.child.wait(number, DEADLINE_S)
+        self._until(self._is_complete, "the members do not become equal", DEADLINE_S)
         return {seat.name: json.loads(Path(seat.ask("dump")["path"]).read_text()) for seat in self._seats}
 
     # --- strokes ---

@@ -15,8 +15,6 @@ import failover
 from failover.net.addresses import Address
 from failover.node.runtime.disk_writer import Failed, InlineWriter, Stored, Troubled, Writer
 from failover.node.runtime.fitness import Computer
-from failover.node.runtime.surroundings import resolve_by_system
-from failover.state.log_records import FEATURE_LEVEL
 
 DELAY_S = 0.0005
 
@@ -186,6 +184,19 @@ def write_at_once(storage: failover.Storage, stored: Stored, failed: Failed, tro
     return InlineWriter(storage, stored)
 
 
+def virtual_surroundings(**replaced: Any) -> failover.Surroundings:
+    """Return an environment without a real clock, thread or random source."""
+    virtual = {
+        "clock": trio.current_time,
+        "unix_time": calendar,
+        "entropy": random.randbytes,  # seeded by tests/conftest.py
+        "tends_garbage": False,
+        "look_at_computer": idle_computer,
+        "open_writer": write_at_once,
+    }
+    return failover.Surroundings(**virtual | replaced)
+
+
 class World:
     """Opens members and waits for what they come to."""
 
@@ -201,15 +212,8 @@ class World:
         async def live() -> None:
             machine = options.pop("machine", None) or Ledger()
             transport = self.air.transport(options.pop("at", None))
-            surroundings = failover.Surroundings(
-                clock=options.pop("clock", trio.current_time),
-                unix_time=options.pop("unix_time", calendar),
-                tends_garbage=False,
-                look_at_computer=idle_computer,
-                resolve=options.pop("resolve", resolve_by_system),
-                open_writer=options.pop("open_writer", write_at_once),
-                level=options.pop("level", FEATURE_LEVEL),
-            )
+            replaced = options.keys() & {"clock", "unix_time", "resolve", "open_writer", "level"}
+            surroundings = virtual_surroundings(**{name: options.pop(name) for name in replaced})
             opening: Any = (
                 failover.open_witness(transport=transport, surroundings=surroundings, **options)
                 if is_witness
