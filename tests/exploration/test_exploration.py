@@ -11,6 +11,7 @@ from tests.exploration.__main__ import explore, find
 from tests.exploration.models import BY_NAME, MODELS
 from tests.exploration.planted import PLANTED
 from tests.exploration.story import tell
+from tests.tiers import long
 
 STATES_MAX = 8_000
 NEAR = (
@@ -26,10 +27,11 @@ NEAR = (
 
 
 @pytest.mark.parametrize("model", MODELS, ids=lambda model: model.name)
-def test_nothing_is_broken_near_the_beginning(model):
-    search, found = explore(model, STATES_MAX)
+@pytest.mark.parametrize("states", [2_000, *long(STATES_MAX)])
+def test_nothing_is_broken_near_the_beginning(model, states):
+    search, found = explore(model, states)
     assert found.broken is None, "\n".join(tell(search.cluster, found))
-    assert found.is_complete or found.states >= STATES_MAX
+    assert found.is_complete or found.states >= states
 
 
 @pytest.mark.parametrize("name", NEAR)

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.fuzz.targets import DATA, TARGETS
+from tests.tiers import long
 
 ROOT = Path(__file__).parents[2]
 SECONDS = 25
@@ -19,11 +20,10 @@ COULD_HAVE_IT = sys.platform == "linux" and platform.machine() == "x86_64" and s
 
 
 @pytest.mark.parametrize("name", TARGETS)
-def test_every_seed_is_good(name):
+@pytest.mark.parametrize("length", [1.0, *long(0.5, 2.0)], ids=["whole", "truncated", "doubled"])
+def test_every_seed_is_good(name, length):
     for seed in TARGETS[name].seeds():
-        TARGETS[name].run(seed)
-        TARGETS[name].run(seed[: len(seed) // 2])
-        TARGETS[name].run(seed + seed)
+        TARGETS[name].run((seed + seed)[: int(length * len(seed))])
 
 
 @pytest.mark.parametrize("path", sorted(DATA.iterdir()), ids=lambda path: path.name)
@@ -42,6 +42,7 @@ def test_the_fuzzer_finds_nothing_in_a_short_time(tmp_path, require):
     assert done.stdout.count("good ") == len(TARGETS)
 
 
+@pytest.mark.long  # the fuzzer's search is random and limited by real time
 def test_the_fuzzer_finds_a_planted_bug(tmp_path, require):
     """A reader that trusts one rare byte, in a target of its own: no fuzzer that looks at nothing passes this."""
     if not HAS_FUZZER and not COULD_HAVE_IT:

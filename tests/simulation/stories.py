@@ -13,8 +13,10 @@ from failover.testing.simulation.computer import Computer
 from failover.testing.simulation.example_game import ItemList
 from failover.testing.simulation.world import Program
 
+SETTLE_S = 2.0
+"""Enough for the members of a new cluster to get their votes."""
 CALM_S = 6.0
-"""Enough for everybody to have the vote that is due."""
+"""Enough for votes to be reassigned after a fault."""
 
 
 def quiet(**timing: int) -> Program:
@@ -28,7 +30,7 @@ def play(world: SimulatedCluster, players: int) -> list[Computer]:
     computers = [world.add_computer() for _ in range(players)]
     world.found()
     world.bring_in(computers[1:])
-    world.run(CALM_S)
+    world.run(SETTLE_S)
     return computers
 
 

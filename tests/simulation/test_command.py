@@ -79,6 +79,7 @@ def test_two_hosts_are_counted(command, tmp_path, monkeypatch):
     assert json.loads(path.read_text())["two_hosts"] == 2
 
 
+@pytest.mark.long
 def test_a_failing_run_is_made_smaller_while_it_fails_in_the_same_way(monkeypatch):
     hosts_before_own_no_op(monkeypatch)
     seed = failing_seed(Variation())

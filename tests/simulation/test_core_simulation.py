@@ -81,7 +81,6 @@ def test_nothing_breaks_in_a_storm_and_a_healthy_quorum_works_after_it(first):
         run(seed)
 
 
-@pytest.mark.timeout(600)  # if it runs alone, it makes all runs
 def test_the_runs_exercised_their_faults():
     happened = sum((run(seed).happened for seed in (*SEEDS, *RARE_SEEDS)), Counter[str]())
     assert [what for what in EXERCISED if not happened[what]] == []
@@ -125,13 +124,7 @@ def test_slow_disks_everywhere_do_not_drive_the_host_around():
     assert committed > 4 * 250
 
 
-@pytest.mark.parametrize("seed", [1, 4, 10])
-def test_the_same_seed_gives_the_same_run(seed):
-    assert Trial(seed).run() == run(seed)
-
-
-@pytest.mark.parametrize("hash_seed", ["0", "4711"])
-def test_the_order_of_sets_means_nothing(hash_seed):
+def test_the_same_seed_gives_the_same_run_in_another_process():
     """Another PYTHONHASHSEED orders sets of ids otherwise; a run must not notice."""
     script = (
         "from tests.core_simulation.trial import Trial; print([Trial(seed).run().digest for seed in (1, 4, 10)])"
@@ -139,7 +132,7 @@ def test_the_order_of_sets_means_nothing(hash_seed):
     done = subprocess.run(
         [sys.executable, "-c", script],
         cwd=ROOT,
-        env={**os.environ, "PYTHONHASHSEED": hash_seed},
+        env={**os.environ, "PYTHONHASHSEED": "4711"},
         capture_output=True,
         text=True,
         check=True,

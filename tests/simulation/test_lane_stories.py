@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 
+import pytest
 import trio
 
 import failover
@@ -12,6 +13,7 @@ from failover.testing.simulation.example_game import ItemList
 from failover.testing.simulation.simulated_network import Link
 from failover.testing.simulation.world import Program
 from tests.simulation.stories import CALM_S, cut_off, host_of, play
+from tests.tiers import long
 
 TICK_S = 1 / 60
 
@@ -53,13 +55,14 @@ def check(heard):
     return hosts
 
 
-def test_positions_of_a_deposed_host_never_overwrite_those_of_the_new_one():
+@pytest.mark.parametrize("migrations", [3, *long(12)])
+def test_positions_of_a_deposed_host_never_overwrite_those_of_the_new_one(migrations):
     """What it sent is on its way for up to two seconds, and it goes on sending when it is back."""
     heard = defaultdict(list)
     link = Link(delay_s=(0.0005, 0.01), late=0.05, late_s=2.0, loss=0.02, double=0.05)
     with SimulatedCluster("positions", program(heard), link=link, clock_rates=(0.9, 1.1)) as world:
         computers = play(world, 3)
-        for _ in range(12):
+        for _ in range(migrations):
             old = host_of(world)
             others = [computer for computer in computers if computer is not old]
             cut_off(world, old, others)
@@ -71,8 +74,8 @@ def test_positions_of_a_deposed_host_never_overwrite_those_of_the_new_one():
         dropped = sum(
             (computer.process.member.status().dropped.get("lane: older epoch", 0) for computer in computers), 0
         )
-    assert len(check(heard)) >= 13
-    assert dropped > 100
+    assert len(check(heard)) > migrations
+    assert dropped > 8 * migrations
 
 
 def test_after_a_crash_of_the_host_positions_go_on_and_those_between_players_never_stopped_for_long():

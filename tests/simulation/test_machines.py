@@ -5,14 +5,17 @@ from __future__ import annotations
 import random
 from collections import Counter
 
+import pytest
 import trio
 
 import failover
 import failover.testing
 from failover.machines import Dictionary, DictionaryMachine, NotHeld, QueueMachine, use_queue
 from failover.testing import Faults
+from tests.tiers import long
 
 SETTINGS = failover.Settings(timing=failover.Timing(snapshot_entries=40, kept_entries=5))
+SECONDS = [10, *long(25)]
 SEED = 0
 """It runs twice, as the first of every simulation: notes are sets, in which the second run is no news."""
 
@@ -51,7 +54,8 @@ class Bank:
             assert board[f"payment {number}"] == token
 
 
-def test_no_payment_is_lost_doubled_or_half_done():
+@pytest.mark.parametrize("seconds", SECONDS)
+def test_no_payment_is_lost_doubled_or_half_done(seconds):
     bank = Bank()
     report = failover.testing.simulate(
         DictionaryMachine,
@@ -60,11 +64,11 @@ def test_no_payment_is_lost_doubled_or_half_done():
         settings=SETTINGS,
         members=4,
         faults=Faults(every_s=1.0),
-        seconds=25,
+        seconds=seconds,
         seeds=[SEED],
     )
     assert report.tenures > 2
-    assert len(bank.known) > 50
+    assert len(bank.known) > 2 * seconds
 
 
 class Office:
@@ -113,7 +117,8 @@ class Office:
         assert self.put <= left | self.asked, "lost"
 
 
-def test_no_job_is_lost_or_done_twice():
+@pytest.mark.parametrize("seconds", SECONDS)
+def test_no_job_is_lost_or_done_twice(seconds):
     office = Office()
     report = failover.testing.simulate(
         QueueMachine,
@@ -122,9 +127,9 @@ def test_no_job_is_lost_or_done_twice():
         settings=SETTINGS,
         members=4,
         faults=Faults(every_s=1.0),
-        seconds=25,
+        seconds=seconds,
         seeds=[SEED],
     )
     assert report.tenures > 2
-    assert len(office.done) > 40
+    assert len(office.done) > 1.6 * seconds
     assert len(office.given) > len(office.done)

@@ -5,22 +5,13 @@ from __future__ import annotations
 import pytest
 
 from failover.raft.core import Core
-from failover.testing.checkers import Violation
 from tests.core_simulation.plan import KINDS, Plan
 from tests.core_simulation.trial import Trial
 from tests.simulation.planted import BUGS, SEEDS_MAX, look_for
+from tests.tiers import long
 
 
-def long_if(is_long, value):
-    """Some need so many seeds that it takes more than a minute: `python -m tests.simulation --planted`."""
-    return pytest.param(value, marks=pytest.mark.long) if is_long else value
-
-
-@pytest.mark.parametrize(
-    "bug",
-    [long_if(bug.name == "early_appends_outlive_their_term", bug) for bug in BUGS],
-    ids=lambda bug: bug.name,
-)
+@pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.name)
 def test_a_planted_bug_is_found(bug):
     found = look_for(bug)
     assert found.how is not None, f"not within {SEEDS_MAX} seeds"
@@ -39,7 +30,8 @@ BY_EFFECT = (
 )
 
 
-@pytest.mark.parametrize("name", [long_if(name == "vote_is_not_stored", name) for name in BY_EFFECT])
+@pytest.mark.long
+@pytest.mark.parametrize("name", BY_EFFECT)
 def test_runs_that_look_for_a_bug_show_what_comes_of_it(name):
     """Two hosts, two leaders of a term, a committed entry lost: where nobody watches the rule that was broken."""
     (bug,) = (bug for bug in BUGS if bug.name == name)
@@ -61,9 +53,6 @@ def test_a_bug_is_gone_after_it_was_looked_for():
 
 
 @pytest.mark.parametrize("kind", ["ordinary", *(kind for kind, _ in KINDS)])
-def test_without_a_bug_nothing_is_found(kind):
-    for seed in range(3):
-        try:
-            Trial(seed, plan=Plan.draw(seed, kind)).run()
-        except Violation as error:
-            raise AssertionError(f"seed {seed}, kind {kind}: {error}") from error
+@pytest.mark.parametrize("seed", [0, *long(1, 2)])
+def test_without_a_bug_nothing_is_found(kind, seed):
+    Trial(seed, plan=Plan.draw(seed, kind)).run()

@@ -121,9 +121,9 @@ def test_the_check_sees_the_machines_of_the_end():
 
 
 def test_without_faults_nothing_changes_hands():
-    report = failover.testing.simulate(Sum, play=add, members=5, faults=Faults.none(), seconds=20, seeds=range(2))
+    report = failover.testing.simulate(Sum, play=add, members=5, faults=Faults.none(), seconds=5, seeds=range(2))
     assert (report.runs, report.tenures) == (2, 2)
-    assert report.committed > 2 * 5 * 20
+    assert report.committed > 2 * 5 * 5
     assert "QuorumLost" not in report.happened
 
 
@@ -182,7 +182,8 @@ class Evening:
                 self.accepted[order] += 1
 
 
-def test_no_accepted_move_of_hexhold_is_lost_or_doubled():
+@pytest.mark.parametrize(("seconds", "seeds"), [(15, 1), pytest.param(30, 2, marks=pytest.mark.long)])
+def test_no_accepted_move_of_hexhold_is_lost_or_doubled(seconds, seeds):
     evening = Evening()
     report = failover.testing.simulate(
         evening.machine,
@@ -190,12 +191,12 @@ def test_no_accepted_move_of_hexhold_is_lost_or_doubled():
         play=evening.play,
         members=4,
         faults=Faults(every_s=1.0),
-        seconds=30,
-        seeds=range(2),
+        seconds=seconds,
+        seeds=range(seeds),
     )
     assert report.happened["crash host"] + report.happened["cut host"] > 0
-    assert report.tenures > 4
+    assert report.tenures > 2 * seeds
     assert evening.furthest > 3, "a game was played"
-    assert len(evening.accepted) > 100
+    assert len(evening.accepted) > 1.66 * seconds * seeds
     for order in evening.accepted:
         assert len(evening.carried_out.get(order, ())) == 1

@@ -6,22 +6,20 @@ import os
 import subprocess
 import sys
 from collections import Counter
-from functools import cache
 from pathlib import Path
 
 import pytest
 
 from failover.testing.simulation.faults import Stroke
 from failover.testing.simulation.trial import ClusterTrial, TrialResult
+from tests.tiers import long
 
 ROOT = Path(__file__).parents[2]
 SEEDS = (*range(11), 15, 17)
 """Enough for all of `EXERCISED`. New ones: `python -m tests.simulation`."""
 PER_TEST = 2
-SAME = (3, 5, 11, 20)
-"""Of different sizes, with files and without."""
 SHORT_S = 8.0
-"""A storm long enough for crashes, elections and joins; these trials are made three times over."""
+"""A storm long enough for crashes, elections and joins; these trials are made twice."""
 
 EXERCISED = (
     *(stroke.value for stroke in Stroke),
@@ -75,7 +73,6 @@ def test_whole_members_keep_their_word_in_a_storm_and_a_healthy_quorum_works_aft
         run(seed)
 
 
-@pytest.mark.timeout(600)  # if it runs alone, it makes all runs
 def test_the_runs_exercised_their_faults():
     happened = sum((run(seed).happened for seed in SEEDS), Counter[str]())
     assert [what for what in EXERCISED if not happened[what]] == []
@@ -83,21 +80,12 @@ def test_the_runs_exercised_their_faults():
     assert happened["quorum moved away"] + happened["lost touch"] < len(SEEDS) / 10
 
 
-@cache
-def short_run(seed: int) -> TrialResult:
-    return ClusterTrial(seed, stormy_s=SHORT_S).run()
-
-
-@pytest.mark.parametrize("seed", SAME)
-def test_the_same_seed_gives_the_same_run(seed):
-    assert ClusterTrial(seed, stormy_s=SHORT_S).run() == short_run(seed)
-
-
-def test_the_order_of_sets_means_nothing():
-    """Another PYTHONHASHSEED orders sets of ids otherwise; a run must not notice."""
+@pytest.mark.parametrize("seed", [3, 5, *long(11, 20)])  # different sizes, with and without storage files
+def test_the_same_seed_gives_the_same_run_in_another_process(seed):
+    """Another PYTHONHASHSEED orders sets of ids differently; a run must not notice."""
     script = f"""
 from failover.testing.simulation.trial import ClusterTrial
-print([ClusterTrial(seed, stormy_s={SHORT_S}).run().digest for seed in {SAME}])
+print(ClusterTrial({seed}, stormy_s={SHORT_S}).run().digest)
 """
     done = subprocess.run(
         [sys.executable, "-c", script],
@@ -107,4 +95,4 @@ print([ClusterTrial(seed, stormy_s={SHORT_S}).run().digest for seed in {SAME}])
         text=True,
         check=True,
     )
-    assert done.stdout.strip() == str([short_run(seed).digest for seed in SAME])
+    assert done.stdout.strip() == str(ClusterTrial(seed, stormy_s=SHORT_S).run().digest)

@@ -23,6 +23,7 @@ from failover.net.addresses import Address
 from failover.net.diagnostics import keylog, pcap
 from failover.net.diagnostics.keylog import KeyRing
 from failover.net.diagnostics.tapped_transport import opened
+from tests.waiting import DEADLINE_S
 
 GOLDEN = json.loads((Path(__file__).parent / "net" / "data" / "golden.json").read_text(encoding="utf-8"))
 ALICE, BOB = Address("192.0.2.1", 7777), Address("2001:db8::2", 7778)
@@ -325,6 +326,11 @@ async def test_tcpdump_and_a_key_log_show_what_members_said(tmp_path, require):
         "port",
         str(transport.address.port),
     ]
+
+    def is_captured() -> bool:
+        decoded = run(path, "--keys", log, "--json").output
+        return b"a secret move".hex() in decoded and decoded.count('"DATA"') > 20
+
     with started(command) as tcpdump:
         try:
             settings = failover.Settings(net=failover.NetSettings(key_log=str(log)))
@@ -332,9 +338,10 @@ async def test_tcpdump_and_a_key_log_show_what_members_said(tmp_path, require):
                 failover.open_member(Counting(), found=True, transport=transport, settings=settings) as one,
                 failover.open_member(Counting(), ticket=await one.invite(), bind="127.0.0.1") as two,
             ):
-                with trio.fail_after(20):
+                with trio.fail_after(DEADLINE_S):
                     await two.request(b"a secret move")
-                await trio.sleep(0.3)
+                    while not is_captured():  # noqa: ASYNC110  # tcpdump is another process
+                        await trio.sleep(0.1)
         finally:
             tcpdump.send_signal(signal.SIGINT)
     assert b"a secret move" not in path.read_bytes()

@@ -21,6 +21,7 @@ from failover.cli.witness_log import LINES_BURST, GameLog
 from failover.cli.witness_server import WitnessServer
 from failover.cli.witness_tickets import FILE_SIZE_MAX, TicketFolder, tickets_in
 from failover.net.tickets import PREFIX
+from tests.waiting import DEADLINE_S
 
 HERE = "127.0.0.1"
 
@@ -45,7 +46,7 @@ class Nothing:
         return b"none"
 
 
-async def until(condition: Any, within_s: float = 15.0) -> None:
+async def until(condition: Any, within_s: float = DEADLINE_S) -> None:
     with trio.fail_after(within_s):
         while not condition():  # noqa: ASYNC110  # views of members have no event to wait for
             await trio.sleep(0.005)
@@ -74,7 +75,7 @@ async def games(nursery: trio.Nursery) -> Games:
 
 
 @pytest.fixture(autouse=True)
-def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
+def impatient(monkeypatch: pytest.MonkeyPatch, relaxed_timing: None) -> None:
     monkeypatch.setattr(witness_server, "LOOK_S", 0.02)
     monkeypatch.setattr(witness_tickets, "UNTOUCHED_S", 0.0)
 
@@ -205,7 +206,7 @@ async def test_what_is_of_no_use_is_set_aside_and_no_secret_is_ever_said(games, 
         (box / "long").write_text(PREFIX + "a" * (FILE_SIZE_MAX + 1))
         (box / "cut off").write_text(used_up[:-5])
         (box / "folder").mkdir()
-        await until(lambda: len(list(box.glob("*.refused"))) == 4, 20)
+        await until(lambda: len(list(box.glob("*.refused"))) == 4)
         assert (box / "empty").exists(), "somebody is about to write it"
         assert not it.has_returned and not it.server.games
         said = "\n".join(it.lines)

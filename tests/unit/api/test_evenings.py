@@ -15,7 +15,7 @@ import failover
 from failover.net.addresses import Address
 from failover.state.cluster_info import MEMBERS_MAX
 from failover.storage.memory import MemoryStorage
-from tests.tiers import slow_after
+from tests.tiers import by_tier, long
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
@@ -97,7 +97,7 @@ async def first_evening(world: World, settings: failover.Settings, order: tuple[
     return friends
 
 
-@pytest.mark.parametrize("order", slow_after(2, permutations("abc")))
+@pytest.mark.parametrize("order", by_tier(1, permutations("abc")))
 async def test_two_of_three_go_on_whoever_closed_last(world, order):
     for pair in combinations("abc", 2):
         friends = await first_evening(world, ANY_TWO, order)
@@ -123,8 +123,8 @@ async def test_by_default_the_last_one_goes_on_alone_and_the_others_hear_whom_th
     await friends.go("a", "b", "c")
 
 
-@pytest.mark.timeout(600)
-@pytest.mark.parametrize("evenings", [*slow_after(1, (4, 12)), pytest.param(40, marks=pytest.mark.long)])
+@pytest.mark.slow
+@pytest.mark.parametrize("evenings", [4, *long(12, 40)])
 async def test_a_season_of_evenings_with_crashes_new_laptops_and_visitors(world, evenings):
     dice, friends, names = random.Random(evenings), Friends(world, ANY_TWO), list("abcdef")
     needed = set()  # who voted when the last evening ended: two of three of them, or three of five

@@ -155,6 +155,7 @@ async def _ask_in_vain(player: Player, body: bytes) -> None:
         await player.member.request(body)
 
 
+@pytest.mark.slow
 async def test_two_that_both_went_on_are_told_and_never_mix_until_one_is_given_up() -> None:
     async with trio.open_nursery() as nursery:
         world, storage = World(nursery, Air()), MemoryStorage()

@@ -15,7 +15,7 @@ import failover
 from failover.net.addresses import Address
 from failover.node import group_members
 from failover.storage.memory import MemoryStorage
-from tests.tiers import slow_after
+from tests.tiers import by_tier
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
@@ -99,7 +99,7 @@ async def test_machines_that_start_in_any_order_are_one_cluster(world, count, pa
     await until(lambda: machines.names() == sorted(f"machine {number}" for number in range(count)), 60)
 
 
-@pytest.mark.parametrize("seed", slow_after(5, range(50)))
+@pytest.mark.parametrize("seed", by_tier(5, range(50)))
 async def test_a_cold_start_in_disorder_is_one_cluster(world, seed):
     """Datagrams get lost, machines come when they like, and one starts again, maybe without its disk."""
     dice = random.Random(seed)

@@ -21,6 +21,7 @@ from failover.storage.memory import MemoryStorage
 SOON = failover.Settings(timing=failover.Timing(snapshot_entries=30, kept_entries=5))
 
 
+@pytest.mark.slow
 @pytest.mark.trio(run=in_virtual_time)
 async def test_visitors_who_went_make_room_for_the_next_and_the_ticket_stays_good(world, monkeypatch):
     monkeypatch.setattr(membership_changes, "MEMBERS_MAX", 6)
@@ -42,6 +43,7 @@ async def test_visitors_who_went_make_room_for_the_next_and_the_ticket_stays_goo
     assert await late.member.request(b"hello") == b"12"
 
 
+@pytest.mark.slow
 @pytest.mark.trio(run=in_virtual_time)
 async def test_visitors_who_closed_make_room_at_once_and_are_given_no_vote_in_passing(world):
     host = await world.open(found=True)
@@ -56,6 +58,7 @@ async def test_visitors_who_closed_make_room_at_once_and_are_given_no_vote_in_pa
     assert trio.current_time() - began < 20
 
 
+@pytest.mark.slow
 @pytest.mark.trio(run=in_virtual_time)
 async def test_a_friend_who_was_here_after_a_visitor_keeps_the_place_when_all_restart(world, monkeypatch):
     monkeypatch.setattr(membership_changes, "MEMBERS_MAX", 5)
@@ -167,6 +170,7 @@ async def test_who_made_room_comes_back_and_nothing_is_done_twice(world, four_pl
     assert not host.events(failover.MemberLeft)
 
 
+@pytest.mark.slow
 @pytest.mark.trio(run=in_virtual_time)
 async def test_who_made_room_comes_back_to_a_host_that_it_never_met(world):
     founder, _, storage = await one_made_room(world, MEMBERS_MAX)
@@ -178,6 +182,7 @@ async def test_who_made_room_comes_back_to_a_host_that_it_never_met(world):
     assert host.member.is_host
 
 
+@pytest.mark.slow
 @pytest.mark.trio(run=in_virtual_time)
 async def test_who_was_cut_off_waits_while_all_are_here_and_then_plays_on(world, four_places, caplog):
     players = await world.cluster(4)
@@ -219,6 +224,7 @@ async def test_who_made_room_keeps_nobody_from_newer_rules(world, four_places):
     assert [left.member for left in host.events(failover.MemberLeft)] == [first]
 
 
+@pytest.mark.slow
 @pytest.mark.trio(run=in_virtual_time)
 async def test_only_so_many_are_remembered_and_they_fit_a_snapshot(world):
     own = MemoryStorage()

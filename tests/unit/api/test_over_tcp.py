@@ -13,6 +13,7 @@ import trio.lowlevel
 from world import Ledger, until
 
 import failover
+from tests.waiting import DEADLINE_S
 
 PAGE = Path(__file__).parents[3] / "docs" / "how-to" / "bring-your-own-transport.md"
 COMMAND = b"the treasure lies under the old oak"
@@ -93,7 +94,7 @@ async def test_who_takes_nothing_costs_a_short_queue_and_nobody_waits(tcp):
 
         await until(hears_all)
         assert max(lengths) == tcp.WAITING_MAX
-        with trio.fail_after(20):  # given up, as soon as the buffers of the system are full
+        with trio.fail_after(DEADLINE_S):  # given up, as soon as the buffers of the system are full
             while deaf in ways:
                 transport.send(bytes(1_152), failover_address(deaf))
                 await trio.sleep(0.001)
@@ -110,10 +111,10 @@ async def test_strangers_that_say_nothing_or_nonsense_are_let_go(tcp):
         silent = await trio.open_tcp_stream("127.0.0.1", port)
         noisy = await trio.open_tcp_stream("127.0.0.1", port)
         await noisy.send_all(b"GET / HTTP/1.1\r\n\r\n" * 100)
-        with trio.fail_after(5), pytest.raises((trio.BrokenResourceError, StopAsyncIteration)):
+        with trio.fail_after(DEADLINE_S), pytest.raises((trio.BrokenResourceError, StopAsyncIteration)):
             assert await noisy.receive_some() == b""
             raise StopAsyncIteration
-        with trio.fail_after(5):
+        with trio.fail_after(DEADLINE_S):
             assert await silent.receive_some() == b""
         assert transport._send.__self__.ways == {}
         await silent.aclose()

@@ -10,7 +10,7 @@ from world import Player, World, in_virtual_time, settled, until, voters
 
 import failover
 from failover.storage.memory import MemoryStorage
-from tests.tiers import slow_after
+from tests.tiers import by_tier
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
@@ -82,7 +82,7 @@ async def test_one_alone_goes_on_where_it_stopped(game):
     game.check("at first", "again")
 
 
-@pytest.mark.parametrize("closing", slow_after(2, permutations(range(3))))
+@pytest.mark.parametrize("closing", by_tier(1, permutations(range(3))))
 @pytest.mark.parametrize("opening", list(permutations(range(3))))
 async def test_three_come_back_in_any_order(game, closing, opening):
     await game.begin(3)

@@ -16,6 +16,7 @@ from failover.net.addresses import Address
 from failover.net.lan import lan_sockets
 from failover.net.lan.lan_sockets import UdpLanSockets
 from failover.net.lan.short_code_exchange import LISTED
+from tests.waiting import DEADLINE_S, wait_for
 
 IN_VIRTUAL_TIME = pytest.mark.trio(run=in_virtual_time)
 
@@ -86,6 +87,7 @@ async def test_a_removal_closes_the_code_with_its_invite(lan, caplog):
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 @IN_VIRTUAL_TIME
 async def test_a_code_is_as_good_as_a_ticket_and_good_once(lan):
     async with trio.open_nursery() as nursery:
@@ -341,11 +343,12 @@ async def test_a_listed_game_over_real_sockets():
     ):
         code = await ada.short_code(listed="Ada · 1 of 2 seats")
         await other.short_code()
-        with trio.fail_after(10):
-            games = await failover.listed_games(within_s=0.3, bind="127.0.0.1")
-            (game,) = [
-                game for game in games if game.code == code
-            ]  # other tests may have games here at this moment
+        with trio.fail_after(DEADLINE_S):
+            games = []
+            while not games:  # an answer may be late, and other tests may have games here
+                listed = await failover.listed_games(within_s=0.3, bind="127.0.0.1")
+                games = [game for game in listed if game.code == code]
+            (game,) = games
             assert game.title == "Ada · 1 of 2 seats" and game.address.startswith("127.0.0.1:")
             async with failover.open_member(Ledger(), ticket=game.code, bind="127.0.0.1", name="Bob") as bob:
                 assert {each.name for each in bob.status().members} == {"Ada", "Bob"}
@@ -353,13 +356,13 @@ async def test_a_listed_game_over_real_sockets():
 
 def test_a_listed_game_from_other_threads():
     with failover.start_member(Ledger(), found=True, bind="127.0.0.1") as ada:
-        code = ada.short_code(listed="Ada").result(10)
-        ada.relist("Ada, alone").result(10)
-        games = trio.run(partial(failover.listed_games, within_s=0.3))
-        assert ("Ada, alone", code) in {(game.title, game.code) for game in games}
-        ada.close_short_code().result(10)
+        code = ada.short_code(listed="Ada").result(DEADLINE_S)
+        ada.relist("Ada, alone").result(DEADLINE_S)
+        list_games = partial(trio.run, partial(failover.listed_games, within_s=0.3))
+        wait_for(lambda: ("Ada, alone", code) in {(game.title, game.code) for game in list_games()}, "the listing")
+        ada.close_short_code().result(DEADLINE_S)
         with pytest.raises(failover.UsageError):
-            ada.relist("Ada").result(10)
+            ada.relist("Ada").result(DEADLINE_S)
 
 
 async def test_over_real_sockets_on_one_machine():
@@ -369,17 +372,17 @@ async def test_over_real_sockets_on_one_machine():
     ):
         await other.short_code()
         code = await ada.short_code()
-        with trio.fail_after(10):
+        with trio.fail_after(DEADLINE_S):
             async with failover.open_member(Ledger(), ticket=code, bind="127.0.0.1", name="Bob") as bob:
                 assert {each.name for each in bob.status().members} == {"Ada", "Bob"}
 
 
 def test_from_another_thread():
     with failover.start_member(Ledger(), found=True, bind="127.0.0.1") as ada:
-        code = ada.short_code().result(10)
+        code = ada.short_code().result(DEADLINE_S)
         with failover.start_member(Ledger(), ticket=code, bind="127.0.0.1") as bob:
-            assert len(bob.status().result(10).members) == 2
-        ada.close_short_code().result(10)
+            assert len(bob.status().result(DEADLINE_S).members) == 2
+        ada.close_short_code().result(DEADLINE_S)
 
 
 async def test_a_port_that_another_program_keeps_for_itself_is_named(monkeypatch):

@@ -151,6 +151,7 @@ async def test_a_host_whose_disk_takes_a_second_stays_host_and_nobody_waits(slow
     assert not players[0].events(failover.StopHost)
 
 
+@pytest.mark.slow
 async def test_a_host_whose_disk_hangs_makes_way_for_one_whose_disk_works(slow_third):
     players, writers = slow_third
     writers[0].takes_s = 20.0

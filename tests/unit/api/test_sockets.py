@@ -7,11 +7,14 @@ import trio
 from world import Ledger, until
 
 import failover
+from tests.instrumentation import RELAXED
 
 
 async def test_members_on_loopback_with_sqlite_play_change_host_and_resume(tmp_path):
     async with (
-        failover.open_member(Ledger(), found=True, storage=tmp_path / "one.db", bind="127.0.0.1") as first,
+        failover.open_member(
+            Ledger(), found=True, storage=tmp_path / "one.db", bind="127.0.0.1", settings=RELAXED
+        ) as first,
         trio.open_nursery() as nursery,
     ):
         await until(lambda: first.is_host)
@@ -20,7 +23,7 @@ async def test_members_on_loopback_with_sqlite_play_change_host_and_resume(tmp_p
         gone = trio.Event()
 
         async def play(closing: trio.Event, **options) -> None:
-            async with failover.open_member(Ledger(), bind="127.0.0.1", **options) as second:
+            async with failover.open_member(Ledger(), bind="127.0.0.1", settings=RELAXED, **options) as second:
                 await until(lambda: sum(m.kind == "voter" for m in first.status().members) == 2)
                 await second.request(b"move")
                 await second.hand_over()

@@ -12,11 +12,12 @@ from world import Ledger, in_virtual_time, until
 
 import failover
 from failover.node import status
-from tests.tiers import slow_after
+from tests.tiers import by_tier
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
+@pytest.mark.slow
 async def test_each_other_member_has_a_link_with_numbers(world):
     players = await world.cluster(2)
     await trio.sleep(30)
@@ -83,7 +84,7 @@ async def test_while_votes_are_taken_nobody_who_is_there_counts_as_lost(world, n
     assert seen == {2, 1}, "of five voters, then of three"
 
 
-@pytest.mark.parametrize("size", slow_after(1, [3, 5]))
+@pytest.mark.parametrize("size", by_tier(1, [3, 5]))
 async def test_a_host_that_says_it_may_go_may_go_at_that_very_moment(world, air, size):
     """While votes are given, the others need it until they are known to have the entry that ends the change."""
     founder = await world.open(found=True)

@@ -2,7 +2,6 @@
 
 import inspect
 import threading
-import time
 from concurrent.futures import Future
 
 import pytest
@@ -10,34 +9,31 @@ import trio
 from world import Ledger
 
 import failover
-
-
-def wait_for(condition, seconds=10.0):
-    until = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < until, "it did not come"
-        time.sleep(0.005)
+from tests.instrumentation import RELAXED
+from tests.waiting import DEADLINE_S, wait_for
 
 
 def test_a_plain_program_founds_joins_plays_and_resumes(tmp_path):
     woken = threading.Event()
     with failover.start_member(
-        Ledger(), found=True, storage=tmp_path / "one.db", bind="127.0.0.1", wake=woken.set
+        Ledger(), found=True, storage=tmp_path / "one.db", bind="127.0.0.1", settings=RELAXED, wake=woken.set
     ) as first:
         wait_for(lambda: first.is_host)
         assert woken.is_set()
         assert failover.BecomeHost in {type(event) for event in first.poll()}
-        ticket = first.invite().result(10)
-        with failover.start_member(Ledger(), ticket=ticket, bind="127.0.0.1") as second:
+        ticket = first.invite().result(DEADLINE_S)
+        with failover.start_member(Ledger(), ticket=ticket, bind="127.0.0.1", settings=RELAXED) as second:
             replies = [second.request(b"%d" % number) for number in range(10)]
-            assert sorted(reply.result(10) for reply in replies) == [b"%d" % number for number in range(10)]
-            second.read_barrier().result(10)
+            assert sorted(reply.result(DEADLINE_S) for reply in replies) == [
+                b"%d" % number for number in range(10)
+            ]
+            second.read_barrier().result(DEADLINE_S)
             assert len(second.state) == 10
-            assert second.status().result(10).host == first.id
+            assert second.status().result(DEADLINE_S).host == first.id
             assert not second.is_host
             assert second.epoch is None
-            second.leave().result(10)
-            wait_for(lambda: len(first.status().result(10).members) == 1)
+            second.leave().result(DEADLINE_S)
+            wait_for(lambda: len(first.status().result(DEADLINE_S).members) == 1)
         assert first.epoch is not None
         identity = first.id
     with failover.start_member(Ledger(), storage=tmp_path / "one.db", bind="127.0.0.1") as again:
@@ -49,12 +45,12 @@ def test_a_plain_program_founds_joins_plays_and_resumes(tmp_path):
 def test_a_key_is_known_again_after_a_restart(tmp_path):
     with failover.start_member(Ledger(), found=True, storage=tmp_path / "one.db", bind="127.0.0.1") as member:
         key = member.new_key()
-        assert member.request(b"once", key=key).result(10) == b"0"
+        assert member.request(b"once", key=key).result(DEADLINE_S) == b"0"
     with failover.start_member(Ledger(), storage=tmp_path / "one.db", bind="127.0.0.1") as again:
         assert again.new_key() > key
-        assert again.request(b"once", key=key).result(10) == b"0"
+        assert again.request(b"once", key=key).result(DEADLINE_S) == b"0"
         with pytest.raises(failover.UsageError):
-            again.request(b"something else", key=key).result(10)
+            again.request(b"something else", key=key).result(DEADLINE_S)
         assert again.state == (b"once",)
 
 
@@ -79,16 +75,16 @@ def test_closing_before_starting_returns_and_makes_start_raise_closed(tmp_path):
 
 
 def test_a_hand_over_between_threads():
-    with failover.start_member(Ledger(), found=True, bind="127.0.0.1") as first:
+    with failover.start_member(Ledger(), found=True, bind="127.0.0.1", settings=RELAXED) as first:
         wait_for(lambda: first.is_host)
-        ticket = first.invite().result(10)
-        with failover.start_member(Ledger(), ticket=ticket, bind="127.0.0.1") as second:
-            wait_for(lambda: [m.kind for m in first.status().result(10).members] == ["voter", "voter"])
-            time.sleep(0.2)  # until the change of membership that made it a voter is complete
-            first.hand_over(second.id).result(10)
+        ticket = first.invite().result(DEADLINE_S)
+        with failover.start_member(Ledger(), ticket=ticket, bind="127.0.0.1", settings=RELAXED) as second:
+            wait_for(lambda: [m.votes for m in first.status().result(DEADLINE_S).members] == [True, True])
+            first.request(b"commits the new membership").result(DEADLINE_S)
+            first.hand_over(second.id).result(DEADLINE_S)
             wait_for(lambda: second.is_host)
             assert not first.is_host
-            assert first.request(b"after").result(10) == b"0"
+            assert first.request(b"after").result(DEADLINE_S) == b"1"
 
 
 def test_calls_after_the_end_say_closed():
@@ -97,23 +93,24 @@ def test_calls_after_the_end_say_closed():
     member.close()
     member.close()
     with pytest.raises(failover.Closed):
-        member.request(b"late").result(10)
+        member.request(b"late").result(DEADLINE_S)
     assert isinstance(member.poll()[-1], failover.Stopped)
 
 
 def test_a_call_under_way_when_the_member_closes_has_an_unknown_outcome():
+    received = threading.Event()
+
+    async def ignore(host: failover.Host) -> None:
+        async for _ in host.requests():
+            received.set()
+
     first = failover.start_member(Ledger(), found=True, bind="127.0.0.1", serve=ignore)
     wait_for(lambda: first.is_host)
     future: Future[bytes] = first.request(b"never answered")
-    time.sleep(0.2)
+    assert received.wait(DEADLINE_S)
     first.close()
     with pytest.raises(failover.OutcomeUnknown):  # never `Closed`, which would promise that nothing happened
-        future.result(10)
-
-
-async def ignore(host: failover.Host) -> None:
-    async for _ in host.requests():
-        pass
+        future.result(DEADLINE_S)
 
 
 def test_an_async_function_runs_in_the_members_thread():
@@ -125,15 +122,15 @@ def test_an_async_function_runs_in_the_members_thread():
         await trio.sleep_forever()
 
     with failover.start_member(Ledger(), found=True, bind="127.0.0.1") as member:
-        assert member.run(ask).result(10) == b"0"
+        assert member.run(ask).result(DEADLINE_S) == b"0"
         with pytest.raises(ZeroDivisionError):
-            member.run(lambda member: fail()).result(10)
+            member.run(lambda member: fail()).result(DEADLINE_S)
         waiting, has_begun = member.run(wait), member.run(ask)
-        assert has_begun.result(10) == b"1"
+        assert has_begun.result(DEADLINE_S) == b"1"
     with pytest.raises(failover.OutcomeUnknown):
-        waiting.result(10)
+        waiting.result(DEADLINE_S)
     with pytest.raises(failover.Closed):
-        member.run(ask).result(10)
+        member.run(ask).result(DEADLINE_S)
 
 
 async def fail() -> None:

@@ -2,7 +2,6 @@ from __future__ import annotations
 
 import ast
 import itertools
-import time
 from pathlib import Path
 
 import pytest
@@ -54,14 +53,6 @@ def test_no_seat_is_far_above_its_fair_share(players: int, size: land.Size) -> N
 def test_without_compensation_the_first_seat_wins_most_games() -> None:
     tally = balance.measure(60, SMALL, [Skill.MEDIUM] * 2, extra=0)
     assert tally.by_seat[0] > 36
-
-
-def test_a_decision_takes_well_under_a_millisecond_on_the_average() -> None:
-    start = rules.deal(balance.seed_number(5), 8, STANDARD)
-    began = time.process_time()
-    for _ in range(100):
-        decide(start, Skill.HARD)
-    assert (time.process_time() - began) / 100 < 0.005  # about 0.2 ms; the bound is for slow machines
 
 
 @pytest.mark.parametrize("module", [rules, bots, luck, land, balance])

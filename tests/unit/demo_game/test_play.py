@@ -174,6 +174,7 @@ def battles(written: dict[str, Any]) -> list[bytes]:
     return [r.battle.attack + b"/" + r.battle.defence for r in replies if isinstance(r, Accepted) and r.battle]
 
 
+@pytest.mark.slow
 async def test_players_sit_down_play_and_ask_for_a_rematch(autojump_clock: trio.testing.MockClock) -> None:
     cluster, written = await session([(0, 120.0)])
     assert cluster.table.game >= 2 and len(battles(written)) > 50
@@ -236,6 +237,7 @@ async def test_a_heartbeat_asks_even_when_it_is_not_ones_turn(
     assert len(answers) > 40 if heartbeat else len(answers) <= 3
 
 
+@pytest.mark.slow
 async def test_bots_wait_while_who_plays_alone_makes_a_pause(autojump_clock: trio.testing.MockClock) -> None:
     cluster, is_paused = Cluster(), False
     ada = Player(MEMBERS[0], "Ada", Skill.EASY, pace_s=0.1, secret=bytes(32))

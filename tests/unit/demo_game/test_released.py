@@ -16,6 +16,7 @@ from demo_game.replay.verify import verify
 from demo_game.table.commands import Accepted, EndTurn, Order, decode_reply_untrusted, encode_order
 from demo_game.table.machine import Hexhold
 from demo_game.table.table import Phase, Table
+from tests.waiting import DEADLINE_S
 
 DATA = Path(__file__).parent / "data"
 
@@ -29,7 +30,7 @@ def test_a_replay_is_verified(stored: Path) -> None:
 
 
 async def until(seen: Callable[[], bool]) -> None:
-    with trio.fail_after(20):
+    with trio.fail_after(DEADLINE_S):
         while not seen():  # noqa: ASYNC110 - the table is one reference; nobody sets an event
             await trio.sleep(0.01)
 

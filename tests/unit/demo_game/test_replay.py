@@ -292,6 +292,7 @@ def test_orders_cannot_fill_the_memory() -> None:
     assert decode_replay_untrusted(b"Hexhold replay\n" + encode(replay)) == replay
 
 
+@pytest.mark.slow
 def test_a_change_of_any_byte_is_found() -> None:
     replay = replay_of(played(6))
     data = b"Hexhold replay\n" + encode(replay)

@@ -1,6 +1,6 @@
 """5,000 initiations a second from holders of a leaked ticket, in virtual time, while a member restarts.
 
-Real processes, and how late their heartbeats are, are in tests/processes/test_floods.py.
+tests/processes/test_floods.py floods real processes.
 """
 
 from __future__ import annotations

@@ -17,6 +17,7 @@ from failover.errors import BadAddress, PortInUse
 from failover.net.addresses import Address
 from failover.net.peers import Peers
 from failover.net.sockets import Transport, UdpTransport
+from tests.waiting import DEADLINE_S
 
 
 async def run_peers(peers: Peers, transport: Transport) -> None:
@@ -40,7 +41,7 @@ def build(number: int, transport: Transport) -> Peers:
 
 
 async def until(condition) -> None:
-    with trio.fail_after(5):
+    with trio.fail_after(DEADLINE_S):
         while not condition():  # noqa: ASYNC110  # real sockets: nothing here could set an event
             await trio.sleep(0.002)
 
@@ -138,11 +139,11 @@ def test_local_addresses_end_with_loopback():
 async def test_one_socket_serves_both_families():
     both, four = UdpTransport("::"), UdpTransport("127.0.0.1")
     four.send(b"hi", Address("127.0.0.1", both.address.port))
-    with trio.fail_after(5):
+    with trio.fail_after(DEADLINE_S):
         await both.wait_readable()
     assert both.receive_nowait() == (b"hi", four.address)
     both.send(b"ho", four.address)
-    with trio.fail_after(5):
+    with trio.fail_after(DEADLINE_S):
         await four.wait_readable()
     assert four.receive_nowait() == (b"ho", Address("127.0.0.1", both.address.port))
     both.close()

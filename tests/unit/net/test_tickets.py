@@ -53,6 +53,7 @@ def test_spaces_line_breaks_and_case_do_not_matter(ticket):
     assert Ticket.parse(f"\n {text[:40].upper()}\r\n {text[40:]}\t") == ticket
 
 
+@pytest.mark.slow
 @settings(max_examples=20)
 @given(tickets, st.data())
 def test_every_change_of_one_character_is_noticed(ticket, data):

@@ -18,12 +18,11 @@ from failover.net.lan import zeroconf_board
 from failover.net.lan.zeroconf_board import HEARD_MAX, VALUE_SIZE_MAX, Networks, ZeroconfBoard, read_untrusted
 from failover.node.lan_search import MISSING_S
 from tests.unit.node.tally import Tally
-
-WITHIN_S = 15.0
+from tests.waiting import DEADLINE_S
 
 
 async def heard(board: ZeroconfBoard, what: bytes) -> None:
-    with trio.fail_after(WITHIN_S):
+    with trio.fail_after(DEADLINE_S):
         while not any(note.get("f") == what for note in board.take()):  # noqa: ASYNC110
             await trio.sleep(0.05)
 
@@ -130,7 +129,7 @@ async def test_two_members_that_both_moved_find_each_other(tmp_path: Path) -> No
         failover.open_member(Tally(), storage=files[1], bind="127.0.0.1", port=new[1]) as bob,
     ):
         began = trio.current_time()
-        with trio.fail_after(MISSING_S + WITHIN_S):
+        with trio.fail_after(MISSING_S + DEADLINE_S):
             while not (sees_all(ada) and sees_all(bob)):  # noqa: ASYNC110
                 await trio.sleep(0.05)
         assert trio.current_time() - began > 1.0, "by their old addresses they did not"

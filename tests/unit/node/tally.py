@@ -1,4 +1,4 @@
-"""A state machine for these tests, and members on the loopback interface with it."""
+"""A state machine for these tests, and members that run it."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from typing import Any
 from unittest.mock import Mock
 
 import trio
+from trio.testing import MockClock
 
 import failover
 from failover.ids import ClusterId, Generation, LogIndex, MemberId, Term
@@ -18,8 +19,11 @@ from failover.net.secrets import Secrets
 from failover.raft.messages import Entry
 from failover.state.log_records import RECORDS, Founding, MemberInfo
 from failover.state.replica import Replica
+from tests.unit.api.world import Air, virtual_surroundings
+from tests.waiting import DEADLINE_S
 
 A = MemberId(b"a" * 32)
+_air: trio.lowlevel.RunVar[Air] = trio.lowlevel.RunVar("air")
 
 
 class Tally:
@@ -60,10 +64,23 @@ def founded() -> tuple[Replica, Tally]:
 def member(
     machine: failover.StateMachine | None = None, **options: Any
 ) -> AbstractAsyncContextManager[failover.Member]:
-    return failover.open_member(machine or Tally(), **{"bind": "127.0.0.1", **options})
+    """Open a member: on a simulated network if the test runs in virtual time, and on loopback otherwise."""
+    if isinstance(trio.lowlevel.current_clock(), MockClock):
+        options = {"surroundings": virtual_surroundings(), **options}
+        options["transport"] = options.get("transport") or air().transport()
+    else:
+        options = {"bind": "127.0.0.1", **options}
+    return failover.open_member(machine or Tally(), **options)
 
 
-async def until(condition: Callable[[], object], within_s: float = 5.0) -> None:
+def air() -> Air:
+    """Return the simulated network of the current trio run."""
+    if _air.get(None) is None:
+        _air.set(Air())
+    return _air.get()
+
+
+async def until(condition: Callable[[], object], within_s: float = DEADLINE_S) -> None:
     """Wait until the condition holds; fail with a plain timeout if it does not come to that."""
     with trio.fail_after(within_s):
         while not condition():  # noqa: ASYNC110  # views of members have no event to wait for
@@ -73,32 +90,6 @@ async def until(condition: Callable[[], object], within_s: float = 5.0) -> None:
 async def voters(count: int, *members: failover.Member) -> None:
     """Wait until all of these members see so many voters."""
     await until(lambda: all([s.kind for s in m.status().members].count("voter") == count for m in members))
-
-
-async def make_host(wanted: failover.Member, *others: failover.Member) -> None:
-    """Let this member host: on a busy machine the role may have moved since it was opened."""
-    with trio.fail_after(5.0):
-        while not wanted.is_host:
-            for other in others:
-                if other.is_host:
-                    await other.hand_over(wanted.id)
-            await trio.sleep(0.005)
-
-
-class Cuttable(failover.UdpTransport):
-    """UDP that can go silent."""
-
-    def __init__(self) -> None:
-        super().__init__("127.0.0.1")
-        self.is_cut = False
-
-    def send(self, data: bytes, address: Any) -> None:
-        if not self.is_cut:
-            super().send(data, address)
-
-    def receive_nowait(self) -> Any:
-        received = super().receive_nowait()
-        return None if self.is_cut else received
 
 
 def context_of(**given: object) -> SimpleNamespace:

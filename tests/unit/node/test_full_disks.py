@@ -2,17 +2,24 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from functools import partial
 from typing import Any
 
 import pytest
+import tally
 import trio
-from tally import make_host, member, until, voters
+from tally import until, voters
 
 import failover
 from failover.raft.core import Core
 from failover.raft.messages import AppendResponse, VoteResponse
 from failover.storage.memory import MemoryStorage
+from tests.instrumentation import RELAXED
+from tests.waiting import DEADLINE_S
 
+TIMING = replace(RELAXED.timing, write_stall_s=0.25)
+member = partial(tally.member, settings=failover.Settings(timing=TIMING))  # real time: a thread writes to the disk
 FULL = "there is no room left on the disk; make room, then it goes on"
 
 
@@ -65,10 +72,9 @@ async def test_a_full_disk_is_said_accepts_nothing_and_recovers(sent_by: list[tu
         assert "needs both" not in (*host.state, *other.state), "accepted though it is not stored"  # type: ignore[misc]
         last = host.status().last_log_index
         assert not [each for each in answers if each.success and each.index >= last], "said to be stored"
-        refused = disk.refused
+        await until(lambda: disk.refused >= 2)  # it retries
         disk.is_full = False
         await until(lambda: other.status().trouble == "")
-        assert refused >= 2, "it does not ask again"
         assert await host.request(b"after") == b"3"
         await other.read_barrier()
         assert host.state == other.state == ("before", "needs both", "after")
@@ -82,7 +88,6 @@ async def test_a_full_disk_votes_for_nobody_and_the_others_go_on(sent_by: list[t
         member(ticket=await host.invite(), storage=disk, name="full") as other,
     ):
         await voters(3, host, second, other)
-        await make_host(host, second, other)
         await until(lambda: host.status().failures_survived == 1)  # the votes are given, not being given
         disk.is_full = True
         for number in range(5):
@@ -100,6 +105,7 @@ async def test_a_full_disk_votes_for_nobody_and_the_others_go_on(sent_by: list[t
         await until(lambda: other.state == host.state == tuple("012345"))
 
 
+@pytest.mark.slow
 async def test_a_host_whose_disk_is_full_makes_way_and_one_alone_waits_for_room() -> None:
     disk = FillingDisk()
     async with member(found=True, storage=disk) as host:
@@ -108,7 +114,8 @@ async def test_a_host_whose_disk_is_full_makes_way_and_one_alone_waits_for_room(
         disk.is_full = True
         with pytest.raises(failover.OutcomeUnknown):
             await host.request(b"waits", 0.5)
-        assert FULL in host.status().trouble and host.state == ("alone",)
+        await until(lambda: FULL in host.status().trouble)
+        assert host.state == ("alone",)
         disk.is_full = False
         await until(lambda: host.state == ("alone", "waits"))
         async with (
@@ -118,7 +125,7 @@ async def test_a_host_whose_disk_is_full_makes_way_and_one_alone_waits_for_room(
             await voters(3, host, second, third)
             await until(lambda: host.status().failures_survived == 1)  # the votes are given, not being given
             disk.is_full = True
-            await second.request(b"goes on", 10)
+            await second.request(b"goes on", DEADLINE_S)
             await until(lambda: second.is_host or third.is_host)
             disk.is_full = False
             await until(lambda: host.state == second.state == ("alone", "waits", "goes on"))

@@ -23,6 +23,7 @@ import failover
 import failover.machines
 from failover.node.runtime.trio_tools import unbroken
 from tests.processes.worker import Ledger
+from tests.waiting import DEADLINE_S
 
 LIBRARY = str(Path(failover.__file__).parent)
 
@@ -82,7 +83,7 @@ async def hear(member: failover.Member) -> None:
 
 
 @pytest.mark.slow
-async def test_nothing_of_the_library_is_open_to_an_interrupt(tmp_path):
+async def test_nothing_of_the_library_is_open_to_an_interrupt(tmp_path, relaxed_timing):
     def member(name, **options):
         return failover.open_member(Ledger(), storage=tmp_path / name, bind="127.0.0.1", serve=serve, **options)
 
@@ -92,7 +93,7 @@ async def test_nothing_of_the_library_is_open_to_an_interrupt(tmp_path):
             ticket = await one.invite(uses=2)
             async with member("2", ticket=ticket) as two, member("3", ticket=ticket) as three:
                 await play(two)
-                await until(lambda: sum(info.kind == "voter" for info in one.status().members) == 3, 20.0)
+                await until(lambda: sum(info.kind == "voter" for info in one.status().members) == 3)
                 with suppress(failover.NotHost):  # slow as all is here, somebody else may host by now
                     await one.hand_over(two.id)
                 await play(three)
@@ -176,14 +177,14 @@ def test_a_program_catches_ctrl_c_as_the_docstring_says(nursery):
         assert node.stdout.readline() == "open\n"
         node.send_signal(signal.SIGINT)
         try:
-            assert node.communicate(timeout=20)[0] == "ended\n"
+            assert node.communicate(timeout=DEADLINE_S)[0] == "ended\n"
         finally:
             node.kill()
     assert node.returncode == 0
     assert "except* KeyboardInterrupt" in str(failover.open_member.__doc__)
 
 
-async def test_an_interrupt_in_a_task_of_the_server_function_still_hands_over(tmp_path):
+async def test_an_interrupt_in_a_task_of_the_server_function_still_hands_over(relaxed_timing):
     async def interrupted(host: failover.Host) -> None:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(interrupt)
@@ -205,8 +206,8 @@ async def test_an_interrupt_in_a_task_of_the_server_function_still_hands_over(tm
 
         ticket = await nursery.start(first)
         async with failover.open_member(Ledger(), ticket=ticket, bind="127.0.0.1") as two:
-            with trio.fail_after(10):
-                await until(lambda: sum(info.kind == "voter" for info in two.status().members) == 2)
+            with trio.fail_after(DEADLINE_S):
+                await until(lambda: sum(info.votes for info in two.status().members) == 2)
                 has_two.set()
                 async for event in two.events():
                     if isinstance(event, failover.HostChanged):

@@ -18,6 +18,9 @@ from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import Admit, Depart, MemberInfo, NewSecrets, OpenInvite
 from failover.state.replica import Replica
 from tests.unit.node.test_membership import SECRETS, A, B, C, apply
+from tests.waiting import DEADLINE_S
+
+pytestmark = pytest.mark.virtual_time
 
 ASKS = failover.Settings(confirm_identity=True, confirm_within_s=20.0)
 JOINER = MemberInfo(B, "ben", ())
@@ -235,7 +238,7 @@ async def test_the_application_decides_about_a_joiner(answer):
 def test_a_window_with_its_own_loop_lets_somebody_in():
     options = {"bind": "127.0.0.1", "settings": ASKS}
     with failover.start_member(founded()[1], found=True, **options) as host:
-        ticket = host.invite().result(5)
+        ticket = host.invite().result(DEADLINE_S)
         assert len(host.invites()) == 1
 
         async def main() -> None:
@@ -247,7 +250,7 @@ def test_a_window_with_its_own_loop_lets_somebody_in():
                     while not asked:
                         asked = [each for each in host.poll() if isinstance(each, failover.JoinRequested)]
                         await trio.sleep(0.01)
-                    host.admit(asked[0].member).result(5)
+                    host.admit(asked[0].member).result(DEADLINE_S)
 
                 async with member(ticket=ticket) as guest:
                     await until(lambda: len(guest.status().members) == 2)

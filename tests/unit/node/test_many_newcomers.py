@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 from tally import member
 
+pytestmark = pytest.mark.virtual_time
+
 
 @pytest.mark.slow
 async def test_the_thirtieth_newcomer_gets_in_as_the_first_did() -> None:

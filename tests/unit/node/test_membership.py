@@ -37,6 +37,8 @@ from failover.state.log_records import (
 from failover.state.replica import Applied, Replica
 from failover.storage.memory import MemoryStorage
 
+pytestmark = pytest.mark.virtual_time
+
 SECRETS = Secrets(1, bytes(32), bytes(32))
 B, C = (MemberId(letter * 32) for letter in (b"b", b"c"))
 

@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
-import os
+import random
 
+import pytest
 import trio
 from tally import Tally, member, voters
 
 import failover
+
+pytestmark = pytest.mark.virtual_time
 
 
 class Dicey(Tally):
     """A machine that is not deterministic."""
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
-        return super().apply(command + os.urandom(4).hex().encode(), context)
+        return super().apply(command + random.randbytes(4).hex().encode(), context)
 
 
 async def hear(who: failover.Member, kind: type[failover.Event]) -> failover.Event:

@@ -8,6 +8,8 @@ from tally import member
 
 import failover
 
+pytestmark = pytest.mark.virtual_time
+
 
 @pytest.mark.parametrize("reads", ["lease", "quorum"])
 async def test_whoever_reads_after_a_barrier_sees_all_that_was_answered_before_it(reads: str) -> None:

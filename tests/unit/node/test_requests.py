@@ -18,6 +18,8 @@ from failover.node.requests import Requests
 from failover.state.answered_requests import WINDOW, AnsweredRequests
 from failover.state.log_records import Caller
 
+pytestmark = pytest.mark.virtual_time
+
 A, B, C = (MemberId(bytes([letter]) * 32) for letter in b"abc")
 
 

@@ -35,7 +35,7 @@ from failover.raft.messages import Entry
 from failover.state.answered_requests import OUTSTANDING_MAX, AnsweredKeys
 from failover.state.replica import Replica
 from failover.testing.simulation.trio_runs import deterministic_runs
-from tests.tiers import slow_after
+from tests.tiers import by_tier
 
 TERMS = 12
 CALLS = 150
@@ -259,7 +259,7 @@ def check(world: Edges) -> Counter[str]:
 
 
 @pytest.mark.parametrize("closes", [False, True])
-@pytest.mark.parametrize("seed", slow_after(2, range(SEEDS)))
+@pytest.mark.parametrize("seed", by_tier(2, range(SEEDS)))
 def test_what_a_caller_hears_is_what_was_done(seed, closes):
     seen = check(play(seed, closes=closes))
     assert seen["reply"] > 20

@@ -6,9 +6,12 @@ from collections.abc import Callable
 
 import pytest
 import trio
-from tally import Cuttable, member, until, voters
+from tally import air, member, until, voters
 
 import failover
+from tests.unit.api.world import virtual_surroundings
+
+pytestmark = pytest.mark.virtual_time
 
 
 async def test_several_tasks_may_take_requests() -> None:
@@ -92,10 +95,9 @@ async def test_every_method_of_a_host_is_refused_from_the_end_of_the_lease_on() 
     def clock() -> float:
         return now[0] + trio.current_time()
 
-    patient = failover.Settings.internet()  # a busy machine shall end no tenure here
-    surroundings = failover.Surroundings(clock=clock)
+    surroundings = virtual_surroundings(clock=clock)
     async with (
-        member(found=True, serve=serve, settings=patient, surroundings=surroundings) as founder,
+        member(found=True, serve=serve, surroundings=surroundings) as founder,
         member(ticket=await founder.invite()) as other,
         trio.open_nursery() as nursery,
     ):
@@ -131,16 +133,15 @@ async def test_a_failed_server_function_is_replaced_though_the_chosen_successor_
                 raise RuntimeError("the server function")
 
     settings = failover.Settings(timing=failover.Timing(hand_over_s=0.2))
-    wires = [Cuttable(), Cuttable()]
     async with (
         member(found=True, serve=serve, settings=settings) as founder,
-        member(ticket=await founder.invite(), transport=wires[0], settings=settings) as one,
-        member(ticket=await founder.invite(), transport=wires[1], settings=settings) as two,
+        member(ticket=await founder.invite(), settings=settings) as one,
+        member(ticket=await founder.invite(), settings=settings) as two,
     ):
         await voters(3, founder, one, two)
         chosen = max(one, two, key=lambda each: each.id)
         left = min(one, two, key=lambda each: each.id)
-        wires[0 if chosen is one else 1].is_cut = True
+        air().cut.add(chosen.address)
         await founder.request(b"fail", timeout=2)
         # Of the hundred, which nobody waited for, those count that had reached the other voter.
         assert 2 <= int(await founder.request(b"a", timeout=4)) <= 102

@@ -23,6 +23,8 @@ from failover.state.replica import Replica
 from failover.storage.memory import MemoryStorage
 from failover.storage.sqlite import SqliteStorage
 
+pytestmark = pytest.mark.virtual_time
+
 SOON = failover.Settings(timing=failover.Timing(snapshot_entries=16, kept_entries=8))
 
 

@@ -8,6 +8,7 @@ import trio
 
 from failover.net.sockets import UdpTransport
 from failover.node.runtime.stand_in import StandIn
+from tests.waiting import DEADLINE_S
 
 
 async def test_a_turn_that_raises_stops_the_member() -> None:
@@ -24,7 +25,7 @@ async def test_a_turn_that_raises_stops_the_member() -> None:
     thread = StandIn(
         SimpleNamespace(stand_in=stand_in, turn_due_s=lambda: -1.0, clock=lambda: 0.0), transport, 1.0, failed
     )
-    with trio.fail_after(5):
+    with trio.fail_after(DEADLINE_S):
         await heard.wait()
     thread.end()
     transport.close()

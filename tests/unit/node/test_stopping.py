@@ -11,6 +11,8 @@ from tally import member
 import failover
 from failover.node.runtime.main_loop import MainLoop
 
+pytestmark = pytest.mark.virtual_time
+
 
 @pytest.mark.parametrize("storage", ["memory", "disk"])
 async def test_a_machine_that_raises_stops_its_member_and_not_the_event_loop(storage: str, tmp_path: Path) -> None:
@@ -50,7 +52,7 @@ async def test_nobody_at_the_address_of_the_ticket_is_said_plainly(monkeypatch: 
     monkeypatch.setattr("failover.node.joining.newcomer.UNREACHABLE_AFTER_S", 0.1)
     async with member(found=True) as founder:
         ticket = await founder.invite()
-    with pytest.raises(failover.Unreachable, match="nobody answered at 127"):
+    with pytest.raises(failover.Unreachable, match="nobody answered at 10"):
         async with member(ticket=ticket):
             pass
 

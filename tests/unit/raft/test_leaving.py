@@ -11,7 +11,7 @@ from failover.raft.messages import AppendEntries, AppendResponse, CommitNotice, 
 from failover.raft.timing import Timing
 from tests.core_simulation.member import SimulatedMember
 from tests.core_simulation.simulation import CoreSimulation
-from tests.tiers import slow_after
+from tests.tiers import by_tier
 
 PLAYS_ON_WITHIN_S = 5.0
 
@@ -59,7 +59,7 @@ def up(simulation: CoreSimulation) -> list[SimulatedMember]:
     return [member for member in simulation.members.values() if member.alive]
 
 
-@pytest.mark.parametrize("players", slow_after(5, range(1, 11)))
+@pytest.mark.parametrize("players", by_tier(5, range(1, 11)))
 @pytest.mark.parametrize("who", ["host", "last", "host and last in turn"])
 def test_players_of_games_of_every_size_leave_one_by_one_and_the_rest_plays_on(players, who):
     simulation = game(players)
@@ -71,7 +71,7 @@ def test_players_of_games_of_every_size_leave_one_by_one_and_the_rest_plays_on(p
     assert len(up(simulation)) == 1
 
 
-@pytest.mark.parametrize("seed", slow_after(2, range(6)))
+@pytest.mark.parametrize("seed", by_tier(2, range(6)))
 def test_players_who_leave_at_the_same_time_leave_a_game_that_goes_on(seed):
     simulation = game(7, seed)
     leavers = up(simulation)[: 2 + seed % 3]
@@ -82,8 +82,8 @@ def test_players_who_leave_at_the_same_time_leave_a_game_that_goes_on(seed):
     plays_on(simulation)
 
 
-@pytest.mark.parametrize("players", slow_after(3, range(4, 11)))
-@pytest.mark.parametrize("seed", slow_after(1, range(3)))
+@pytest.mark.parametrize("players", by_tier(3, range(4, 11)))
+@pytest.mark.parametrize("seed", by_tier(1, range(3)))
 def test_one_crash_after_another_is_survived_as_long_as_two_are_left(players, seed):
     """Four players, two crashes one after the other; the host or anybody."""
     simulation = game(players, seed)
@@ -96,7 +96,7 @@ def test_one_crash_after_another_is_survived_as_long_as_two_are_left(players, se
 
 
 @pytest.mark.parametrize("who", ["host", "another voter"])
-@pytest.mark.parametrize("seed", slow_after(2, range(10)))
+@pytest.mark.parametrize("seed", by_tier(2, range(10)))
 def test_of_four_one_closes_while_the_warm_member_is_late_and_the_rest_survives_a_crash_at_once(who, seed):
     simulation = game(4, seed)
     membership, host = simulation.one_history.membership, simulation.host()
@@ -148,6 +148,7 @@ def test_a_silence_shorter_than_the_grace_changes_nothing():
     assert simulation.one_history.membership == before
 
 
+@pytest.mark.slow
 def test_a_voter_that_comes_and_goes_is_swapped_once():
     simulation = game(4)
     voter = next(
@@ -200,7 +201,7 @@ def test_who_closes_waits_for_no_leader_that_is_gone():
     assert not member.oversleep(FAR + Timing().promise_max_s + 0.1).core.candidate_role.is_needed(member.now)
 
 
-@pytest.mark.parametrize("seed", slow_after(3, range(20)))
+@pytest.mark.parametrize("seed", by_tier(3, range(20)))
 def test_of_two_one_closes_and_the_other_crashes_meanwhile_and_plays_on_when_it_is_back(seed):
     """The one that closes may alone know the newest membership: it is there until the other leads."""
     simulation = game(2, seed)

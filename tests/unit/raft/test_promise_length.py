@@ -265,6 +265,7 @@ def test_the_role_comes_to_rest_before_it_has_been_with_each_of_five_members(sta
     assert len(hosts) == 3, f"only the first two stalls cost the role: {hosts}"
 
 
+@pytest.mark.slow
 def test_a_stall_that_keeps_coming_is_not_forgotten_until_it_stops(monkeypatch):
     monkeypatch.setattr(promise_length, "ALARM_HALF_LIFE_S", 60.0)
     cluster = three_with_a_leader()

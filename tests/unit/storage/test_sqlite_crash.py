@@ -10,7 +10,7 @@ import sys
 import pytest
 
 from failover.storage.sqlite import SqliteStorage
-from tests.tiers import slow_after
+from tests.tiers import by_tier
 
 # Each round truncates, appends, moves the hard state, and at times snapshots and compacts. The entries of a round
 # carry its number as term and the hard state carries it too, so a half-done round would show. The number goes
@@ -87,7 +87,7 @@ def check(path, acknowledged: list[tuple[int, int]]) -> None:
     storage.close()
 
 
-@pytest.mark.parametrize("seed", slow_after(1, range(6)))
+@pytest.mark.parametrize("seed", by_tier(1, range(6)))
 def test_what_was_acknowledged_survives_a_kill_at_any_moment(path, seed):
     dice = random.Random(seed)
     for _ in range(3):

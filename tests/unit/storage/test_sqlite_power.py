@@ -16,7 +16,7 @@ import pytest
 from lives import held_by, pieces, steps
 
 from failover.storage.sqlite import SqliteStorage
-from tests.tiers import slow_after
+from tests.tiers import by_tier
 
 SECTOR = 512
 WAL_HEADER_SIZE = 32
@@ -135,8 +135,8 @@ class Files:
         path.with_name(path.name + "-wal").write_bytes(self.log if log is None else log)
 
 
-@pytest.mark.parametrize("checkpoint_every", slow_after(1, [1000, 5]), ids=["one log", "many checkpoints"])
-@pytest.mark.parametrize("seed", slow_after(1, range(3)))
+@pytest.mark.parametrize("checkpoint_every", by_tier(1, [1000, 5]), ids=["one log", "many checkpoints"])
+@pytest.mark.parametrize("seed", by_tier(1, range(3)))
 def test_a_power_failure_loses_nothing_that_was_acknowledged(tmp_path, held, seed, checkpoint_every):
     """Within a call the log is written and synced first; then maybe the main file; so one of them is torn."""
     dice, path, crashed = random.Random(seed), tmp_path / "live.db", tmp_path / "crashed.db"

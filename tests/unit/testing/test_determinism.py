@@ -37,6 +37,7 @@ def test_a_machine_of_several_versions_plays_the_newest():
     assert check_deterministic(odd_machines.SecondEdition, WORDS).commands == 70
 
 
+@pytest.mark.slow
 def test_the_order_of_a_set_is_found_at_the_first_command_that_shows_it():
     text = found(odd_machines.GoesThroughASet)
     assert "the reply differs between two processes" in text
@@ -63,6 +64,7 @@ def test_snapshots_that_lack_something_are_found():
     assert "Without snapshots they agree" in text
 
 
+@pytest.mark.slow
 def test_a_snapshot_that_is_not_frozen_is_found():
     text = found(odd_machines.ThawsInSnapshots, [b"one", b"two", b"three", b"four", *[b"four"] * 60])
     assert "begun after command 4 is not frozen" in text
@@ -110,6 +112,7 @@ def test_what_other_processes_cannot_import_is_refused():
         check_deterministic(odd_machines.Words, [])
 
 
+@pytest.mark.slow
 def test_commands_are_drawn_with_the_replies_in_sight_and_have_the_context_that_was_asked_for():
     replies: list[bytes] = []
 

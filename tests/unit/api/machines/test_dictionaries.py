@@ -274,6 +274,7 @@ async def test_what_was_accepted_is_no_error_though_the_member_ends_before_it_sa
         await anext(Dictionary(Ending()).watch())
 
 
+@pytest.mark.slow
 async def test_a_restarted_member_and_a_newcomer_have_all_of_it(world):
     settings = failover.Settings(timing=failover.Timing(snapshot_entries=30, kept_entries=5))
     stored = failover.MemoryStorage()

@@ -165,6 +165,7 @@ plain_values = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(plain_values)
 def test_plain_values_come_back_and_have_one_coding(value):
     data = PLAIN.encode(value)

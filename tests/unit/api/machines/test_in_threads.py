@@ -1,69 +1,60 @@
 """The handles for programs with their own loop. Real time, real sockets, a real disk."""
 
 import threading
-import time
 
 import pytest
 
 import failover
 from failover.machines import ABSENT, Change, NotHeld, start_dictionary, start_queue
-
-
-def wait_for(condition, seconds=10.0):
-    until = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < until, "it did not come"
-        time.sleep(0.005)
+from tests.waiting import DEADLINE_S
 
 
 def test_a_plain_program_reads_writes_watches_and_resumes(tmp_path):
     with start_dictionary(storage=tmp_path / "one.db", found=True, bind="127.0.0.1") as first:
-        first.set("a", 1).result(10)
+        first.set("a", 1).result(DEADLINE_S)
         assert first["a"] == 1
-        ticket = first.member.invite().result(10)
+        ticket = first.member.invite().result(DEADLINE_S)
         with start_dictionary(ticket=ticket, bind="127.0.0.1") as second:
-            watch, since = second.watch("a", "b"), second.latest().result(10)
+            watch, since = second.watch("a", "b"), second.latest().result(DEADLINE_S)
             assert dict(since) == {"a": 1}
             woken = threading.Event()
             with second.calling(woken.set):
-                assert first.compare_and_set("b", ABSENT, 2).result(10)
-                assert woken.wait(10)
-            assert first.transact({"b": 2}, {"a": ABSENT, "c": 3}).result(10)
-            assert second.update(lambda draft: draft["c"]).result(10) == 3
+                assert first.compare_and_set("b", ABSENT, 2).result(DEADLINE_S)
+                assert woken.wait(DEADLINE_S)
+            assert first.transact({"b": 2}, {"a": ABSENT, "c": 3}).result(DEADLINE_S)
+            assert second.update(lambda draft: draft["c"]).result(DEADLINE_S) == 3
             assert watch.poll() == [Change("a", 1, ABSENT), Change("b", ABSENT, 2)]
             assert second.watch(since=since).poll()[-1] == Change("c", ABSENT, 3)
-            second.delete("c").result(10)
+            second.delete("c").result(DEADLINE_S)
             assert "c" not in second
             with pytest.raises(failover.UsageError):
-                second.set("a", object()).result(10)
-            second.member.leave().result(20)  # so that the first one needs nobody when it is back
+                second.set("a", object()).result(DEADLINE_S)
+            second.member.leave().result(DEADLINE_S)  # so that the first one needs nobody when it is back
     with start_dictionary(storage=tmp_path / "one.db", bind="127.0.0.1") as again:
-        assert dict(again.latest().result(10)) == {"b": 2}
+        assert dict(again.latest().result(DEADLINE_S)) == {"b": 2}
     with pytest.raises(failover.Closed):
-        again.set("a", 1).result(10)
+        again.set("a", 1).result(DEADLINE_S)
 
 
 def test_a_plain_program_puts_takes_and_finishes(tmp_path):
-    with start_queue(storage=tmp_path / "one.db", found=True, bind="127.0.0.1") as first:
-        ticket = first.member.invite().result(10)
-        with start_queue(ticket=ticket, bind="127.0.0.1") as second:
+    with start_queue(storage=tmp_path / "one.db", found=True, bind="127.0.0.1", hold_s=600) as first:
+        ticket = first.member.invite().result(DEADLINE_S)
+        with start_queue(ticket=ticket, bind="127.0.0.1", hold_s=600) as second:
             waiting = second.get("jobs")
-            first.put("jobs", "sweep").result(10)
-            item = waiting.result(10)
+            first.put("jobs", "sweep").result(DEADLINE_S)
+            item = waiting.result(DEADLINE_S)
             assert (item.value, item.topic, item.is_held) == ("sweep", "jobs", True)
-            second.give_back(item).result(10)
+            second.give_back(item).result(DEADLINE_S)
             with pytest.raises(NotHeld):
-                second.done(item).result(10)
-            again = first.get("jobs", timeout=10).result(20)
+                second.done(item).result(DEADLINE_S)
+            again = first.get("jobs", timeout=DEADLINE_S).result(DEADLINE_S)
             assert again.number == item.number
-            assert first.get("jobs", timeout=0.05).result(10) is None
-            first.done(again).result(10)
-            first.put("jobs", "dust").result(10)
-            assert second.get("jobs").result(10).value == "dust"
-            begun = time.monotonic()
-        # It was left in order, so nobody waits for its time to pass.
-        assert first.get("jobs").result(10).value == "dust"
-        assert time.monotonic() - begun < 8
+            assert first.get("jobs", timeout=0.05).result(DEADLINE_S) is None
+            first.done(again).result(DEADLINE_S)
+            first.put("jobs", "dust").result(DEADLINE_S)
+            assert second.get("jobs").result(DEADLINE_S).value == "dust"
+        # Closing returns the item, long before `hold_s` would.
+        assert first.get("jobs").result(DEADLINE_S).value == "dust"
         assert (first.picture.ready_count, first.picture.held_count) == (0, 1)
 
 

@@ -57,5 +57,6 @@ def test_any_bytes_are_taken():
     assert machine.view() == before
 
 
+@pytest.mark.slow
 def test_rules_are_the_same_in_every_process():
     check_deterministic(Coins, moves)

@@ -9,6 +9,7 @@ import trio
 import failover
 from failover.net.addresses import Address
 from failover.net.sockets import UdpTransport
+from tests.waiting import DEADLINE_S
 
 STRANGER = Address("192.0.2.66", 666)
 
@@ -88,7 +89,7 @@ class Machine:
 
 async def test_empty_datagrams_do_not_starve_the_loop():
     spring = Spring()
-    with trio.fail_after(20):
+    with trio.fail_after(DEADLINE_S):
         async with failover.open_member(Machine(), found=True, transport=spring) as member:
             for number in range(20):
                 assert await member.request(b"move") == b"%d" % (number + 1)
@@ -102,7 +103,7 @@ async def test_an_empty_datagram_is_no_end_of_file():
         sender.send(b"", receiver.address)
     sender.send(b"genuine", receiver.address)
     received = []
-    with suppress(trio.TooSlowError), trio.fail_after(5):
+    with suppress(trio.TooSlowError), trio.fail_after(DEADLINE_S):
         while b"genuine" not in received:
             await receiver.wait_readable()
             while (found := receiver.receive_nowait()) is not None:
