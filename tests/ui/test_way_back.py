@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from demo_game.window.member.saved import Saved
 from tests.ui.screen import Screen, Window, until
 from tests.ui.test_story import hosted, joined, joined_by_code, play_on, started, wait_for_votes
-import pytest
 
 
 def type_code(window: Window, code: str) -> None:

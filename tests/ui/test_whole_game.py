@@ -42,13 +42,13 @@ def table_from_the_menu(screen: Screen) -> Window:
     window.see(lambda f: (f["table"]["code"] and f["table"]["place"] >= 0) or None, "a code and a seat")
     window.click("map -")
     window.sees_words("small")
-    for _ in range(4):
+    # Each click steps from the value on the screen, so it must be applied before the next.
+    for rounds in ("20", "15", "10", "5"):
         window.click("rounds -")
-    window.see(lambda f: "5" in [text[0] for text in f["texts"]] or None, "five rounds")
-    window.click("turn -")
-    window.click("turn -")
-    window.click("turn -")
-    window.sees_words("no clock")
+        window.see(lambda f, wanted=rounds: wanted in [text[0] for text in f["texts"]], f"{rounds} rounds")
+    for clock in ("30 s", "15 s", "no clock"):
+        window.click("turn -")
+        window.sees_words(clock)
     for skill in ("hard", "easy"):
         window.click("skill")
         window.sees_words(skill)

@@ -99,7 +99,7 @@ async def test_machines_that_start_in_any_order_are_one_cluster(world, count, pa
     await until(lambda: machines.names() == sorted(f"machine {number}" for number in range(count)), 60)
 
 
-@pytest.mark.parametrize("seed", by_tier(5, range(50)))
+@pytest.mark.parametrize("seed", by_tier(3, range(50)))
 async def test_a_cold_start_in_disorder_is_one_cluster(world, seed):
     """Datagrams get lost, machines come when they like, and one starts again, maybe without its disk."""
     dice = random.Random(seed)

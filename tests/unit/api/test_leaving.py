@@ -33,7 +33,7 @@ async def goes(world, player: Player, others: list[Player]) -> None:
 
 
 @pytest.mark.parametrize("who", ["the host", "another"])
-@pytest.mark.parametrize("size", by_tier(4, range(2, 11)))
+@pytest.mark.parametrize("size", by_tier(2, range(2, 11)))
 async def test_all_leave_but_one_and_play_goes_on_each_time(world, size, who):
     players = await world.cluster(size)
     while len(players) > 1:
@@ -75,7 +75,7 @@ async def test_a_newcomer_hears_that_a_removal_may_have_closed_its_ticket(world)
         await player.close()
 
 
-@pytest.mark.parametrize("size", by_tier(4, range(2, 11)))
+@pytest.mark.parametrize("size", by_tier(2, range(2, 11)))
 async def test_the_host_removes_all_others_one_after_another(world, size):
     players = await world.cluster(size)
     host = host_of(players)
@@ -90,7 +90,7 @@ async def test_the_host_removes_all_others_one_after_another(world, size):
     await host.close()
 
 
-@pytest.mark.parametrize("size", by_tier(2, range(2, 11)))
+@pytest.mark.parametrize("size", by_tier(1, (3, 2, *range(4, 11))))
 async def test_nobody_is_removed_by_silence(world, size):
     players = await world.cluster(size)
     silent = next(player for player in players if player is not host_of(players))

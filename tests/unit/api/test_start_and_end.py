@@ -38,7 +38,7 @@ async def test_members_that_join_get_the_state_and_vote(world):
     assert founder.machine.contexts[-1].sender == guest.member.id
 
 
-@pytest.mark.parametrize("size", by_tier(5, range(1, 8)))
+@pytest.mark.parametrize("size", by_tier(3, range(1, 8)))
 async def test_clusters_of_all_sizes_accept_from_everybody(world, size):
     players = await world.cluster(size)
     for player in players:

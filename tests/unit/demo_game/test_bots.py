@@ -27,7 +27,7 @@ def test_a_bot_answers_alike_however_often_it_is_asked_and_only_allowed_moves(sk
         assert rules.objection(start, move) is None
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize(("skill", "low", "high"), [(Skill.EASY, 55, 95), (Skill.HARD, 0, 25)])
 def test_alone_among_four_a_newcomer_beats_easy_bots_and_loses_to_hard_ones(
     skill: Skill, low: int, high: int
