@@ -208,13 +208,13 @@ class Schedule:
         target = self._dice.choice([None, *self._simulation.members])
         if leader.core.hand_over(target, leader.clock()):
             self._count("hand-over begun")
-        leader.carry_out()
+        leader.round()
 
     def _resign(self) -> None:
         leader = self._simulation.leader()
         if leader is not None:
             leader.core.resign(leader.clock(), self._dice.choice((0.0, 1.0)))
-            leader.carry_out()
+            leader.round()
 
     def _change_membership(self) -> None:
         leader = self._simulation.leader()
@@ -249,7 +249,7 @@ class Schedule:
         witnesses = self._simulation.witnesses_never_host.witnesses
         if leader.core.change_membership(voters, learners, b"change", leader.clock(), witnesses) is not None:
             self._count("membership changed")
-        leader.carry_out()
+        leader.round()
 
 
 def newest_first(members: list[SimulatedMember]) -> list[SimulatedMember]:

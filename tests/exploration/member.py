@@ -23,7 +23,7 @@ from failover.raft.messages import (
     Release,
     VoteRequest,
 )
-from tests.core_simulation.rounds import taken
+from tests.core_driver.driver import take_effects
 from tests.exploration.model import Model
 
 NOW = 0.0
@@ -133,7 +133,7 @@ class Member:
 
     def _carry_out(self, model: Model, outcome: Outcome) -> None:
         while True:
-            effects = taken(self.core, NOW)
+            effects = take_effects(self.core, NOW)
             again = self._carry_out_once(effects, model, outcome)
             if not model.pre_votes:
                 again = self._grant_pre_votes() or again

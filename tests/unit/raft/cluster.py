@@ -13,8 +13,7 @@ from typing import NamedTuple
 
 from harness import Bench, log_of
 
-from failover.ids import LogIndex, MemberId, Term
-from failover.raft.effects import SnapshotMeta
+from failover.ids import MemberId
 from failover.raft.member_state import Role
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry, InstallSnapshot, Message
@@ -37,6 +36,8 @@ class Cluster:
 
     def __init__(self, *benches: Bench) -> None:
         self.benches = {bench.core.me: bench for bench in benches}
+        for bench in benches:
+            bench.handles_snapshots = True
         self.now = max((bench.now for bench in benches), default=0.0)
         self.cut: set[tuple[MemberId, MemberId]] = set()
         """Links (from, to) that carry nothing."""
@@ -64,23 +65,12 @@ class Cluster:
         heapq.heapify(self._under_way)
 
     def restart(self, name: MemberId) -> Bench:
-        """It comes back with what its disk holds (which is everything: these disks are done at once)."""
-        old = self.benches[name].core
-        log = old.log
-        self.benches[name] = Bench(
-            name,
-            log=list(log.between(log.base_index, log.last_index)),
-            snapshot=log.snapshot,
-            term=old.term,
-            voted_for=old.voted_for,
-            ceiling=old.promise.ceiling_s,
-            timing=old.timing,
-            now=self.now,
-        )
+        """Start a member again from its disk."""
+        bench = self.benches[name].oversleep(self.now).start()
         self.down.discard(name)
         for other in self.benches.values():
             other.core.member_restarted(name)  # the net tells a new process from an old one
-        return self.benches[name]
+        return bench
 
     # --- time ---
 
@@ -108,7 +98,7 @@ class Cluster:
             while self._under_way and self._under_way[0][0] <= self.now:
                 _, _, sender, to, message = heapq.heappop(self._under_way)
                 if to not in self.down:
-                    self._arrives(sender, self.benches[to], message)
+                    self.benches[to].receive(sender, message)
         raise AssertionError("a busy loop")
 
     def _pass_to(self, now: float) -> None:
@@ -119,31 +109,18 @@ class Cluster:
             else:
                 bench.at(now)
 
-    def _arrives(self, sender: MemberId, receiver: Bench, message: Message) -> None:
-        receiver.get(sender, message)
-        if receiver.installs:
-            receiver.installs.clear()
-            receiver.core.snapshot_installed(receiver.now)
-            receiver.round()
-
     def _collect(self) -> None:
         for name, bench in self.benches.items():
             sent, bench.sent = bench.sent, []
-            wanted, bench.snapshots_sent = bench.snapshots_sent, []
             if name in self.down:
                 continue
-            if bench.snapshots_taken:
-                bench.snapshots_taken = 0
-                bench.core.snapshot_stored(_meta_of(bench), bench.now)
-                bench.round()
-            for to, message in [*sent, *((to, _snapshot_of(bench)) for to in wanted)]:
+            for to, message in sent:
                 self._sent += 1
                 self.said.append(Said(self.now, name, to, message))
                 if (name, to) not in self.cut and to in self.benches and to not in self.down:
                     heapq.heappush(self._under_way, (self.now + DELAY_S, self._sent, name, to, message))
                 elif isinstance(message, InstallSnapshot):
-                    bench.core.transfer_ended(to, bench.now, arrived=False)
-                    bench.round()
+                    bench.transfer_ended(to, arrived=False)
 
     def _up(self) -> Iterable[Bench]:
         return (bench for name, bench in self.benches.items() if name not in self.down)
@@ -180,23 +157,3 @@ def cluster_of(*names: MemberId, logs: dict[MemberId, list[Entry]] | None = None
     given = logs or {}
     founding = log_of(1, membership=membership)
     return Cluster(*(Bench(name, log=given.get(name, founding), **options) for name in names))  # type: ignore[arg-type]
-
-
-def _meta_of(bench: Bench) -> SnapshotMeta:
-    log, index = bench.core.log, bench.core.applied_index
-    at, term = log.membership_at(index), log.term_at(index)
-    assert at is not None and term is not None
-    return SnapshotMeta(index, term, at.membership, at.index)
-
-
-def _snapshot_of(bench: Bench) -> InstallSnapshot:
-    meta = bench.core.log.snapshot
-    assert meta is not None
-    return InstallSnapshot(
-        Term(bench.core.term),
-        LogIndex(meta.last_index),
-        meta.last_term,
-        meta.membership,
-        meta.membership_index,
-        0,
-    )

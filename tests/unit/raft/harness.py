@@ -10,7 +10,6 @@ from collections.abc import Iterable
 from typing import TypeVar
 
 from failover.ids import LogIndex, MemberId, Term
-from failover.raft.core import Core
 from failover.raft.effects import Effects, HardState, ReadAnswer, SnapshotMeta, StopReason, Write
 from failover.raft.membership import Membership
 from failover.raft.messages import (
@@ -26,7 +25,8 @@ from failover.raft.messages import (
     VoteResponse,
 )
 from failover.raft.timing import Timing
-from tests.core_simulation.rounds import taken
+from failover.testing.simulation.simulated_disk import DurableState
+from tests.core_driver.driver import DiskJob, Driver, Messages
 
 A, B, C, D, E = (MemberId(name) for name in (b"a", b"b", b"c", b"d", b"e"))
 THREE = Membership(frozenset((A, B, C)))
@@ -51,7 +51,7 @@ def meta(index: int, term: int, membership: Membership = THREE, at: int = 1) -> 
     return SnapshotMeta(LogIndex(index), Term(term), membership, LogIndex(at))
 
 
-class Bench:
+class Bench(Driver):
     def __init__(
         self,
         me: MemberId = A,
@@ -67,11 +67,17 @@ class Bench:
     ) -> None:
         entries = log_of(1) if log is None else list(log)
         last = entries[-1].term if entries else Term(0)
+        hard_state = HardState(Term(term if term is not None else last), voted_for, ceiling)
+        super().__init__(me, DurableState(hard_state, {each.index: each for each in entries}, snapshot), timing)
         self.now = now
         self.disk_is_slow = disk_is_slow
-        self.host_is_slow = False
+        self.handles_snapshots = False
+        """If not set, snapshot effects are only recorded, and the test reports their completion to the core."""
+        self.start()
+
+    def start(self) -> Bench:
+        """Start, or restart, from what is on the disk, and clear the records of effects."""
         self.sent: list[tuple[MemberId, Message]] = []
-        self.held: list[tuple[int, tuple[tuple[MemberId, Message], ...]]] = []
         self.writes: list[Write] = []
         self.stops: list[StopReason] = []
         self.hosted: list[Term] = []
@@ -81,25 +87,10 @@ class Bench:
         self.snapshots_sent: list[MemberId] = []
         self.snapshots_taken = 0
         self.reads: list[ReadAnswer] = []
-        self.core = Core(
-            me,
-            timing=timing,
-            hard_state=HardState(Term(term if term is not None else last), voted_for, ceiling),
-            snapshot=snapshot,
-            entries=entries,
-            dice=lambda: 0.5,
-            now=now,
-        )
-        self.be_ranked()
-        self.round()
-
-    def be_ranked(self) -> None:
-        """As if a leader had told the voters their ranks before: in the order of their names, witnesses last."""
-        membership, me = self.core.log.membership, self.core.me
-        if membership is not None and me in membership.all_voters:
-            order = sorted(membership.all_voters, key=lambda voter: (voter in membership.witnesses, voter))
-            self.core.fitness.rank = order.index(me)
-            self.core.candidate_role.wait(self.now)
+        self._pending: list[Write] = []
+        self.load(lambda: 0.5)
+        self.rank_by_name()
+        return self.round()
 
     # --- inputs ---
 
@@ -107,8 +98,7 @@ class Bench:
         """Let time pass, calling `tick` at each deadline as a driver does."""
         while (due := self.effects.deadline) <= now:
             self.now = max(self.now, due)
-            self.core.tick(self.now)
-            self.round()
+            self.tick()
         self.now = now
         return self
 
@@ -117,68 +107,51 @@ class Bench:
         self.now = now
         return self
 
-    def tick(self) -> Bench:
-        self.core.tick(self.now)
-        return self.round()
-
     def get(self, sender: MemberId, *messages: Message) -> Bench:
         for message in messages:
-            self.core.receive(sender, message, self.now)
-            self.round()
+            self.receive(sender, message)
         return self
 
-    def propose(self, command: str = "x") -> Entry | None:
-        proposed = self.core.propose(command.encode(), self.now)
-        self.round()
-        return proposed
-
     def finish_writes(self, upto: int | None = None) -> Bench:
-        """Complete the writes under way, up to a number."""
-        number = max((w.number for w in self.writes), default=0) if upto is None else upto
-        self.core.stored(number, self.now)
-        while self.held and self.held[0][0] <= number:
-            self.sent.extend(self.held.pop(0)[1])
+        """Complete the pending writes: all of them, or those up to a number."""
+        while self._pending and (upto is None or self._pending[0].number <= upto):
+            super().submit(DiskJob(self._pending.pop(0)))
         return self.round()
 
-    def round(self) -> Bench:
-        """Take the effects and carry them out until nothing is left."""
-        while True:
-            effects = self.effects = taken(self.core, self.now)
-            again = self._carry_out(effects)
-            if not again:
-                return self
+    # --- the driver's environment ---
 
-    def _carry_out(self, effects: Effects) -> bool:
-        again = False
-        if effects.stop_host is not None:
-            self.stops.append(effects.stop_host)
-            if not self.host_is_slow:
-                self.core.host_stopped(self.now)
-                again = True
-        self.sent.extend(effects.messages_now)
-        if effects.write is not None:
-            self.writes.append(effects.write)
-            if not self.disk_is_slow:
-                self.core.stored(effects.write.number, self.now)
-                again = True
-        if self.disk_is_slow and self.core.disk_progress.hangs(float("inf"), 0.0):
-            self.held.append((self.writes[-1].number, effects.messages_after_store))
-        else:
-            self.sent.extend(effects.messages_after_store)
-        if effects.apply:
-            self.applied.extend(effects.apply)
-            self.core.applied(effects.apply[-1].index, self.now)
-            again = True
-        if effects.install_snapshot is not None:
-            self.installs.append(effects.install_snapshot)
-        if effects.keep_snapshot is not None:
-            self.keeps.append(effects.keep_snapshot)
+    def clock(self) -> float:
+        return self.now
+
+    def observe(self, effects: Effects) -> None:
+        for record, value in (
+            (self.stops, effects.stop_host),
+            (self.writes, effects.write),
+            (self.installs, effects.install_snapshot),
+            (self.keeps, effects.keep_snapshot),
+            (self.hosted, effects.become_host),
+        ):
+            if value is not None:
+                record.append(value)
+        self.applied.extend(effects.apply)
         self.snapshots_sent.extend(effects.send_snapshot)
         self.snapshots_taken += effects.take_snapshot
         self.reads.extend(effects.reads)
-        if effects.become_host is not None:
-            self.hosted.append(effects.become_host)
-        return again
+
+    def send(self, messages: Messages) -> None:
+        self.sent.extend(messages)
+
+    def send_snapshot(self, to: MemberId) -> None:
+        if self.handles_snapshots:
+            super().send_snapshot(to)
+
+    def submit(self, job: DiskJob) -> bool:
+        if not isinstance(job.content, Write):
+            return self.handles_snapshots and super().submit(job)
+        if self.disk_is_slow:
+            self._pending.append(job.content)
+            return False
+        return super().submit(job)
 
     # --- what came out ---
 

@@ -53,7 +53,7 @@ def member(world: World, name: str) -> Process:
 
 def live(world: World, name: str) -> Process:
     """The process of that name, which must not have crashed."""
-    if not member(world, name).is_up:
+    if not member(world, name).alive:
         raise ScriptError(f"{name!r} is down")
     return world.processes[name]
 
@@ -61,13 +61,13 @@ def live(world: World, name: str) -> Process:
 def everyone(world: World, who: str) -> list[Process]:
     """Some members by name, or all that are up."""
     if who == "everywhere":
-        return [p for p in world.processes.values() if p.is_up]
+        return [p for p in world.processes.values() if p.alive]
     return [live(world, name) for name in who.removeprefix("on ").split()]
 
 
 def in_force(world: World) -> Membership:
     """The membership as the newest leader has it, or else who holds the longest log."""
-    up = [p for p in world.processes.values() if p.is_up and p.core.log.membership]
+    up = [p for p in world.processes.values() if p.alive and p.core.log.membership]
     best = max(up, key=lambda p: (p.core.role is Role.LEADER, p.core.term, p.core.log.last_index))
     assert best.core.log.membership is not None
     return best.core.log.membership
@@ -156,7 +156,7 @@ def is_on_disk(world: World, what: str, a: str) -> bool:
 
 @says(r"(?P<what>\S+) is nowhere")
 def is_nowhere(world: World, what: str) -> bool:
-    return not any(is_in_log(world, what, p.name) for p in world.processes.values() if p.is_up)
+    return not any(is_in_log(world, what, p.name) for p in world.processes.values() if p.alive)
 
 
 @says(r"logs equal( on (?P<who>[\w ]+))?")

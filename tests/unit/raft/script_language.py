@@ -27,7 +27,6 @@ from failover.ids import LogIndex, MemberId, Term
 from failover.raft import messages
 from failover.raft.messages import Entry
 from failover.raft.timing import Timing
-from failover.testing.simulation.simulated_disk import DurableState
 
 INDENT = "    "
 LIMIT_S = 3.0
@@ -165,7 +164,7 @@ class Story:
         """
         if self.world.processes:
             raise ScriptError("one script, one cluster")
-        self.world.found(voters.split(), (learners or "").split(), (witness or "").split())
+        self.world.start_cluster(voters.split(), (learners or "").split(), (witness or "").split())
         if leader:
             self.elect(leader)
             self.world.trace.take()
@@ -177,14 +176,14 @@ class Story:
         """`log b 1 1 4, term 7`: b begins with entries of these terms, and has seen term 7."""
         numbers = [int(each) for each in terms.split()]
         old = member(self.world, a).disk.entries[LogIndex(1)]
-        entries = {LogIndex(1): old}
+        entries = [old]
         for index, each in enumerate(numbers[1:], 2):
-            entries[LogIndex(index)] = Entry(LogIndex(index), Term(each), f"{chr(95 + index)}{each}".encode())
+            entries.append(Entry(LogIndex(index), Term(each), f"{chr(95 + index)}{each}".encode()))
         if self.world.now or numbers[0] != old.term:
             raise ScriptError("a log is given at the beginning, and begins with the founding entry of term 1")
         process = member(self.world, a)
         process.crash()
-        process.disk = DurableState(self.world.hard_state(int(term or numbers[-1])), entries)
+        process.disk = self.world.new_disk(int(term or numbers[-1]), *entries)
         process.start()
 
     @command(r"newcomer (?P<a>\w+)")
@@ -192,7 +191,7 @@ class Story:
         """A process with an empty disk."""
         if a in self.world.processes:
             raise ScriptError(f"there is a member {a!r}; an id is never used twice")
-        self.world.add(a, DurableState(self.world.hard_state(0)))
+        self.world.add(a, self.world.new_disk())
 
     # --- time ---
 
@@ -204,14 +203,14 @@ class Story:
     @command(r"wait (?P<time>\S+)", changes_nothing=True)
     def wait(self, time: str) -> None:
         """`wait 30ms`, `wait 2s`."""
-        self.world.run_until(self.world.now + seconds(time))
+        self.world.run(seconds(time))
 
     @command(r"until (?P<sentence>.+?)( within (?P<time>\S+))?", changes_nothing=True)
     def until(self, sentence: str, time: str | None) -> None:
         """`until b hosts within 200ms`: let time pass until it is so; it must become so."""
         holds = condition(sentence)
         limit = seconds(time) if time else LIMIT_S
-        if not self.world.run_until(self.world.now + limit, lambda: holds(self.world)):
+        if not self.world.reaches(lambda: holds(self.world), limit):
             raise NotSo(f"waited {limit} s in vain")
 
     @command(r"elect (?P<a>\w+)")
@@ -234,14 +233,14 @@ class Story:
     def _may_stand(self, who: list[str] | None) -> None:
         self.world.only_stands = who
         for process in self.world.processes.values():
-            if process.is_up and not process.is_paused:
-                process.carry_out()  # plans its ticks anew
+            if process.is_running:
+                process.round()  # plans its ticks anew
 
     def _only(self, a: str, reached: Callable[[], bool]) -> None:
         world = self.world
         live(world, a)
         before, world.only_stands = world.only_stands, [a]
-        if not world.run_until(world.now + LIMIT_S, reached):
+        if not world.reaches(reached, LIMIT_S):
             raise NotSo(f"{a} did not come so far")
         self._may_stand(before)
 
@@ -259,8 +258,8 @@ class Story:
             if process.core.propose(text.encode(), process.clock()) is None:
                 self.world.trace.write(a, f"refuses {text}")
             if one_by_one:
-                process.carry_out()
-        process.carry_out()
+                process.round()
+        process.round()
 
     @command(r"(?P<a>\w+) changes voters to (?P<voters>[\w ]+?)( and learners to (?P<learners>[\w ]+))?")
     def change(self, a: str, voters: str, learners: str | None) -> None:
@@ -269,7 +268,7 @@ class Story:
         wanted = ids(voters.split()), ids((learners or "").split())
         if process.core.change_membership(*wanted, b"", process.clock()) is None:
             self.world.trace.write(a, "refuses the change")
-        process.carry_out()
+        process.round()
 
     @command(r"(?P<a>\w+) hands over( to (?P<b>\w+))?")
     def hand_over(self, a: str, b: str | None) -> None:
@@ -278,14 +277,14 @@ class Story:
         target = MemberId(b.encode()) if b else None
         agreed = process.core.hand_over(target, process.clock())
         self.world.trace.write(a, "agrees to hand over" if agreed else "refuses to hand over")
-        process.carry_out()
+        process.round()
 
     @command(r"(?P<a>\w+) resigns")
     def resign(self, a: str) -> None:
         """It stops leading, with nobody to take over."""
         process = live(self.world, a)
         process.core.resign(process.clock())
-        process.carry_out()
+        process.round()
 
     @command(r"(?P<a>\w+) is about to close")
     def close(self, a: str) -> None:
@@ -298,14 +297,14 @@ class Story:
         process = live(self.world, a)
         index = self.world.last_read = process.core.read_index(process.clock())
         self.world.trace.write(a, "cannot answer a read" if index is None else f"answers a read as of {index}")
-        process.carry_out()
+        process.round()
 
     @command(r"the server function of (?P<a>\w+) (?P<how>unwinds slowly|has unwound)")
     def unwind(self, a: str, how: str) -> None:
         """It takes its time to end, or has ended."""
         process = live(self.world, a)
-        process.unwinds_at_once = how == "has unwound"
-        if process.unwinds_at_once:
+        process.host_is_slow = how == "unwinds slowly"
+        if not process.host_is_slow:
             process.host_stopped()
 
     # --- processes, disks, clocks ---
@@ -320,7 +319,7 @@ class Story:
     def restart(self, who: str) -> None:
         """These come back with what their disks hold."""
         for a in who.split():
-            if member(self.world, a).is_up:
+            if member(self.world, a).alive:
                 raise ScriptError(f"{a!r} is up")
             member(self.world, a).start()
 
@@ -436,7 +435,7 @@ class Story:
 
 
 def _status(process: Process) -> str:
-    if not process.is_up:
+    if not process.alive:
         return "is down"
     core, log = process.core, process.core.log
     text = f"{process.describe_role()}, log ends {log.last_index}/{log.last_term}, commit {core.commit_index}"

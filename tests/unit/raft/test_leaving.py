@@ -46,12 +46,12 @@ def close(simulation: CoreSimulation, member: SimulatedMember) -> None:
         if not core.leader_role.succession.has_somebody(member.clock()):
             return True
         core.hand_over(None, member.clock())
-        member.carry_out()
+        member.round()
         return False
 
     simulation.run_until(may_go, 1.5)
     core.close(member.clock())
-    member.carry_out()
+    member.round()
     member.crash()
 
 
