@@ -202,7 +202,7 @@ class SqliteStorage:
             with self._transaction():
                 self._put("place", pack_location(now))
             # A copy of the file alone, without its log, must have the note in it.
-            self._connection().execute("PRAGMA wal_checkpoint(TRUNCATE)")
+            self._connection().execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
 
     def _connection(self) -> LockedConnection:
         if self._open is None:

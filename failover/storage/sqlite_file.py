@@ -228,9 +228,15 @@ def _connect(path: Path, options: str, kind: type[sqlite3.Connection] = sqlite3.
     )
 
 
-def _lock_and_check(path: Path, connection: sqlite3.Connection) -> None:
+def _set_pragmas(connection: sqlite3.Connection) -> None:
     for name, value in _PRAGMAS:
-        connection.execute(f"PRAGMA {name} = {value}")
+        # A pragma that returns a row commits only after that row is fetched. Otherwise it would commit when its
+        # cursor is destroyed, where an error such as a full disk cannot be raised.
+        connection.execute(f"PRAGMA {name} = {value}").fetchall()
+
+
+def _lock_and_check(path: Path, connection: sqlite3.Connection) -> None:
+    _set_pragmas(connection)
     connection.execute("BEGIN IMMEDIATE")
     connection.execute("COMMIT")
     _check_version(path, connection)
@@ -272,8 +278,7 @@ def _create(path: Path) -> None:
         # Windows the mode says nothing; there the rights of the user's own directory apply.)
         os.close(os.open(unborn, os.O_CREAT | os.O_EXCL | os.O_RDWR, 0o600))
         with closing(_connect(unborn, "mode=rw")) as connection:
-            for name, value in _PRAGMAS:
-                connection.execute(f"PRAGMA {name} = {value}")
+            _set_pragmas(connection)
             connection.executescript(_SCHEMA)
         try:
             _name_it(unborn, path)
