@@ -88,7 +88,7 @@ class Machines:
         return sorted(each.name for each in self.host().member.status().members)
 
 
-@pytest.mark.parametrize("count", [1, 2, 3, 4, 5, 7])
+@pytest.mark.parametrize("count", by_tier(2, [3, 1, 2, 4, 5, 7]))
 @pytest.mark.parametrize("pause_s", [0.0, 0.3, 4.0])
 async def test_machines_that_start_in_any_order_are_one_cluster(world, count, pause_s):
     machines = Machines(world, count)

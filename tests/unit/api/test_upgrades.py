@@ -22,6 +22,7 @@ from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import ACTIONS, RECORDS, Admit, Caller, CloseInvite, MemberInfo, SystemCommand
 from failover.state.state_machine import WitnessMachine
 from failover.storage.memory import MemoryStorage
+from tests.tiers import by_tier
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
@@ -155,7 +156,7 @@ async def test_the_old_program_plays_with_the_new_one_by_the_same_rules_until_th
         }  # fmt: skip
 
 
-@pytest.mark.parametrize("after_ms", [0, 0.1, 1, 2, 5])
+@pytest.mark.parametrize("after_ms", by_tier(2, [0, 1, 0.1, 2, 5]))
 async def test_a_host_that_crashes_while_the_rules_rise_leaves_one_state(after_ms: float) -> None:
     """It has appended the entry: nobody else has it at 0, and everybody at 5 ms."""
     async with table() as players:

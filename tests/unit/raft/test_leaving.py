@@ -59,7 +59,7 @@ def up(simulation: CoreSimulation) -> list[SimulatedMember]:
     return [member for member in simulation.members.values() if member.alive]
 
 
-@pytest.mark.parametrize("players", by_tier(5, range(1, 11)))
+@pytest.mark.parametrize("players", by_tier(4, range(1, 11)))
 @pytest.mark.parametrize("who", ["host", "last", "host and last in turn"])
 def test_players_of_games_of_every_size_leave_one_by_one_and_the_rest_plays_on(players, who):
     simulation = game(players)
@@ -82,7 +82,7 @@ def test_players_who_leave_at_the_same_time_leave_a_game_that_goes_on(seed):
     plays_on(simulation)
 
 
-@pytest.mark.parametrize("players", by_tier(3, range(4, 11)))
+@pytest.mark.parametrize("players", by_tier(2, range(4, 11)))
 @pytest.mark.parametrize("seed", by_tier(1, range(3)))
 def test_one_crash_after_another_is_survived_as_long_as_two_are_left(players, seed):
     """Four players, two crashes one after the other; the host or anybody."""

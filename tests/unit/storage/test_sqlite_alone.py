@@ -255,7 +255,7 @@ def test_pieces_of_a_snapshot_are_synced_now_and_then_and_all_else_at_once(tmp_p
     storage.close()
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_two_hundred_thousand_small_writes_with_snapshots_leave_file_and_memory_flat(path, samples):
     """As a game of some hours does it: small writes, now and then a snapshot, and what it covers is compacted."""
     storage = SqliteStorage(path)

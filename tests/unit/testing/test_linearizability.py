@@ -249,7 +249,7 @@ def test_thousands_of_operations_are_judged_quickly(model, with_places):
     assert verdict.steps < 60 * len(spans)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("with_places", [True, False])
 def test_a_list_shows_its_order_itself(with_places):
     asks = [Append(number) for number in range(2000)]
