@@ -43,6 +43,12 @@ WINDOWS = 3
     type=click.Path(path_type=Path, dir_okay=False),
     help="Try everything on this machine, and write a short text about it, to be sent to us.",
 )
+@click.option(
+    "--timeout-factor",
+    type=click.IntRange(1, 100),
+    default=1,
+    help="Multiply all time limits by this, for a slow or busy computer.",
+)
 def showcase(
     json_file: Path | None,
     headless: bool,

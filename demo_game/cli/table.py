@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import errno
 import sys
-from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -125,8 +125,11 @@ def _player(options: dict[str, Any], member: bytes) -> Player:
 
 def _say(line: str) -> None:
     """Print a line at once; a reader that closes the pipe once it has the ticket must not end the game."""
-    with suppress(BrokenPipeError):
+    try:
         click.echo(line)
+    except OSError as error:
+        if error.errno not in (errno.EPIPE, errno.EINVAL):  # Windows reports a closed pipe as EINVAL
+            raise
 
 
 def _wishes(options: dict[str, Any]) -> tuple[Command, ...]:

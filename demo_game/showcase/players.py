@@ -21,7 +21,7 @@ from demo_game.terminal.board_text import Machine
 
 NAMES = ("Ada", "Björn", "Chloé", "Dmitri", "Eve", "Farid", "Grace", "Hana")
 T = TypeVar("T")
-_START_S_MAX = 45.0
+START_S_MAX = 45.0
 """The first start is slow: Python compiles every module, and on Windows a virus scanner reads each of them."""
 
 
@@ -88,6 +88,8 @@ class Players:
     """Windows for the first players; the others have none."""
     stop: threading.Event = field(default_factory=threading.Event)
     """Set to end the show early."""
+    timeout_factor: int = 1
+    """Multiplies the time limit of each wait."""
     looked_at: float = 0.0
     """When the last look at the players' files began."""
     records: dict[str, list[Record]] = field(default_factory=dict)
@@ -111,7 +113,7 @@ class Players:
         founder = self.records[NAMES[0]]
         ticket = self.wait_for(
             lambda: next((r["ticket"] for r in founder if r["kind"] == "ticket"), None),
-            _START_S_MAX,
+            START_S_MAX,
             "no table was opened",
             show,
         )
@@ -182,7 +184,7 @@ class Players:
             assert process.running is not None
             if not ask_to_end(process.running):
                 self.kill(process.name)
-        deadline = time.monotonic() + 10.0
+        deadline = time.monotonic() + 10.0 * self.timeout_factor
         for process in alive:
             assert process.running is not None
             try:
@@ -216,6 +218,7 @@ class Players:
             if process.lines is None and process.report.exists():
                 process.lines = process.report.open(encoding="utf-8", errors="replace")
             if process.lines is not None:
+                os.lseek(process.lines.fileno(), 0, os.SEEK_CUR)  # Wine keeps reporting end of file until a seek
                 *whole, process.rest = (process.rest + process.lines.read()).split("\n")
                 for record in records.parsed(whole):
                     self._note(process, record)
@@ -292,7 +295,7 @@ class Players:
         self, seen: Callable[[], T | None], at_most_s: float, or_else: str, show: Callable[[], None] = lambda: None
     ) -> T:
         """Look until there is something to see; `ShowFailed` with these words if it takes too long."""
-        deadline = min(self.deadline, time.monotonic() + at_most_s)
+        deadline = min(self.deadline, time.monotonic() + at_most_s * self.timeout_factor)
         while True:
             self.look()
             show()

@@ -17,12 +17,12 @@ from pathlib import Path
 
 from demo_game.showcase.display import Display, TextDisplay
 from demo_game.showcase.figures import Figures, Kill
-from demo_game.showcase.players import Area, Players, ShowFailed, Speed
+from demo_game.showcase.players import START_S_MAX, Area, Players, ShowFailed, Speed
 from demo_game.showcase.verdict import gap_ms, judge
 from demo_game.table.table import Phase
 
 SECONDS_MAX = 110.0
-"""The whole show ends in two minutes, whatever happens."""
+"""By default, the whole show ends within two minutes, whatever happens."""
 _SETTLE_S = 3.0
 """Play before a kill, so that there is something to lose."""
 _MOVED_S_MAX = 20.0
@@ -51,6 +51,8 @@ class Show:
     """Write pictures here."""
     rounds: int | None = None
     """The last round of each game; None = as the rules have it, and fewer for pictures."""
+    timeout_factor: int = 1
+    """Multiplies every time limit."""
 
     @property
     def speed(self) -> Speed:
@@ -67,7 +69,7 @@ class Show:
     def seconds_max(self) -> float:
         """When it ends, whatever happens; windows open and close slowly, and pictures take time."""
         pictures_s = _OVER_S_MAX if self.record is not None else 0.0
-        return SECONDS_MAX + pictures_s + (15.0 * self.kills if self.windows else 0.0)
+        return self.timeout_factor * (SECONDS_MAX + pictures_s + (15.0 * self.kills if self.windows else 0.0))
 
 
 DisplayOf = Callable[[Players, Figures], Display]
@@ -92,7 +94,16 @@ def run(
     folder = Path(tempfile.mkdtemp(prefix="hexhold-"))
     figures = Figures()
     deadline = time.monotonic() + show.seconds_max
-    players = Players(folder, show.players, show.size, deadline, show.speed, areas, stop or threading.Event())
+    players = Players(
+        folder,
+        show.players,
+        show.size,
+        deadline,
+        show.speed,
+        areas,
+        stop or threading.Event(),
+        show.timeout_factor,
+    )
     display: Display = (
         TextDisplay(players, plain=show.plain) if display_of is None else display_of(players, figures)
     )
@@ -123,7 +134,7 @@ def _perform(show: Show, players: Players, display: Display, figures: Figures, k
     if show.windows:
         players.wait_for(lambda: _is_full(players), _BACK_S_MAX, "not everybody took a seat", display.show)
         display.take_picture("lobby")
-    players.wait_for(players.playing, _BACK_S_MAX, "the game did not begin", display.show)
+    players.wait_for(players.playing, START_S_MAX, "the game did not begin", display.show)
     number = 0
     while True:
         kill_now.clear()

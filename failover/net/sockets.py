@@ -158,7 +158,8 @@ class UdpTransport:
 
     def _count(self, doing: str, error: Exception) -> None:
         number = getattr(error, "winerror", None) or getattr(error, "errno", None)
-        self.counters[f"socket: {doing} {errno.errorcode.get(number or 0, number or type(error).__name__)}"] += 1
+        name = str(errno.errorcode.get(number or 0, number or type(error).__name__))
+        self.counters[f"socket: {doing} {name.removeprefix('WSA')}"] += 1  # the same names on Windows
 
 
 def _open_socket(bind: str, port: int) -> socket.socket:

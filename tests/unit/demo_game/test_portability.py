@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import codecs
+import errno
 import io
 import json
 import os
@@ -10,9 +11,11 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
+from demo_game.cli import table
 from demo_game.cli.options import ticket_of
 from demo_game.play.journal import Journal
 from demo_game.showcase.players import _environment
@@ -44,6 +47,14 @@ def test_the_log_is_utf8_in_a_legacy_locale(tmp_path: Path) -> None:
     environment = os.environ | {"LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}
     subprocess.run([sys.executable, "-c", program, tmp_path / "log"], env=environment, check=True)
     assert "Björn" in (tmp_path / "log").read_text(encoding="utf-8")
+
+
+def test_a_closed_pipe_does_not_end_the_game(monkeypatch: pytest.MonkeyPatch) -> None:
+    echo = Mock(side_effect=[OSError(errno.EINVAL, "Invalid argument"), OSError(errno.ENOSPC, "No space left")])
+    monkeypatch.setattr("click.echo", echo)
+    table._say("into a pipe that was closed on Windows")
+    with pytest.raises(OSError, match="No space left"):
+        table._say("onto a full disk")
 
 
 def test_journal_times_have_the_resolution_of_the_performance_counter(monkeypatch: pytest.MonkeyPatch) -> None:

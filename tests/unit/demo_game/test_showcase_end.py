@@ -7,6 +7,7 @@ import subprocess
 import sys
 import threading
 import time
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +15,7 @@ import pytest
 
 import failover
 from demo_game.play.journal import Journal, read
-from demo_game.showcase.players import Players, _Process
+from demo_game.showcase.players import Players, ShowFailed, _Process
 from demo_game.table.commands import Chat, HostChanged, Join, Order, encode_order
 from demo_game.table.machine import Hexhold
 
@@ -90,3 +91,15 @@ def test_the_orders_that_players_wrote_down_lead_to_their_digests(tmp_path: Path
         players._note(_Process("Ada", [], tmp_path, tmp_path), record)
     assert players.table == machine.view() and players.table.host == ada
     assert players.replay_agrees()
+
+
+@pytest.mark.parametrize(("factor", "is_in_time"), [(1, False), (5, True)])
+def test_the_timeout_factor_extends_a_wait(
+    factor: int, is_in_time: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    now = [0.0]
+    monkeypatch.setattr(time, "monotonic", lambda: now[0])
+    monkeypatch.setattr(time, "sleep", lambda _: now.append(now.pop() + 1))
+    players = Players(tmp_path, 3, "small", deadline=1000, timeout_factor=factor)
+    with nullcontext() if is_in_time else pytest.raises(ShowFailed, match="too slow"):
+        players.wait_for(lambda: now[0] >= 30 or None, 10, "too slow")

@@ -1,5 +1,6 @@
 """Real sockets on loopback, port 0."""
 
+import ctypes
 import errno
 import ipaddress
 import os
@@ -108,7 +109,7 @@ def test_errors_on_receiving_do_not_end_the_loop():
     transport = UdpTransport("127.0.0.1")
     transport._recvfrom = Broken()
     assert transport.receive_nowait() is None
-    assert transport.counters == {f"socket: receive {errno.errorcode[errno.ECONNRESET]}": 3}
+    assert transport.counters == {"socket: receive ECONNRESET": 3}
     transport.close()
 
 
@@ -119,7 +120,16 @@ def test_a_port_in_use_gets_one_clear_line():
             UdpTransport("127.0.0.1", taken.getsockname()[1])
 
 
-@pytest.mark.parametrize(("bind", "port"), [("example.org", 0), ("192.0.2.77", 0), ("", 0), ("127.0.0.1", 70_000)])
+NOT_ON_WINE = pytest.mark.skipif(
+    sys.platform == "win32" and hasattr(ctypes.CDLL("ntdll"), "wine_get_version"),
+    reason="Wine lets a socket bind to an address that the computer does not have",
+)
+
+
+@pytest.mark.parametrize(
+    ("bind", "port"),
+    [("example.org", 0), pytest.param("192.0.2.77", 0, marks=NOT_ON_WINE), ("", 0), ("127.0.0.1", 70_000)],
+)
 def test_a_bad_address_gets_one_clear_line(bind, port):
     with pytest.raises(BadAddress) as caught:
         UdpTransport(bind, port)
