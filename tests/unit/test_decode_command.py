@@ -10,6 +10,7 @@ import shutil
 import signal
 import struct
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -269,7 +270,10 @@ def test_a_datagram_that_was_captured_in_part_is_no_riddle(sealed, keys):
 
 # With tcpdump.
 
+NOT_ON_WINDOWS = pytest.mark.skipif(sys.platform == "win32", reason="tcpdump does not exist on Windows")
 
+
+@NOT_ON_WINDOWS
 def test_tcpdump_reads_what_we_write(tmp_path, unsealed, require):
     require(shutil.which("tcpdump") is not None, "tcpdump is not installed")
     command = ["tcpdump", "-n", "-vv", "-r", str(written(tmp_path, unsealed))]
@@ -309,6 +313,7 @@ def started(command):
     return tcpdump
 
 
+@NOT_ON_WINDOWS
 async def test_tcpdump_and_a_key_log_show_what_members_said(tmp_path, require):
     require(shutil.which("tcpdump") is not None, "tcpdump is not installed")
     require(hasattr(os, "geteuid") and os.geteuid() == 0, "only root may capture")

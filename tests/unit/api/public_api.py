@@ -10,6 +10,7 @@ import inspect
 import json
 import sys
 from dataclasses import fields, is_dataclass
+from enum import Enum
 from typing import Any
 
 import click
@@ -45,7 +46,8 @@ def described(value: Any) -> Any:
         names |= {field.name for field in fields(value)}
     members = {name: getattr(value, name, None) for name in sorted(names)}
     return {
-        "": None if value.__name__ in GIVEN else arguments(value),
+        # The signature of an enum class comes from the standard library, and differs between Python versions.
+        "": None if value.__name__ in GIVEN or issubclass(value, Enum) else arguments(value),
         **{f".{name}": arguments(each) if callable(each) else None for name, each in members.items()},
     }
 

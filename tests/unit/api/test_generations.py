@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 from pathlib import Path
 
 import pytest
@@ -146,7 +147,8 @@ async def test_what_only_the_crashed_host_had_is_kept_in_a_file_and_never_applie
 
 def kept_lines(path: str) -> list[dict[str, object]]:
     """What the file holds, which is for its owner's eyes."""
-    assert Path(path).stat().st_mode & 0o077 == 0
+    if os.name == "posix":  # Windows has no file modes
+        assert Path(path).stat().st_mode & 0o077 == 0
     return [json.loads(line) for line in Path(path).read_text().splitlines()]
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 
 import pytest
@@ -20,8 +21,13 @@ def raw(tmp_path):
     file = tmp_path / "office.toml"
     made = CliRunner().invoke(main, ["init", str(file), "--members", MEMBERS])
     assert made.exit_code == 0, made.output
-    assert file.stat().st_mode & 0o077 == 0
     return file.read_bytes()
+
+
+@pytest.mark.skipif(os.name != "posix", reason="Windows has no file modes; the folder's permissions apply")
+@pytest.mark.usefixtures("raw")
+def test_only_its_owner_can_read_it(tmp_path):
+    assert (tmp_path / "office.toml").stat().st_mode & 0o077 == 0
 
 
 def test_it_says_who_belongs_together(raw):
@@ -34,7 +40,7 @@ def test_it_says_who_belongs_together(raw):
 
 def test_it_is_the_same_however_an_editor_has_saved_it(raw):
     plain = ClusterFile.parse(raw, {})
-    text = raw.decode()
+    text = raw.decode().replace("\r\n", "\n")
     for saved in (
         b"\xef\xbb\xbf" + raw,
         text.encode("utf-16"),

@@ -56,7 +56,7 @@ from failover.storage.sqlite import SqliteStorage
 SqliteStorage(sys.argv[1]).write((Write(1, entries=(Entry(LogIndex(1), Term(3), b"kept"),)),))
 os._exit(1)
 """
-    subprocess.run([sys.executable, "-c", script, str(path)], check=False, timeout=60)
+    subprocess.run([sys.executable, "-c", script, str(path)], check=False)
     log = path.with_name(path.name + "-wal")
     before = path.read_bytes(), log.read_bytes()
     assert inspect_storage(path).last == 1

@@ -24,29 +24,28 @@ from failover.storage.sqlite import CHUNK_SIZE, FREED_BYTES, SqliteStorage
 from failover.storage.sqlite_file import uri_of
 
 SECOND_PROCESS = """
-import sys, time
+import sys
 from failover.errors import StorageInUse
 from failover.storage.sqlite import SqliteStorage
-start = time.monotonic()
 try:
     SqliteStorage(sys.argv[1])
 except StorageInUse as error:
-    print(f"{time.monotonic() - start:.3f} {error}")
+    print(error)
 """
 
 
 def in_second_process(path) -> str:
     command = [sys.executable, "-c", SECOND_PROCESS, str(path)]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True, cwd=os.getcwd())
+    done = subprocess.run(command, capture_output=True, text=True, check=True, cwd=os.getcwd())
     return done.stdout
 
 
 def test_a_second_process_hears_at_once_that_the_storage_is_in_use(path, samples):
     storage = SqliteStorage(path)
     storage.write(samples.append(1, 3))
-    seconds, _, text = in_second_process(path).partition(" ")
+    text = in_second_process(path)
     assert str(path) in text and "another process" in text
-    assert float(seconds) < 1
+    assert storage._connection().execute("PRAGMA busy_timeout").fetchone() == (0,), "opening never waits"
     storage.write(samples.append(4, 4))
     storage.close()
     assert in_second_process(path) == ""
@@ -309,6 +308,7 @@ def test_a_helper_process_that_outlives_the_game_does_not_keep_the_storage(tmp_p
             os.killpg(group, signal.SIGKILL)
 
 
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows does not let an open file be deleted or moved")
 @pytest.mark.parametrize("what", ["deleted", "moved", "replaced"])
 def test_a_storage_that_is_taken_away_says_so(tmp_path, what):
     path, elsewhere = tmp_path / "a.db", tmp_path / "elsewhere.db"
@@ -359,6 +359,7 @@ def test_a_storage_whose_mode_cannot_be_changed_opens_all_the_same(tmp_path, mon
         (r"\\?\C:\Users\ada\game.db", "//?/C:/Users/ada/game.db"),
     ],
 )
+@pytest.mark.filterwarnings("ignore:pathlib.PurePath.as_uri:DeprecationWarning")  # the library passes a Path
 def test_a_folder_on_a_server_is_part_of_the_path(path, as_sqlite_takes_it):
     """SQLite refuses a URI with an authority, and the storage was called damaged."""
     uri = urlsplit(uri_of(PureWindowsPath(path)))

@@ -168,7 +168,8 @@ def test_a_copy_of_a_real_file_by_a_real_program_is_refused(path, samples, requi
     storage.found(samples.identity, samples.hard_state)
     storage.close()
     copy = path.with_name("copy.db")
-    subprocess.run(["cp", "-p", path, copy], check=True)
+    program = ["cmd", "/c", "copy"] if sys.platform == "win32" else ["cp", "-p"]
+    subprocess.run([*program, path, copy], check=True)
     script = "import sys; from failover.storage.sqlite import SqliteStorage; SqliteStorage(sys.argv[1])"
     ran = subprocess.run([sys.executable, "-c", script, copy], capture_output=True, text=True, check=False)
     assert ran.returncode == 1 and "StorageCopied" in ran.stderr.splitlines()[-1]

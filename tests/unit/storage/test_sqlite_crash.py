@@ -5,10 +5,10 @@ from __future__ import annotations
 import os
 import random
 import subprocess
-import sys
 
 import pytest
 
+from demo_game.showcase.process_end import interpreter, interpreter_environment
 from failover.storage.sqlite import SqliteStorage
 from tests.tiers import by_tier
 
@@ -51,9 +51,15 @@ while True:
 """
 
 
+def start(script: str, path) -> subprocess.Popen[bytes]:
+    """Start the interpreter itself. On Windows, killing a virtual environment's launcher ends it only later."""
+    environment = os.environ | interpreter_environment()
+    return subprocess.Popen([interpreter(), "-c", script, str(path)], env=environment, stdout=subprocess.PIPE)
+
+
 def run_until_killed(path, dice: random.Random) -> list[tuple[int, int]]:
     """Run the writer for a random while, kill it, and return what it acknowledged."""
-    with subprocess.Popen([sys.executable, "-c", WRITER, str(path)], stdout=subprocess.PIPE) as child:
+    with start(WRITER, path) as child:
         assert child.stdout is not None
         assert child.stdout.readline() == b"ready\n"
         # Reading a random number of lines and then a random bit more puts the kill anywhere in a round,
@@ -99,11 +105,12 @@ def test_a_kill_while_the_file_is_made_leaves_a_file_or_none(tmp_path):
     """The name appears when the file is whole, so whatever a kill leaves can be opened."""
     script = "import sys; from failover.storage.sqlite import SqliteStorage\nprint('go', flush=True)\n"
     script += "for number in range(10_000): SqliteStorage(f'{sys.argv[1]}/{number}.db').close()"
-    with subprocess.Popen([sys.executable, "-c", script, str(tmp_path)], stdout=subprocess.PIPE) as child:
+    with start(script, tmp_path) as child:
         assert child.stdout is not None
         child.stdout.readline()
         while not any(name.startswith("5.db") for name in os.listdir(tmp_path)):
-            assert child.poll() is None
+            with pytest.raises(subprocess.TimeoutExpired):
+                child.wait(0.001)
         child.kill()
     made = [name for name in os.listdir(tmp_path) if name.endswith(".db")]
     assert made

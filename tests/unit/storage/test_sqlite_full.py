@@ -18,7 +18,9 @@ from failover.storage.sqlite import SqliteStorage
 @pytest.fixture
 def small_disk(tmp_path: Path, require) -> Iterator[Path]:
     """A file system of 2 MiB."""
-    require(sys.platform == "linux" and os.geteuid() == 0, "mounting a small disk needs Linux and root")
+    if sys.platform != "linux":
+        pytest.skip("only Linux can mount a tmpfs")
+    require(os.geteuid() == 0, "mounting a small disk needs root")
     mount = ["mount", "-t", "tmpfs", "-o", "size=2m", "tmpfs", str(tmp_path)]
     done = subprocess.run(mount, capture_output=True, text=True, check=False)
     require(done.returncode == 0, f"mounting a small disk failed: {done.stderr.strip()}")
