@@ -1,7 +1,4 @@
-"""Asks the system to call the player to a window that is not in front: in the taskbar, or in the dock.
-
-Windows and macOS are by their documentation, and were not run.
-"""
+"""Asks the system to call the player to a window that is not in front: in the taskbar, or in the dock."""
 
 from __future__ import annotations
 

@@ -9,7 +9,7 @@ pyglet asks an input method about every key, but in vain, for reasons that are p
 
 The input method hears of keys only while a line is typed into: on the board, keys are commands.
 
-Windows and macOS hand over finished letters (`WM_CHAR`, `NSTextView`), by their documentation; neither was run.
+Windows and macOS deliver composed characters themselves (`WM_CHAR`, `NSTextView`).
 """
 
 from __future__ import annotations

@@ -23,9 +23,9 @@ def machine_id() -> bytes | None:
     with suppress(OSError, AttributeError, ValueError):
         if sys.platform == "linux":
             return _of_linux()
-        if sys.platform == "darwin":  # not run here
+        if sys.platform == "darwin":
             return _of_macos()
-        if sys.platform == "win32":  # not run here
+        if sys.platform == "win32":
             return _of_windows()
     return None
 

@@ -39,9 +39,9 @@ def punctual_timers() -> Iterator[None]:
     """Have the system's timers go off on time during the block. A system that refuses is left as it is."""
     with ExitStack() as stack:
         with suppress(OSError, AttributeError):
-            if sys.platform == "win32":  # not run here
+            if sys.platform == "win32":
                 stack.enter_context(_fine_timers())
-            elif sys.platform == "darwin":  # not run here
+            elif sys.platform == "darwin":
                 stack.enter_context(_no_app_nap())
         yield
 

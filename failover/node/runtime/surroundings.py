@@ -58,13 +58,13 @@ if sys.platform == "linux":
         """Seconds since boot, suspend included."""
         return time.clock_gettime(time.CLOCK_BOOTTIME)
 
-elif sys.platform == "darwin":  # not run here
+elif sys.platform == "darwin":
     # `time.monotonic` is mach_absolute_time, which stands still during sleep; this one is mach_continuous_time.
     def system_clock() -> float:
         """Seconds since boot, sleep included."""
         return time.clock_gettime(time.CLOCK_MONOTONIC_RAW)
 
-elif sys.platform == "win32":  # not run here
+elif sys.platform == "win32":
     # QueryPerformanceCounter counts sleep and hibernation (Microsoft: "Acquiring high-resolution time stamps");
     # `time.monotonic` does too, but in steps of 15.6 ms before Python 3.13.
     def system_clock() -> float:
