@@ -62,7 +62,9 @@ def _steps(windows: Windows, options: argparse.Namespace) -> Steps:
         "showcase": showcase,
         "mixed cluster, founded on Windows": partial(counter.run, windows, ("Windows", "Linux", "Linux")),
         "mixed cluster, founded on Linux": partial(counter.run, windows, ("Linux", "Windows", "Windows")),
-        "quick tests": partial(pytest, f"--numprocesses={os.cpu_count() or 1}", "--dist=worksteal", "tests/unit"),
+        "quick tests": partial(
+            pytest, f"--numprocesses={len(os.sched_getaffinity(0))}", "--dist=worksteal", "tests/unit"
+        ),
     }
 
 

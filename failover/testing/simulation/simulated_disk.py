@@ -106,7 +106,11 @@ class SimulatedDisk:
             real = SqliteStorage(self._path, machine=lambda: None)
             # What is simulated here is the loss of power; the real disk need not be waited for.
             real._connection().execute("PRAGMA synchronous = OFF")
-        self._compare(real.load())
+        try:
+            self._compare(real.load())
+        except BaseException:
+            real.close()  # Windows could not delete the open file
+            raise
         self._mounted = Mounted(self, real)
         return self._mounted
 
