@@ -67,10 +67,12 @@ for name in sys.argv[1:]:
 """
 
 
-def test_every_module_can_be_imported_with_what_pip_installs():
+def test_every_module_can_be_imported_with_what_pip_installs(tmp_path):
     files = [path for top in ("failover", "demo_game") for path in (ROOT / top).rglob("*.py")]
     names = {path.relative_to(ROOT).with_suffix("").as_posix().replace("/", ".") for path in files}
     modules = sorted(name.removesuffix(".__init__") for name in names if not name.endswith(".__main__"))
     command = [sys.executable, "-c", IMPORT_ALL, *modules]
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
+    # Not a pipe: under Wine, importing pyglet starts a desktop process that would hold it open.
+    with (tmp_path / "errors").open("wb") as errors:
+        done = subprocess.run(command, cwd=ROOT, stderr=errors, check=False)
+    assert done.returncode == 0, (tmp_path / "errors").read_text(encoding="utf-8", errors="replace")

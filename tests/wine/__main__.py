@@ -2,7 +2,7 @@
 
   python -m tests.wine                    the counter, the showcase, mixed clusters and the quick tests
   python -m tests.wine --short            the storage tests and the showcase, as in CI
-  python -m tests.wine --run PROGRAM ...  any program of the Windows environment: --run pytest tests/unit/net
+  python -m tests.wine --run PROGRAM ...  python, failover or demo-game for Windows: --run python -m pytest -k lease
 
 Requires Linux on x86-64, micromamba, and the Debian packages wine, wine64 and binutils-mingw-w64-x86-64. If a
 tool is missing, this prints one line and exits with status 0. The environment is built once and then cached.
@@ -43,7 +43,7 @@ def _parse_arguments() -> argparse.Namespace:
     mode.add_argument("--run", nargs=argparse.REMAINDER, help="run this program instead of the tests")
     options = parser.parse_args()
     if options.run == []:
-        parser.error("--run requires a program, such as python, pytest, failover or demo-game")
+        parser.error("--run requires a program, such as python, failover or demo-game")
     return options
 
 

@@ -113,8 +113,8 @@ def test_the_fallback_mirrors_brackets_and_keeps_numbers_in_order(monkeypatch: p
 
 @pytest.mark.skipif(sys.platform != "win32", reason="pyglet substitutes a missing font on other platforms")
 def test_the_chosen_font_is_installed() -> None:
-    from pyglet.font import have_font
-
-    from demo_game.window.drawing.fonts import family
-
-    assert have_font(family())
+    program = (
+        "import pyglet; pyglet.options.shadow_window = False;"  # that window would need a screen
+        "from demo_game.window.drawing.fonts import family; assert pyglet.font.have_font(family())"
+    )
+    subprocess.run([sys.executable, "-c", program], check=True)

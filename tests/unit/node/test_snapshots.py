@@ -249,7 +249,8 @@ def test_a_disk_that_lacks_the_last_bytes_is_noticed_before_the_snapshot_counts(
 
     content = bytes(6 * 1024 * 1024 + 100)
     disk = LateDisk()
-    sink = FileSink(disk.run, SqliteStorage(tmp_path / "a.db"))
+    storage = SqliteStorage(tmp_path / "a.db")
+    sink = FileSink(disk.run, storage)
     before, handler = resource.getrlimit(resource.RLIMIT_FSIZE), signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
     resource.setrlimit(resource.RLIMIT_FSIZE, (len(content) - 50, before[1]))
     try:
@@ -264,6 +265,7 @@ def test_a_disk_that_lacks_the_last_bytes_is_noticed_before_the_snapshot_counts(
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, before)
         signal.signal(signal.SIGXFSZ, handler)
+        storage.close()
 
 
 def _full(data: bytes) -> int:

@@ -14,6 +14,7 @@ from failover.service.cluster_file import ClusterFile
 from failover.service.command_runner import check_lease
 
 MEMBERS = "10.0.0.1:7700,10.0.0.2:7700,10.0.0.3:7700"
+NEEDS_RUN = pytest.mark.skipif(sys.platform == "win32", reason="`failover run` is not available on Windows")
 
 
 @pytest.fixture
@@ -121,13 +122,25 @@ def test_a_mistyped_variable_is_named(raw):
     [
         (["init", "{}/x.toml", "--members", "10.0.0.1"], "10.0.0.1"),
         (["init", "{}/x.toml", "--members", " ".join(f"10.0.0.{n}:1" for n in range(9))], "1 to 7 machines"),
-        (["run", "{}/none.toml", "--", "true"], "No such file or directory; `failover init` makes one"),
+        pytest.param(
+            ["run", "{}/none.toml", "--", "true"],
+            "No such file or directory; `failover init` makes one",
+            marks=NEEDS_RUN,
+        ),
         (["member", "{}/office.toml", "--http", "web"], "is no port"),
         (["run", "{}/office.toml", "server.py", "--port", "80"], "put -- before the command"),
         (["run", "{}/office.toml", "--stop-within", "-5", "--", "true"], "-5"),
-        (["run", "{}/office.toml", "--check", "it's", "--", "true"], "No closing quotation"),
-        (["run", "{}/office.toml", "--check-http", "/health", "--", "true"], "is no URL"),
-        (["run", "{}/office.toml", "--folder", "{}/office.toml/x", "--", "true"], "Not a directory"),
+        pytest.param(
+            ["run", "{}/office.toml", "--check", "it's", "--", "true"], "No closing quotation", marks=NEEDS_RUN
+        ),
+        pytest.param(
+            ["run", "{}/office.toml", "--check-http", "/health", "--", "true"], "is no URL", marks=NEEDS_RUN
+        ),
+        pytest.param(
+            ["run", "{}/office.toml", "--folder", "{}/office.toml/x", "--", "true"],
+            "Not a directory",
+            marks=NEEDS_RUN,
+        ),
     ],
 )
 def test_a_wrong_call_gets_a_line_that_says_what_to_do(raw, tmp_path, arguments, words):
