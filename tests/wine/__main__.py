@@ -2,7 +2,7 @@
 
   python -m tests.wine                    the counter, the showcase, mixed clusters and the quick tests
   python -m tests.wine --short            the storage tests and the showcase, as in CI
-  python -m tests.wine --run PROGRAM ...  python, failover or demo-game for Windows: --run python -m pytest -k lease
+  python -m tests.wine --run PROGRAM ...  python, failover or demo-game, with any arguments
 
 Requires Linux on x86-64, micromamba, and the Debian packages wine, wine64 and binutils-mingw-w64-x86-64. If a
 tool is missing, this prints one line and exits with status 0. The environment is built once and then cached.
