@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import signal
-import socket
 import subprocess
 import sys
 import urllib.error
@@ -15,6 +14,7 @@ from typing import Any
 from click.testing import CliRunner
 
 from failover.cli.main import main
+from tests.processes.ports import free_ports
 from tests.waiting import DEADLINE_S, wait_for
 
 FAILOVER = (sys.executable, "-c", "from failover.cli.main import main; main()")
@@ -26,7 +26,7 @@ class Office:
 
     def __init__(self, folder: Path) -> None:
         self.folder, self.file = folder, str(folder / "office.toml")
-        self.ports = dict(zip(MACHINES, free_ports(), strict=True))
+        self.ports = dict(zip(MACHINES, free_ports(3), strict=True))
         self.running: dict[str, subprocess.Popen[bytes]] = {}
         self.do("init", self.file, "--members", ",".join(f"127.0.0.1:{port}" for port in self.ports.values()))
 
@@ -80,19 +80,3 @@ class Office:
             return None
 
         return wait_for(host, "the members to form a complete cluster")
-
-
-def free_ports() -> list[int]:
-    """Each with a free one behind it, for HTTP."""
-    found: list[int] = []
-    while len(found) < 3:
-        with socket.socket() as probe, socket.socket() as behind:
-            probe.bind(("127.0.0.1", 0))
-            port = probe.getsockname()[1]
-            try:
-                behind.bind(("127.0.0.1", port + 1))
-            except (OSError, OverflowError):
-                continue
-        if all(abs(port - other) > 2 for other in found):
-            found.append(port)
-    return found

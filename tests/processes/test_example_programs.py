@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import socket
 import subprocess
 import sys
 import urllib.request
@@ -14,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.processes.ports import free_ports
 from tests.processes.programs import Programs
 from tests.waiting import DEADLINE_S, wait_for
 
@@ -75,19 +75,9 @@ def test_a_quiz_keeps_its_points_when_the_host_is_killed(tmp_path, observer):
         quiz.wait_for(lambda number, line: number == 1 and "{'ben': 1, 'cyn': 1} How many bits" in line)
 
 
-def free_ports(count: int, kind: socket.SocketKind) -> list[int]:
-    sockets = [socket.socket(socket.AF_INET, kind) for _ in range(count)]
-    for each in sockets:
-        each.bind(("127.0.0.1", 0))
-    ports = [each.getsockname()[1] for each in sockets]
-    for each in sockets:
-        each.close()
-    return ports
-
-
 def test_a_page_is_served_by_one_of_three_and_counts_on(tmp_path, monkeypatch, observer):
     monkeypatch.chdir(tmp_path)
-    ports, [page] = free_ports(3, socket.SOCK_DGRAM), free_ports(1, socket.SOCK_STREAM)
+    page, *ports = free_ports(4)
     changes = [(f"127.0.0.1:{7701 + number}", f"127.0.0.1:{port}") for number, port in enumerate(ports)]
     script = local(EXAMPLES / "service.py", tmp_path, *changes, ("PAGE_PORT = 8080", f"PAGE_PORT = {page}"))
 

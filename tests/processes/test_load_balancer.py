@@ -9,7 +9,8 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from tests.processes.office import MACHINES, Office, free_ports
+from tests.processes.office import MACHINES, Office
+from tests.processes.ports import free_ports
 from tests.waiting import DEADLINE_S, wait_for
 
 CONFIGURATION = """
@@ -48,7 +49,7 @@ def test_the_balancer_follows_the_host(tmp_path, require):
         office.start(*MACHINES)
         host = office.until_all_are_here()
         office.ask("ann", "put", "colour", "blue")
-        port = free_ports()[0]
+        (port,) = free_ports(1)
         servers = "\n".join(f"    server {name} 127.0.0.1:{office.ports[name] + 1}" for name in MACHINES)
         (tmp_path / "haproxy.cfg").write_text(CONFIGURATION.format(port=port, servers=servers))
         balancer = subprocess.Popen(["haproxy", "-db", "-f", str(tmp_path / "haproxy.cfg")])
