@@ -205,9 +205,9 @@ def test_a_witness_takes_one_snapshot_at_a_time():
 @pytest.mark.slow
 def test_a_snapshot_that_does_not_reach_the_witness_is_sent_again_ever_more_rarely():
     leader = holds(host_with_snapshot(), C)
-    for _ in range(2000):
+    for _ in range(400):
         if leader.core.leader_role.replication.progress[C].supplied_index:
             leader.core.transfer_ended(C, leader.now, arrived=False)
-        leader.keep_lease(0.02, B, C)
+        leader.keep_lease(0.1, B, C)
         holds(leader, C)
     assert 8 <= len(leader.snapshots_sent) <= 13
