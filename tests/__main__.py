@@ -30,11 +30,11 @@ Stage = tuple[Command, ...]
 
 LINT: tuple[Stage, ...] = ((("ruff", "check", "."),), (("ruff", "format", "--check", "."),))
 TYPES = ("mypy",)
+# Tests in real time spend much of it waiting, so each tier uses more workers than there are cores.
 QUICK = (
     *("pytest", "-m", "not slow and not long", "tests/unit", "--hypothesis-profile=quick"),
-    *(f"--numprocesses={CORES}", "--dist=worksteal"),
+    *(f"--numprocesses={CORES + 1}", "--dist=worksteal"),
 )
-# Tests on real processes spend much of their time waiting, so these tiers use more workers than cores.
 IN_PARALLEL = (f"--numprocesses={2 * CORES}", "--dist=loadgroup", "--durations=15")
 ALL = ("pytest", "-m", "not long", *IN_PARALLEL)
 LONG = ("pytest", "-m", "long", *IN_PARALLEL)

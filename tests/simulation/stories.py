@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 from failover.raft.log import Log
@@ -12,6 +11,7 @@ from failover.testing.simulation.cluster import SimulatedCluster
 from failover.testing.simulation.computer import Computer
 from failover.testing.simulation.example_game import ItemList
 from failover.testing.simulation.world import Program
+from tests.unit.api.world import SPARSE_HEARTBEAT_S
 
 SETTLE_S = 2.0
 """Enough for the members of a new cluster to get their votes."""
@@ -19,9 +19,9 @@ CALM_S = 6.0
 """Enough for votes to be reassigned after a fault."""
 
 
-def quiet(**timing: int) -> Program:
+def quiet(heartbeat_s: float = SPARSE_HEARTBEAT_S, **timing: int) -> Program:
     """The guest list, and nobody who plays."""
-    settings = Settings(timing=replace(Timing(), **timing))
+    settings = Settings(timing=Timing(heartbeat_s=heartbeat_s, **timing))
     return Program(machine=ItemList, serve=None, play=None, settings=settings)
 
 

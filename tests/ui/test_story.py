@@ -330,6 +330,7 @@ def test_the_hosts_cable_is_pulled_and_put_back(screen: Screen, require: Require
         lan.close()
 
 
+@pytest.mark.long
 def test_two_players_and_a_witness_survive_a_crash(screen: Screen) -> None:
     ada = hosted(screen, players=2)
     bjorn = joined_by_code(screen, "Björn", [ada])

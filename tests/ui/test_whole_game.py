@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import time
 
+import pytest
+
 from demo_game.replay.replay import load_untrusted
 from demo_game.replay.verify import compare, verify
 from demo_game.rules import rules
@@ -67,6 +69,7 @@ def play_until(windows: list[Window], done: object, deadline: float) -> None:
             time.sleep(0.05)
 
 
+@pytest.mark.long
 def test_two_people_two_bots_the_host_killed_twice_and_the_game_played_to_its_end(screen: Screen) -> None:
     deadline = time.monotonic() + 4 * DEADLINE_S
     ada = table_from_the_menu(screen)

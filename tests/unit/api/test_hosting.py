@@ -228,6 +228,7 @@ async def test_a_server_function_that_takes_no_requests_is_replaced(world):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("default_heartbeats")
 async def test_a_host_with_a_quorum_of_its_own_loses_no_tenure_over_a_long_time(world):
     players = await world.cluster(3)
     epoch = players[0].member.epoch

@@ -154,6 +154,7 @@ async def one_made_room(world, visitors=4, **options):
     return host, first.member.id, storage
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("settings", [failover.Settings(), SOON], ids=["by the log", "by a snapshot"])
 @pytest.mark.parametrize("has_ticket", [False, True])
 @pytest.mark.trio(run=in_virtual_time)

@@ -22,6 +22,7 @@ async def heard_after(player: Player, kind: type, began: float) -> float:
 
 
 @pytest.mark.parametrize("size", [2, 3, 5])
+@pytest.mark.usefixtures("default_heartbeats")
 async def test_a_host_hears_within_a_second_and_others_within_two_promises(size: int) -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())

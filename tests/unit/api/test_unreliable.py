@@ -228,6 +228,7 @@ async def test_calls_that_can_never_work_are_refused(world):
             one.member.send_unreliable(b"x", to=to)
 
 
+@pytest.mark.usefixtures("default_heartbeats")
 async def test_after_a_stall_heartbeats_leave_before_what_the_game_sends(world):
     """The game's frame is what stalled, and it sends before the pump has had a chance to."""
     host, other = await world.cluster(2)

@@ -266,7 +266,6 @@ def test_a_disk_that_lacks_the_last_bytes_is_noticed_before_the_snapshot_counts(
         resource.setrlimit(resource.RLIMIT_FSIZE, before)
         signal.signal(signal.SIGXFSZ, handler)
         storage.close()
-        storage.close()
 
 
 def _full(data: bytes) -> int:
