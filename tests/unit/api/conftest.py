@@ -9,7 +9,7 @@ import pytest
 
 sys.path.insert(0, str(Path(__file__).parent))  # pytest's importlib mode leaves `sys.path` alone
 
-from world import DEFAULT_HEARTBEAT_S, Air, World
+from world import Air, World
 
 
 @pytest.fixture
@@ -20,9 +20,3 @@ def air():
 @pytest.fixture
 async def world(nursery, air):
     return World(nursery, air)
-
-
-@pytest.fixture
-async def default_heartbeats(world):
-    """For tests of what the default timing promises."""
-    world.heartbeat_s = DEFAULT_HEARTBEAT_S
