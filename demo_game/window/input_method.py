@@ -85,7 +85,8 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
         """Return what was typed, and by which key. What an input method takes is no key, and what it gives back
         comes from key 0."""
         xlib, letters, symbol = _xlib(), ctypes.create_string_buffer(TEXT_SIZE_MAX), ctypes.c_ulong()
-        if xlib.XFilterEvent(event, event.xany.window):
+        # The input method watches the view, but keys arrive at its parent while the pointer is outside the window.
+        if xlib.XFilterEvent(event, self._view):
             return None, None
         if event.type == xlib.KeyPress and self._x_ic:
             status = ctypes.c_int()

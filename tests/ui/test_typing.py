@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.ui.screen import Screen, Window
+from tests.ui.screen import HEIGHT, WIDTH, Screen, Window
 
 WORD = "王小明"
 
@@ -34,6 +34,7 @@ def window(screen: Screen, keyboard: Callable[[], str], tmp_path: Path, monkeypa
 def typed(window: Window, *keys: str) -> None:
     """Press keys in the empty line for the name."""
     window.click("name")
+    window.see(lambda f: f["focus"] == "name", "the name field")
     window.keys("ctrl+u", *keys)
 
 
@@ -59,8 +60,11 @@ def test_on_the_board_dead_keys_keep_no_command_back(screen: Screen, keyboard: C
     window.sees_scene("board")
     window.see(lambda f: f["table"]["seat"] == f["table"]["place"] or None, "its turn")
     keyboard()
+    window.display.run("xdotool", "mousemove", str(WIDTH - 1), str(HEIGHT - 1))  # outside the window
     turn = window.table["turn"]
     window.keys("dead_acute", "space")
     window.see(lambda f: f["table"]["turn"] > turn or None, "the end of the turn")
-    window.keys("dead_acute", "t", "dead_acute", "e")
+    window.keys("dead_acute", "t")
+    window.see(lambda f: f["focus"] == "chat", "the chat field")
+    window.keys("dead_acute", "e")
     window.sees_words("é")
