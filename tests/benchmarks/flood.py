@@ -29,5 +29,6 @@ def floods(bench: Bench) -> list[Row]:
                 received = [at for at in follower.ask("heartbeats")["moments"] if start <= at <= end]
                 gaps += [later - earlier for earlier, later in pairwise([start, *received, end])]
         delay_ms = 1_000 * (max(gaps) - Timing().heartbeat_s)
-        rows.append(Row(f"longest heartbeat delay in a flood from {source}", delay_ms, "ms", at_most(50)))
+        name = f"longest heartbeat delay in a flood from {source}"
+        rows.append(Row(name=name, value=delay_ms, unit="ms", goal=at_most(50)))
     return rows

@@ -401,13 +401,14 @@ class Found:
     """The first line of what a checker said; None if none said anything."""
 
 
-def look_for(bug: Bug, seeds_max: int = SEEDS_MAX, *, by_effect: bool = False) -> Found:
+def look_for(bug: Bug, seeds_max: int = SEEDS_MAX, *, by_effect: bool = False, first_seed: int = 0) -> Found:
     """Plant the bug, run seeds until a checker or an assert of the core finds something, and take it out again.
 
     Args:
         bug: which.
         seeds_max: how many seeds it may take.
         by_effect: nobody watches the rules; only what comes of breaking one can be found.
+        first_seed: where to start; the seeds before it are tried last.
     """
     began = time.monotonic()
     with Patch.context() as patch:
@@ -416,14 +417,14 @@ def look_for(bug: Bug, seeds_max: int = SEEDS_MAX, *, by_effect: bool = False) -
             patch.setattr(CoreRules, "decides", lambda *_: None)
             patch.setattr(CoreRules, "sends", lambda *_: None)
             patch.setattr(OneVotePerTerm, "is_elected", lambda *_: None)
-        for seed in range(seeds_max):
+        for number in range(seeds_max):
             try:
-                bug.run(seed)
+                bug.run((first_seed + number) % seeds_max)
             except NoProgress:
                 continue
             except (Violation, AssertionError) as found:
                 how = str(found).partition("\n")[0] or f"an assert of the core: {_where(found)}"
-                return Found(seed + 1, time.monotonic() - began, how)
+                return Found(number + 1, time.monotonic() - began, how)
     return Found(seeds_max, time.monotonic() - began, None)
 
 
