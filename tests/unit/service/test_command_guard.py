@@ -7,12 +7,12 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
 
 from failover.service import command_guard
+from tests.waiting import DEADLINE_S, wait_for
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="elsewhere it ends the command's own group alone")
 
@@ -23,8 +23,10 @@ if os.fork() == 0:
     if os.fork() == 0:
         signal.signal(signal.SIGTERM, signal.SIG_IGN)
         open(sys.argv[1], "w").write(str(os.getpid()))
-        time.sleep(60)
+        time.sleep(600)
     os._exit(0)
+while not (os.path.exists(sys.argv[1]) and os.path.getsize(sys.argv[1])):
+    time.sleep(0.01)
 time.sleep(float(sys.argv[2]))
 """
 
@@ -32,25 +34,23 @@ time.sleep(float(sys.argv[2]))
 class Guarded:
     """A guard with a command that leaves a daemon."""
 
-    def __init__(self, folder: Path, lives_s: float = 60) -> None:
+    def __init__(self, folder: Path, lives_s: float = 600) -> None:
         ours, its = socket.socketpair()
         self.file, self.line = folder / "daemon", ours.makefile("rw")
         self._socket = ours
         command = [sys.executable, "-c", LEAVES_A_DAEMON, str(self.file), str(lives_s)]
         path = command_guard.__file__
         with its:
-            guard = [sys.executable, "-I", "-S", path, str(its.fileno()), str(command_guard.now() + 30)]
+            guard = [sys.executable, "-I", "-S", path, str(its.fileno()), str(command_guard.now() + 600)]
             self.process = subprocess.Popen([*guard, *command], pass_fds=[its.fileno()])
-        while not (self.file.exists() and self.file.read_text()):
-            time.sleep(0.01)
-        self.daemon = int(self.file.read_text())
+        self.daemon = int(wait_for(lambda: self.file.exists() and self.file.read_text(), "the daemon to start"))
 
     def say(self, words: str) -> None:
         self.line.write(words + "\n")
         self.line.flush()
 
     def has_left_nothing(self) -> bool:
-        self.process.wait(10)
+        self.process.wait(DEADLINE_S)
         try:
             os.kill(self.daemon, 0)
         except ProcessLookupError:
@@ -67,7 +67,7 @@ def guarded(tmp_path):
     guarded = Guarded(tmp_path)
     yield guarded
     guarded.close()
-    guarded.process.wait(10)
+    guarded.process.wait(DEADLINE_S)
 
 
 def test_it_ends_all_when_it_is_asked(guarded):
@@ -76,11 +76,40 @@ def test_it_ends_all_when_it_is_asked(guarded):
     assert guarded.line.readlines()[-1] == f"ended {-signal.SIGTERM}\n"
 
 
-def test_it_ends_all_before_the_lease_does(guarded):
+def test_it_ends_all_when_the_lease_is_not_renewed(guarded):
     until = command_guard.now() + 0.6
     guarded.say(f"until {until}")
     assert guarded.has_left_nothing()
-    assert command_guard.now() < until + 0.3  # of this process; what it ended was gone before
+
+
+ON_A_SIMULATED_CLOCK = """
+import os, select, signal, socket, sys
+sys.path.append(sys.argv[1])
+import command_guard
+
+clock, first_sent, killpg = [0.0], {}, os.killpg
+
+def wait(readers, writers, errors, timeout):
+    clock[0] += timeout
+    return [], [], []
+
+def record(group, number):
+    first_sent.setdefault(number, clock[0])
+    if number == signal.SIGKILL:  # as if the command ignored SIGTERM
+        killpg(group, number)
+
+command_guard.now, select.select, os.killpg = lambda: clock[0], wait, record
+ours, theirs = socket.socketpair()
+command_guard.Guard(ours, 5.0, ["sleep", "600"]).run()
+print(first_sent[signal.SIGTERM], first_sent[signal.SIGKILL])
+"""
+
+
+def test_it_asks_and_then_kills_just_before_the_lease_ends():
+    folder = Path(command_guard.__file__).parent
+    printed = subprocess.check_output([sys.executable, "-c", ON_A_SIMULATED_CLOCK, folder], timeout=DEADLINE_S)
+    asked_at, killed_at = map(float, printed.split())
+    assert 4.8 < asked_at < killed_at < 5.0
 
 
 def test_it_ends_all_when_its_starter_is_gone(guarded):
@@ -89,7 +118,7 @@ def test_it_ends_all_when_its_starter_is_gone(guarded):
 
 
 def test_it_ends_what_a_command_leaves_that_ended_by_itself(tmp_path):
-    guarded = Guarded(tmp_path, lives_s=0.3)
+    guarded = Guarded(tmp_path, lives_s=0)
     assert guarded.has_left_nothing()
     assert guarded.line.readlines()[-1] == "ended 0\n"
     guarded.close()
