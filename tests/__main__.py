@@ -59,7 +59,7 @@ def stages(argv: Sequence[str]) -> tuple[Stage, ...]:
     if arguments and not arguments[0].startswith("-") and not (ROOT / arguments[0].split("::")[0]).exists():
         parser.error(f"no such file or folder: {arguments[0]}; see --help")
     if options.all:
-        return *LINT, (ALL, TYPES), OTHER_ENVIRONMENTS
+        return *LINT, OTHER_ENVIRONMENTS, (ALL, TYPES)
     if options.long:
         return ((LONG,),)
     return *LINT, (("pytest", *arguments) if arguments else QUICK, TYPES)

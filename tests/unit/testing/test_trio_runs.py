@@ -26,10 +26,10 @@ def in_steps(main, now, until):
 
 @pytest.fixture(autouse=True)
 def room():
-    threads = threading.active_count()
+    threads = set(threading.enumerate())
     with deterministic_runs(random.Random(1)):
         yield
-    assert threading.active_count() == threads
+    assert set(threading.enumerate()) <= threads, "no new thread; those of earlier tests may have ended"
 
 
 def test_a_run_does_something_only_when_it_is_stepped_and_says_when_it_wants_to_be():
