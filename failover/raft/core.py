@@ -146,7 +146,6 @@ class Core(MemberState):
         """Set the SHA-256 hash of the secret that a watchdog reveals once this process has died."""
         self.exit_commitment = digest
         if self.leader_role is not None:
-            self.leader_role.first_commitment_round = self.leader_role.lease.round + 1
             for member in self.leader_role.replication.progress:
                 self.leader_role.resend_commitment(member)
 

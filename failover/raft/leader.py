@@ -43,8 +43,6 @@ class LeaderRole:
         self.voter_care = VoterCare(state, self, now)
         self.first_index = LogIndex(state.log.last_index + 1)
         """The own no-op: before it is committed nothing of earlier terms is known to be (Raft, 5.4.2 and 8)."""
-        self.first_commitment_round = 0
-        """Earlier heartbeats did not carry the current exit commitment, so their responses do not count."""
         self.has_hosted = False
         self.is_witness = state.is_witness
         """Whether this leader has no application: it only brings another up to date, and hands over."""
@@ -157,7 +155,7 @@ class LeaderRole:
         timing = self._state.timing
         self.voter_care.heard(progress, message)
         progress.log_reaches = message.last_log_index
-        if self._owes_commitment(progress) and message.round >= self.first_commitment_round:
+        if self._owes_commitment(progress) and message.round >= progress.first_commitment_round:
             progress.commitment_acks += 1
         self.reads.heard(sender, message.round)
         # A member grants very little until it has stored a higher ceiling. A lease that began with such a promise
@@ -178,7 +176,7 @@ class LeaderRole:
     def resend_commitment(self, member: MemberId) -> None:
         """Send the exit commitment with the member's next heartbeats."""
         if (progress := self.replication.progress.get(member)) is not None:
-            progress.commitment_acks = 0
+            progress.commitment_acks, progress.first_commitment_round = 0, self.lease.round + 1
 
     def has_closed(self, member: MemberId) -> bool:
         """Whether the last that it said was that it closes."""

@@ -77,6 +77,8 @@ class Progress:
         """The latest heartbeat round at that time. Only a response to a later round can take it back."""
         self.commitment_acks = 0
         """Heartbeats that it answered since the exit commitment began to accompany them."""
+        self.first_commitment_round = 0
+        """Earlier heartbeats did not bring the commitment to this process, so their responses do not count."""
         self.stands_last = False
         """It said that its server function failed."""
         self.hint: int | None = None

@@ -197,3 +197,11 @@ def test_responses_to_earlier_heartbeats_do_not_acknowledge_a_new_commitment():
     leader.core.set_exit_commitment(DIGEST)
     leader.answer_heartbeats(B, B, B).sent.clear()
     assert leader.at(leader.now + 2 * DEFAULT.heartbeat_s).take(ExitCommitment, B)
+
+
+def test_responses_to_earlier_heartbeats_do_not_acknowledge_for_a_restarted_member():
+    leader = Bench(A, timing=DEFAULT)
+    leader.core.set_exit_commitment(DIGEST)
+    leader.lead().core.member_restarted(B)
+    leader.answer_heartbeats(B, B, B).sent.clear()
+    assert leader.at(leader.now + 2 * DEFAULT.heartbeat_s).take(ExitCommitment, B)
