@@ -186,7 +186,7 @@ def _is_over(players: Players) -> bool:
 
 def _replace_host(departure: Departure, show: Show, players: Players, display: Display, figures: Figures) -> None:
     """Take the host away, wait for the next host's first reply, and bring the old host back as a player."""
-    old, term = players.wait_for(players.host, _MOVED_S_MAX, "nobody hosts", display.show)
+    old, term = players.wait_for(players.host, _MOVED_S_MAX, "no player became the host", display.show)
     at, read = players.take_away(old, departure), {name: len(records) for name, records in players.records.items()}
     if at is None:
         display.tell("Skipping the quit: Windows can only ask a program to quit from a console.")
@@ -198,7 +198,7 @@ def _replace_host(departure: Departure, show: Show, players: Players, display: D
         news = {name: records[read[name] :] for name, records in players.records.items()}
         return gap_ms(news, old, at, term, is_quit=departure is Departure.QUIT)
 
-    words = f"nobody took over from {old}"
+    words = f"no player took over from {old}"
     survived_ms = round(players.wait_for(gap, _MOVED_S_MAX, words, display.show), 1)
     target, _ = players.wait_for(players.host, _MOVED_S_MAX, words, display.show)
     figures.failovers.append(Failover(departure, old, target, survived_ms))

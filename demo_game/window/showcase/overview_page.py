@@ -85,7 +85,7 @@ def overview_page(shown: Overview, look: Look) -> Page:
 
 def _heading(page: Page, box: Box, shown: Overview) -> None:
     page.write("HEXHOLD", box.x + 2, box.y + 22, 34.0, room=220, bold=True)
-    words = "Every player is a process of its own. The host quits, crashes or goes silent; play goes on."
+    words = "Every player is a process of its own. The host quits, crashes or goes silent; the game continues."
     page.write(words, box.x + 236, box.y + 14, 17.0, QUIET, room=box.width - 236 - 130)
     game = f"round {shown.round}" if shown.round else "before the game"
     count = f"{len(shown.players)} players on this machine, {game}"
