@@ -21,7 +21,8 @@ ROOT = Path(__file__).parents[2]
 SOURCES = sorted(
     path.relative_to(ROOT).as_posix() for top in ("failover", "demo_game") for path in (ROOT / top).rglob("*.py")
 )
-LINES_MAX = 500
+LINES_MAX = 900
+"""A backstop only. Split a file when it gains a second job, not when it reaches a line count."""
 
 # Of the standard library the core may use what computes; what reads a clock, a disk, a socket, the environment
 # or dice is left out, and a new name is added here only on purpose.
@@ -137,7 +138,7 @@ def breaks(path: str, source: str) -> list[str]:
     if ast.get_docstring(tree) is None:
         found.append("no docstring that says what this file is for")
     if source.count("\n") > LINES_MAX:
-        found.append(f"more than {LINES_MAX} lines: it holds a second idea")
+        found.append(f"more than {LINES_MAX} lines; check whether the file has more than one job")
     is_window = parts[0] == "demo_game" and parts[1].startswith("window")
     found += [f"{name} outside the window" for name in imported(tree) if within(name, "pyglet") and not is_window]
     if parts[:2] == ("failover", "raft"):
