@@ -18,7 +18,7 @@ import trio
 import failover
 from failover.cli.log_options import begin_log, log_options
 from failover.node.runtime.portability import decode_text
-from failover.service.sidecar.sidecar import Sidecar, SidecarOptions
+from failover.sidecar.sidecar import Sidecar, SidecarOptions
 from failover.storage.scanned_files import when_free
 
 CLIENTS = {
@@ -50,7 +50,7 @@ def _settings(context: click.Context, option: click.Parameter, given: str) -> fa
 
 
 def _write_client(language: str, output: Path | None) -> None:
-    source = (files("failover.service.sidecar") / "clients" / CLIENTS[language]).read_bytes()
+    source = (files("failover.sidecar") / "clients" / CLIENTS[language]).read_bytes()
     if output is None:
         click.echo(source, nl=False)
         return

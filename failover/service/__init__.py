@@ -9,7 +9,6 @@ General layout:
   the queue to clients that are no members, and `answered_keys` has writes that are sent again happen once.
 - `http/` shows a member over HTTP (`serve_http`), and all members on one page (`serve_monitor`). `page/` has what
   a browser gets, and `log_stream` what it is told of the library's log.
-- `sidecar/` is a member beside a game in any language.
 
 Needs the extra `service`: `pip install 'failover[service]'`. docs/reference/http.md has all that can be asked.
 """

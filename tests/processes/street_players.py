@@ -25,7 +25,7 @@ from tests.processes.sidecars import Sidecar, game_environment
 from tests.waiting import wait_for
 
 ROOT = Path(__file__).parents[2]
-GAMES, CLIENTS = ROOT / "docs/examples/street", ROOT / "failover/service/sidecar/clients"
+GAMES, CLIENTS = ROOT / "docs/examples/street", ROOT / "failover/sidecar/clients"
 COMMANDS = {
     "python": (sys.executable, "street.py"),
     "node": ("node", "street.js"),

@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
-from failover.service import sidecar as package
-from failover.service.sidecar import calls, messages, sidecar
+from failover import sidecar as package
+from failover.sidecar import calls, messages, sidecar
 from tests.processes.sidecars import game_environment, sidecars
 
 DOCS = Path(__file__).parents[2] / "docs"

@@ -40,6 +40,15 @@ MAY_IMPORT = {
 }
 MAY_IMPORT_BESIDE_PUBLIC = {
     "machines": ("failover.machines", "failover.node.runtime.trio_tools"),
+    "sidecar": (
+        "failover.sidecar",
+        "failover.machines",
+        "failover.service.http",
+        "failover.service.log_stream",
+        "failover.service.state",
+        "failover.node.runtime.portability",
+        "failover.node.runtime.trio_tools",
+    ),
     "service": (
         "failover.service",
         "failover.machines",
@@ -225,6 +234,8 @@ def test_every_public_name_is_documented():
         ("failover/machines/queue.py", "from failover.state.replica import Replica"),
         ("failover/machines/queue.py", "import failover.net.peers"),
         ("failover/service/state.py", "from failover.node.status import Status"),
+        ("failover/service/state.py", "from failover.sidecar.machine import SidecarMachine"),
+        ("failover/sidecar/game.py", "from failover.service.command_runner import CommandRunner"),
         ("demo_game/rules/rules.py", "import failover"),
         ("demo_game/rules/bots.py", "import trio"),
         ("demo_game/rules/land.py", "from pyglet import shapes"),

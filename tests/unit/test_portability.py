@@ -29,7 +29,7 @@ from failover.ids import ClusterId, MemberId
 from failover.net.addresses import Address
 from failover.net.tickets import Contact, Ticket
 from failover.service import machine
-from failover.service.sidecar.game_watch import GameWatch
+from failover.sidecar.game_watch import GameWatch
 
 SAVED_AS = pytest.mark.parametrize(
     ("mark", "encoding"),

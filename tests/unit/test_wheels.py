@@ -12,7 +12,7 @@ DATA_FILES = (
     "failover/py.typed",
     "demo_game/py.typed",
     "failover/service/page/*.*",
-    "failover/service/sidecar/clients/*.*",
+    "failover/sidecar/clients/*.*",
 )
 
 

@@ -13,13 +13,13 @@ import failover
 from failover.machines import ABSENT, Absent
 from failover.machines.coding import number
 from failover.service.http.member_calls import plain
-from failover.service.sidecar import json_text
-from failover.service.sidecar.calls import Object
-from failover.service.sidecar.follower import Follower
-from failover.service.sidecar.game import ANSWERED, Game
-from failover.service.sidecar.hosting import Hosting
-from failover.service.sidecar.machine import BODY_SIZE_MAX, DIGEST, command
-from failover.service.sidecar.session import Session
+from failover.sidecar import json_text
+from failover.sidecar.calls import Object
+from failover.sidecar.follower import Follower
+from failover.sidecar.game import ANSWERED, Game
+from failover.sidecar.hosting import Hosting
+from failover.sidecar.machine import BODY_SIZE_MAX, DIGEST, command
+from failover.sidecar.session import Session
 
 
 class Messages:

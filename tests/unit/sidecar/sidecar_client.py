@@ -11,14 +11,14 @@ import trio
 from trio.testing import memory_stream_pair
 from world import World, settled, until, voters
 
-from failover.service.sidecar.calls import calls_of
-from failover.service.sidecar.connections import TcpConnection
-from failover.service.sidecar.follower import Follower
-from failover.service.sidecar.game import Game
-from failover.service.sidecar.hosting import Hosting
-from failover.service.sidecar.machine import SidecarMachine
-from failover.service.sidecar.messages import Messages
-from failover.service.sidecar.session import Session, event_message
+from failover.sidecar.calls import calls_of
+from failover.sidecar.connections import TcpConnection
+from failover.sidecar.follower import Follower
+from failover.sidecar.game import Game
+from failover.sidecar.hosting import Hosting
+from failover.sidecar.machine import SidecarMachine
+from failover.sidecar.messages import Messages
+from failover.sidecar.session import Session, event_message
 
 NONCES = itertools.count()
 

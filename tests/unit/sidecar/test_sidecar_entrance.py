@@ -11,7 +11,7 @@ from world import in_virtual_time
 from wsproto import ConnectionType, WSConnection
 from wsproto.events import AcceptConnection, BytesMessage, CloseConnection, Ping, Pong, Request, TextMessage
 
-from failover.service.sidecar.entrance import HELLO_S, Entrance
+from failover.sidecar.entrance import HELLO_S, Entrance
 
 TOKEN = "0123456789abcdef"
 

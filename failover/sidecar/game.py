@@ -10,9 +10,9 @@ import trio
 
 import failover
 from failover.node.runtime.trio_tools import open_hidden_nursery
-from failover.service.sidecar import json_text
-from failover.service.sidecar.calls import Call, Object, is_id, read_untrusted
-from failover.service.sidecar.connections import Connection
+from failover.sidecar import json_text
+from failover.sidecar.calls import Call, Object, is_id, read_untrusted
+from failover.sidecar.connections import Connection
 
 NONCE_SIZE = 8
 UNDER_WAY_MAX = 256

@@ -8,10 +8,10 @@ import trio
 
 import failover
 from failover.node.runtime.trio_tools import open_hidden_nursery
-from failover.service.sidecar.follower import GATHER_S, unreliable_message, value_of
-from failover.service.sidecar.game import Game
-from failover.service.sidecar.machine import COMMAND, GameLog, command, parts_untrusted
-from failover.service.sidecar.session import epoch_text
+from failover.sidecar.follower import GATHER_S, unreliable_message, value_of
+from failover.sidecar.game import Game
+from failover.sidecar.machine import COMMAND, GameLog, command, parts_untrusted
+from failover.sidecar.session import epoch_text
 
 PING_S = 0.5
 """A game that decides must answer within `Settings.alive_s`; else another member hosts."""

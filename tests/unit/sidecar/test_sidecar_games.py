@@ -8,7 +8,7 @@ from sidecar_client import VirtualSidecar, sidecars
 from world import in_virtual_time, until
 
 import failover
-from failover.service.sidecar import follower
+from failover.sidecar import follower
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

@@ -15,9 +15,9 @@ from failover.service.http.connection import Connection as HttpConnection
 from failover.service.http.messages import Answer, Refusal, Request, Stream, Takeover
 from failover.service.http.served import AGAIN
 from failover.service.http.site import Site
-from failover.service.sidecar.calls import calls_of
-from failover.service.sidecar.connections import Connection, TcpConnection, WebSocketConnection, upgraded
-from failover.service.sidecar.game import NONCE_SIZE, Game
+from failover.sidecar.calls import calls_of
+from failover.sidecar.connections import Connection, TcpConnection, WebSocketConnection, upgraded
+from failover.sidecar.game import NONCE_SIZE, Game
 
 log = logging.getLogger("failover")
 

@@ -19,15 +19,15 @@ from failover.service.http.served import Served
 from failover.service.http.server import listen
 from failover.service.http.site import Site
 from failover.service.log_stream import LogStream, open_log
-from failover.service.sidecar.calls import calls_of
-from failover.service.sidecar.entrance import Entrance
-from failover.service.sidecar.follower import Follower
-from failover.service.sidecar.game import Game
-from failover.service.sidecar.game_watch import GRACE_S, GameWatch
-from failover.service.sidecar.hosting import Hosting
-from failover.service.sidecar.machine import SidecarMachine
-from failover.service.sidecar.messages import Messages
-from failover.service.sidecar.session import Session, event_message
+from failover.sidecar.calls import calls_of
+from failover.sidecar.entrance import Entrance
+from failover.sidecar.follower import Follower
+from failover.sidecar.game import Game
+from failover.sidecar.game_watch import GRACE_S, GameWatch
+from failover.sidecar.hosting import Hosting
+from failover.sidecar.machine import SidecarMachine
+from failover.sidecar.messages import Messages
+from failover.sidecar.session import Session, event_message
 
 log = logging.getLogger("failover")
 

@@ -13,9 +13,9 @@ import trio
 import failover
 from failover.machines import Dictionary
 from failover.service.http.member_calls import plain
-from failover.service.sidecar.calls import Object
-from failover.service.sidecar.machine import SidecarMachine
 from failover.service.state import dictionary_of
+from failover.sidecar.calls import Object
+from failover.sidecar.machine import SidecarMachine
 
 EVENTS_MAX = 256
 

@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 
 from failover import MalformedBytes
 from failover.machines.changes import MALFORMED, read_reply
-from failover.service.sidecar.json_text import read_untrusted, written
-from failover.service.sidecar.machine import DIGEST, SidecarMachine, command
+from failover.sidecar.json_text import read_untrusted, written
+from failover.sidecar.machine import DIGEST, SidecarMachine, command
 
 STEP = bytes.fromhex("1403616461") + b'{"step":1}'
 """As it stands in logs: the kind, the tag behind its size, the body."""

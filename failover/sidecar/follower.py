@@ -11,11 +11,11 @@ import failover
 from failover.machines.tree import Tree, differences
 from failover.node.runtime.trio_tools import open_hidden_nursery
 from failover.service.http.member_calls import plain
-from failover.service.sidecar import json_text
-from failover.service.sidecar.calls import Object
-from failover.service.sidecar.game import Game
-from failover.service.sidecar.machine import GameCommand
-from failover.service.sidecar.session import Session, epoch_text
+from failover.sidecar import json_text
+from failover.sidecar.calls import Object
+from failover.sidecar.game import Game
+from failover.sidecar.machine import GameCommand
+from failover.sidecar.session import Session, epoch_text
 
 TOGETHER_MAX = 64
 """Commands told at once; the member has turns in between."""

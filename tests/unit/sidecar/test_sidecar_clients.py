@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from failover import sidecar as package
 from failover.cli.sidecar import CLIENTS, sidecar
-from failover.service import sidecar as package
 
 FOLDER = Path(package.__file__).parent / "clients"
 
@@ -21,6 +21,22 @@ def test_each_file_is_printed_as_it_is_and_can_be_read_in_one_sitting(language):
     text = (FOLDER / CLIENTS[language]).read_bytes()
     assert CliRunner().invoke(sidecar, ["--client", language]).stdout_bytes == text
     assert text.count(b"\n") < 300
+
+
+@pytest.mark.parametrize(
+    ("language", "name"),
+    [
+        ("godot4", "failover_client_godot4.gd"),
+        ("godot3", "failover_client_godot3.gd"),
+        ("javascript", "failover_client.js"),
+        ("csharp", "FailoverClient.cs"),
+        ("python", "failover_client.py"),
+    ],
+)
+def test_the_released_commands_still_print_each_client(language, name):
+    """Users get the clients through `--client` only, so this is the interface that must survive a move."""
+    result = CliRunner().invoke(sidecar, ["--client", language])
+    assert (result.exit_code, result.stdout_bytes) == (0, (FOLDER / name).read_bytes())
 
 
 def test_every_file_can_be_had_by_its_language():

@@ -1,0 +1,20 @@
+"""Fixtures for the sidecar tests, which share their helpers with the member and service tests."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+import pytest
+
+# pytest's importlib mode leaves `sys.path` alone
+sys.path.extend(
+    str(Path(__file__).parents[1] / folder) for folder in ("sidecar", "service", "api", "api/machines")
+)
+
+from world import Air, World
+
+
+@pytest.fixture
+async def world(nursery):
+    return World(nursery, Air())
