@@ -250,6 +250,14 @@ def relay_refused(member: bytes) -> bytes:
     return bytes([RELAY_REFUSED]) + member
 
 
+def sole_message(data: bytes) -> bytes | None:
+    """Return the body if `data` is exactly one MESSAGE frame. Anything else needs `parse_untrusted`."""
+    size = len(data) - 3
+    if size >= 0 and data[0] == MESSAGE and data[1] + (data[2] << 8) == size:
+        return data[3:]
+    return None
+
+
 def parse_untrusted(data: bytes) -> tuple[list[Frame], int | None]:
     """All frames of a datagram, and the unknown type at which reading ended, if one did.
 

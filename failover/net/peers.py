@@ -11,13 +11,11 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from types import MappingProxyType
 
 from failover.encoding.codec import Codec
-from failover.errors import MalformedBytes
 from failover.ids import ClusterId, Generation, MemberId
 from failover.net import message_log
-from failover.net.addresses import ADDRESSES_MAX, Address, AnyAddress, RelayedAddress, is_in_anothers_name
+from failover.net.addresses import ADDRESSES_MAX, Address, AnyAddress, RelayedAddress
 from failover.net.crypto import cookies, handshake, noise
 from failover.net.crypto.copy_detection import NONCE_SIZE, CopyDetector, Run, sealed_run
-from failover.net.crypto.handshake_limits import BURST_ALL, RATE_ALL
 from failover.net.datagram import (
     DATAGRAM_SIZE_MAX,
     EXIT_NOTICE_HEADER,
@@ -36,7 +34,6 @@ from failover.net.peer.peer import Peer
 from failover.net.peer.responder import HandshakeResponder
 from failover.net.peer.timings import NetTimings
 from failover.net.peer.unreliable_rate import UnreliableRate
-from failover.net.rate_limit import TokenBucket
 from failover.net.secrets import SECRETS_MAX, Secrets
 from failover.net.transfers.protocol import SNAPSHOT_SIZE_MAX, MemorySink, OpenSink, SnapshotSource
 
@@ -99,8 +96,8 @@ class Peers:
             timings=timings or NetTimings(),
             open_sink=open_sink,
             note_key=note_key,
-            take_in=self.datagram_received,
-            seen_elsewhere=self._tell_addresses,
+            on_relayed=self.datagram_received,
+            on_new_address=self._advertise_addresses,
         )
         run = sealed_run(private_key, incarnation, entropy(NONCE_SIZE))
         self._context.copy_detector = CopyDetector(
@@ -109,67 +106,44 @@ class Peers:
         self._members: dict[MemberId, Peer] = {}
         self._contacts: dict[MemberId, Peer] = {}
         self._responder = HandshakeResponder(self._context, self._members)
-        self._responses = TokenBucket(RATE_ALL, BURST_ALL, 0.0)
+        self.member = self._context.member
+        """This member's ID, which is its public key."""
+        self.counters = self._context.counters
+        """How many datagrams and messages were dropped, by reason."""
 
-    # What the main loop takes. It clears each list after reading it.
-
-    @property
-    def member(self) -> MemberId:
-        """This member's own id: its public key."""
-        return self._context.member
-
-    @property
-    def inbox(self) -> list[tuple[MemberId, object]]:
-        """Messages of members, in the order in which they arrived; take and clear."""
-        return self._context.inbox
-
-    @property
-    def guest_inbox(self) -> list[tuple[MemberId, object]]:
-        """Messages on guests' channels, from guests or, for a newcomer, from its contact; take and clear."""
-        return self._context.guest_inbox
-
-    @property
-    def snapshot_inbox(self) -> list[tuple[MemberId, object, object]]:
-        """Complete snapshots: (sender, announcing message, result of its sink's `finish`); take and clear."""
-        return self._context.snapshot_inbox
-
-    @property
-    def snapshots_done(self) -> list[tuple[MemberId, bool]]:
-        """Outgoing snapshots that ended: (receiver, arrived whole); take and clear."""
-        return self._context.snapshots_done
-
-    @property
-    def restarted(self) -> list[MemberId]:
-        """Members of which a new process was met, before anything that it said; take and clear."""
-        return self._context.restarted
-
-    @property
-    def exit_notices(self) -> list[bytes]:
-        """The secrets of exit notices from any source, which only the core can verify; take and clear."""
-        return self._context.exit_notices
+        # The main loop reads these lists and clears them in place. It must not replace them.
+        self.inbox = self._context.inbox
+        """Messages from members, with their senders, in order of arrival."""
+        self.guest_inbox = self._context.guest_inbox
+        """Messages from guests or, while this member is joining, from its contact."""
+        self.snapshot_inbox = self._context.snapshot_inbox
+        """Complete snapshots, as (sender, header, result of the sink's `finish`)."""
+        self.snapshots_done = self._context.snapshots_done
+        """Outgoing snapshot transfers that have ended, as (receiver, whether it succeeded)."""
+        self.restarted = self._context.restarted
+        """Members that have connected with a new process. Each is listed before any message from that process."""
+        self.exit_notices: list[bytes] = []
+        """The secrets of exit notices from any source. Only the core can verify them."""
 
     @property
     def has_news(self) -> bool:
-        """Whether there is a message or a snapshot to take from the lists above."""
-        context = self._context
-        has_messages = context.inbox or context.guest_inbox or context.exit_notices
-        return bool(has_messages or context.snapshot_inbox or context.snapshots_done)
-
-    @property
-    def counters(self) -> Counter[str]:
-        """Everything dropped, by reason."""
-        return self._context.counters
+        """Whether any of the lists above, other than `restarted`, has an item for the main loop."""
+        return bool(
+            self.inbox or self.guest_inbox or self.exit_notices or self.snapshot_inbox or self.snapshots_done
+        )
 
     @property
     def deadline(self) -> float:
-        """When `tick` is due; infinite if nothing is."""
-        found = float("inf")
-        for table in (self._members, self._responder.guests, self._contacts):
-            for peer in table.values():
-                # Asked for twice in each round: `min` would take three times as long.
-                if peer.deadline < found:  # noqa: PLR1730
-                    found = peer.deadline
-        return found
+        """When `tick` is due, or infinity if no timer is running."""
+        deadline = self._context.deadline
+        if deadline is None:
+            deadline = float("inf")
+            for table in (self._members, self._responder.guests, self._contacts):
+                for peer in table.values():
+                    if peer.deadline < deadline:  # noqa: PLR1730 (`min` takes three times as long)
+                        deadline = peer.deadline
+            self._context.deadline = deadline
+        return deadline
 
     @property
     def copy_detector(self) -> CopyDetector:
@@ -256,11 +230,11 @@ class Peers:
     def set_addresses(self, addresses: tuple[Address, ...], now: float) -> None:
         """Where this member can be reached now; connected peers are told."""
         self._context.addresses = addresses[:ADDRESSES_MAX]
-        self._tell_addresses(now)
+        self._advertise_addresses(now)
 
-    def _tell_addresses(self, now: float) -> None:
+    def _advertise_addresses(self, now: float) -> None:
         for peer in self._members.values():
-            peer.addresses.tell(now)
+            peer.advertise_addresses(now)
 
     # In.
 
@@ -272,15 +246,19 @@ class Peers:
         ):
             self.counters["datagram: size"] += 1
         elif data[0] == TYPE_DATA:
-            self._data_received(data, source, now)
+            handler = self._context.channels.get(int.from_bytes(data[4:8], "little"))
+            if handler is None:
+                self.counters["data: unknown channel"] += 1
+            else:
+                handler(data, source, now)
         elif data[1:4] != _HEAD_END or size != _SIZES.get(data[0], size):
             self.counters["datagram: size or version"] += 1
         elif data[0] == handshake.TYPE_INITIATION:
             self._responder.initiation_received(data, source, now)
         elif data[0] == handshake.TYPE_RESPONSE:
-            self._response_received(data, source, now)
+            self._on_handshake_reply(data[8:12], data, source, now, "response: to nothing")
         elif data[0] == cookies.TYPE_COOKIE:
-            self._cookie_received(data, source, now)
+            self._on_handshake_reply(data[4:8], data, source, now, "cookie: to nothing")
         elif data[0] != TYPE_EXIT_NOTICE:
             self.counters["datagram: unknown type"] += 1
         elif len(self.exit_notices) < EXIT_NOTICES_MAX:
@@ -288,44 +266,13 @@ class Peers:
         else:
             self.counters["exit: too many"] += 1
 
-    def _data_received(self, data: bytes, source: AnyAddress, now: float) -> None:
-        found = self._context.channels.get(int.from_bytes(data[4:8], "little"))
-        if found is None:
-            self.counters["data: unknown channel"] += 1
-            return
-        peer, channel = found
-        if is_in_anothers_name(source, peer.member):
-            self.counters["relay: in another's name"] += 1
-            return
-        if not peer.channels.is_alive(channel, now):
-            self.counters["data: channel too old"] += 1
-            return
-        try:
-            content = channel.open_untrusted(data)
-        except MalformedBytes as error:
-            self.counters[str(error)] += 1
-            return
-        peer.data_received(channel, content, source, now)
-
-    def _response_received(self, data: bytes, source: AnyAddress, now: float) -> None:
-        attempt = self._context.attempts.get(int.from_bytes(data[8:12], "little"))
-        if attempt is None:
-            self.counters["response: to nothing"] += 1
-        elif not handshake.has_valid_mac1(attempt.mac1_key, data):
-            self.counters["response: wrong mac1"] += 1
-        elif is_in_anothers_name(source, attempt.peer.member):
-            self.counters["relay: in another's name"] += 1
-        elif not self._responses.take(now):
-            self.counters["response: too many"] += 1
+    def _on_handshake_reply(self, index: bytes, data: bytes, source: AnyAddress, now: float, unknown: str) -> None:
+        """Pass a reply to the initiation with this receiver index, or count it under the reason `unknown`."""
+        handler = self._context.attempts.get(int.from_bytes(index, "little"))
+        if handler is None:
+            self.counters[unknown] += 1
         else:
-            attempt.peer.initiator.response_received(attempt, data, source, now)
-
-    def _cookie_received(self, data: bytes, source: AnyAddress, now: float) -> None:
-        attempt = self._context.attempts.get(int.from_bytes(data[4:8], "little"))
-        if attempt is None:
-            self.counters["cookie: to nothing"] += 1
-        else:
-            attempt.peer.initiator.cookie_received(attempt, data, source, now)
+            handler(data, source, now)
 
     def tick(self, now: float) -> None:
         """Retries, keepalives, acknowledgements, whatever `now` has reached."""
@@ -343,13 +290,13 @@ class Peers:
         peer = self._members.get(member)
         if peer is not None and peer.channels.sending is None:
             if is_wanted:
-                peer.initiator.wanted(now)
+                peer.initiator.wanted_at = now
             peer.initiator.start(now)
 
     def hurry(self, member: MemberId, now: float) -> None:
         """There is news of where a member may be: if it is looked for, try there at once."""
         peer = self._members.get(member)
-        if peer is not None:
+        if peer is not None and (peer.initiator.is_running or peer.channels.sending is None):
             peer.initiator.hurry(now)
 
     def send(self, member: MemberId, message: object, now: float) -> None:
@@ -388,8 +335,10 @@ class Peers:
     def send_unreliable(self, to: Iterable[MemberId], frame: bytes, now: float) -> None:
         """Send an UNRELIABLE frame to these members, at once or never; others than members are left out."""
         members = self._members
-        reached = [members[member] for member in to if member in members]
-        self._context.unreliable.send([peer for peer in reached if not peer.is_foreign], frame, now)
+        targets = [member for member in to if member in members and not members[member].is_foreign]
+        self._context.unreliable.send(
+            targets, len(frame), now, lambda each: members[each].send_unreliable(frame, now)
+        )
 
     # Joining.
 
@@ -404,7 +353,7 @@ class Peers:
         if peer is None:
             peer = self._contacts[contact] = Peer(self._context, contact, PeerRole.CONTACT, addresses)
         peer.initiator.invite = invite
-        peer.initiator.wanted(now)
+        peer.initiator.wanted_at = now
         peer.initiator.start(now)
 
     def send_as_guest(self, contact: MemberId, message: object, now: float) -> None:

@@ -24,8 +24,7 @@ from failover.net.datagram import HEADER_SIZE, TYPE_DATA
 from failover.net.peer import initiator, relay, responder
 from failover.net.peer.channels import CHANNELS_MAX, PROVISIONAL_MAX
 from failover.net.peer.complaint_log import PEERS_MAX
-from failover.net.peer.context import PeerRole
-from failover.net.peer.incoming_messages import INBOX_MAX
+from failover.net.peer.context import INBOX_MAX, PeerRole
 from failover.net.peer.paths import PATHS_MAX, PINGS_MAX
 from failover.net.peer.peer import QUEUE_MAX, Peer
 from failover.net.peers import Peers
@@ -231,6 +230,7 @@ def check_tables(peers: Peers) -> None:
     everybody = [*peers._members.values(), *peers._contacts.values(), *answering.guests.values()]
     for peer in everybody:
         check_peer(peer)
+    assert peers.deadline == min((peer.deadline for peer in everybody), default=float("inf"))
     _at_most(responder.GUESTS_MAX, answering.guests)
     _at_most(responder.SEEN_MAX, answering._seen)
     _at_most(limits.SOURCES_MAX, answering._limits._sources)

@@ -1,16 +1,13 @@
-"""One other member, as seen from this one.
+"""The connection to one other member. Each module imports only modules that are listed below it.
 
-peer.py                puts the parts together, and takes the frames that arrive
-incoming_messages.py   decodes its messages, for the main loop to take
-peer_addresses.py      where it may be, and where it sees this member
-initiator.py           handshakes that this member begins
-responder.py           handshakes that others begin, newcomers among them
-channels.py            which channel sends, and when each ends
-paths.py               which address is used for it, and when another takes over; path.py is one of them
-path_search.py         looks for more addresses at which it answers
-relay.py               reaches it through a third member
-unreliable_rate.py     how much the application may send as unreliable messages
-link_status.py         what `Member.status()` shows of the network; traffic.py counts it
-complaint_log.py       log lines about unreadable messages
-context.py             what all parts share; timings.py has the constants
+link_status.py         the network statistics that `Member.status()` reports
+responder.py           answers incoming handshakes, including those of guests
+peer.py                `Peer`: combines the components below, sends messages and dispatches incoming frames
+initiator.py           starts handshakes and retries them
+paths.py               chooses the address to send to, and probes for better ones; path.py describes one path
+channels.py            chooses the channel to send on, and expires old ones; traffic.py counts their datagrams
+context.py             the state that all peers share; timings.py has the timeouts
+relay.py               forwards datagrams between members that cannot reach each other
+unreliable_rate.py     rate limits for the application's unreliable messages
+complaint_log.py       rate-limited logging of unreadable messages
 """

@@ -1,62 +1,65 @@
-"""The channels of one peer: which of them sends, which still receive, and when each ends.
+"""The encrypted channels to one peer: which one sends, which ones still receive, and when each expires.
 
-Both ends choose by the same rule (`prefer`), so two handshakes at once do no harm. A channel that the peer
-initiated is provisional until the first valid DATA on it: whoever replays an initiation, or holds a stolen static
-key of ours, gets no further (key compromise impersonation).
+Both ends choose the sending channel by the same rule (`prefer`), so simultaneous handshakes are harmless. A
+channel that the peer initiated is provisional until the first valid DATA arrives on it. An attacker who replays an
+initiation, or who has stolen our static key (key compromise impersonation), cannot get past that stage.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from functools import partial
 
 from failover.ids import MemberId
+from failover.net.addresses import AnyAddress
 from failover.net.crypto.channel import REKEY_AFTER_DATAGRAMS, Channel
+from failover.net.peer.context import NetContext
 from failover.net.peer.traffic import Traffic, loss
-
-if TYPE_CHECKING:
-    from failover.net.peer.context import NetContext
-    from failover.net.peer.peer import Peer
 
 CHANNELS_MAX = 4
 PROVISIONAL_MAX = 4
-"""Unconfirmed channels of one peer: as many initiations as fit into a long round trip."""
+"""The most unconfirmed channels per peer: as many initiations as fit into a long round trip."""
 RESPONDER_REKEYS_LATER_S = 20.0
 INFINITE = float("inf")
 
 
 class Channels:
-    """One per peer; keeps the context's table of indices in step."""
+    """The channels of one peer.
 
-    __slots__ = ("_context", "_ended", "_peer", "confirmed", "provisional", "sending")
+    Each open channel is registered in the context, so that its DATA datagrams are passed to `on_data`.
+    """
 
-    def __init__(self, peer: Peer, context: NetContext) -> None:
-        self._peer = peer
+    __slots__ = ("_context", "_ended", "_member", "_on_data", "confirmed", "provisional", "sending")
+
+    def __init__(
+        self, context: NetContext, member: MemberId, on_data: Callable[[Channel, bytes, AnyAddress, float], None]
+    ) -> None:
         self._context = context
+        self._member = member
+        self._on_data = on_data
         self.confirmed: list[Channel] = []
         self.provisional: list[Channel] = []
         self.sending: Channel | None = None
         self._ended = Traffic()
-        """Of channels that have ended, and all handshakes."""
+        """The traffic of channels that have expired, and the count of all handshakes."""
 
     def add_provisional(self, channel: Channel) -> None:
-        """A responder's channel: receives, and waits for its first valid DATA."""
+        """Add a channel that the peer initiated, evicting the oldest one if there are too many."""
         while len(self.provisional) >= PROVISIONAL_MAX:
             self._drop_provisional(self.provisional[0])
         self.provisional.append(channel)
-        self._context.channels[channel.local_index] = (self._peer, channel)
+        self._context.channels[channel.local_index] = partial(self._on_data, channel)
         self._context.provisional_count += 1
 
     def confirm(self, channel: Channel) -> None:
-        """Valid DATA came on a provisional channel; `adopt` is next."""
+        """Mark a provisional channel as confirmed by valid DATA. The caller must then `adopt` it."""
         self.provisional.remove(channel)
         self._context.provisional_count -= 1
         channel.confirmed = True
-        if channel.claims is not None:
-            self._peer.claims_proved(channel.claims)
 
     def adopt(self, channel: Channel, now: float) -> bool:
-        """Take a confirmed channel. True if it is with a new process of the peer: the older ones are gone then."""
+        """Add a confirmed channel. If the peer has restarted, drop the older channels and return True."""
         is_new_process = channel.peer_incarnation > max(
             (each.peer_incarnation for each in self.confirmed), default=0
         )
@@ -66,20 +69,20 @@ class Channels:
             for each in [each for each in self.provisional if each.peer_incarnation < channel.peer_incarnation]:
                 self._drop_provisional(each)
         if not channel.initiated:
-            # Only what this very handshake superseded. Where both sides begin at once, dropping the peer's
-            # provisional channel as our own completes would leave each sending where the other does not listen.
+            # Drop only what this handshake supersedes. If both sides initiated at once and each dropped the
+            # other's provisional channel, each would send on a channel that the other has closed.
             for each in [each for each in self.provisional if each.created <= channel.created]:
                 self._drop_provisional(each)
         while len(self.confirmed) >= CHANNELS_MAX:
             self._drop(min(self.confirmed, key=lambda each: each.created))
         self.confirmed.append(channel)
         self._ended.handshakes += 1
-        self._context.channels[channel.local_index] = (self._peer, channel)
+        self._context.channels[channel.local_index] = partial(self._on_data, channel)
         self.choose(now)
         return is_new_process
 
     def choose(self, now: float) -> None:
-        """Settle which channel sends; the others receive for a while longer."""
+        """Choose the sending channel. The others are retired, but keep receiving for a while."""
         timings = self._context.timings
         best: Channel | None = None
         for channel in self.confirmed:
@@ -95,21 +98,24 @@ class Channels:
             first,
             second,
             own=self._context.member,
-            peer=self._peer.member,
+            peer=self._member,
             apart_s=self._context.timings.prefer_apart_s,
         )
 
-    def is_alive(self, channel: Channel, now: float) -> bool:
-        """Whether it may still receive. A retired one in use lives on: the peer may have chosen otherwise."""
+    def keep_receiving(self, channel: Channel, now: float) -> bool:
+        """Return whether a channel may still receive.
+
+        Traffic extends the life of a retired channel, because the peer may have chosen it for sending.
+        """
         timings = self._context.timings
-        if now >= self._ends_at(channel):
+        if now >= channel.retire_at or now >= channel.created + timings.channel_age_max_s:
             return False
         if channel.retire_at != INFINITE:
             channel.retire_at = now + timings.retired_s
         return True
 
     def rekey_at(self) -> float:
-        """When the sending channel wants a successor; its initiator asks first."""
+        """Return when the sending channel is due for a rekey. The side that initiated it goes first."""
         channel = self.sending
         if channel is None:
             return INFINITE
@@ -119,7 +125,7 @@ class Channels:
         return channel.created + self._context.timings.rekey_s + later
 
     def expire(self, now: float) -> None:
-        """Drop what is too old."""
+        """Drop the channels that have expired."""
         timings = self._context.timings
         for channel in list(self.confirmed):
             if now >= self._ends_at(channel):
@@ -131,36 +137,39 @@ class Channels:
             self.choose(now)
 
     def _ends_at(self, channel: Channel) -> float:
-        """The very sum that `deadline` shows: `now - created >= age` may round otherwise, and a deadline in the
-        past that no tick removes would keep the main loop spinning."""
+        """Return when a channel expires.
+
+        `expire` and `deadline` must use the same expression. `now - created >= age` can round differently, which
+        would leave a deadline in the past and keep the main loop spinning.
+        """
         return min(channel.retire_at, channel.created + self._context.timings.channel_age_max_s)
 
     @property
     def deadline(self) -> float:
-        """When `expire` has something to do."""
+        """When the next channel expires."""
         timings = self._context.timings
         ages = [self._ends_at(each) for each in self.confirmed]
         ages += [each.created + timings.provisional_s for each in self.provisional]
         return min(ages, default=INFINITE)
 
     def traffic(self) -> Traffic:
-        """What passed on all of them, and on those before them."""
+        """Return the total traffic of all channels, including expired ones."""
         total = replace(self._ended)
         for channel in self.confirmed:
             total.add(channel)
         return total
 
     def loss(self) -> float | None:
-        """Share of the peer's last datagrams that never arrived; None until there are enough."""
+        """Return the recent packet loss from the peer, or None if there are too few samples."""
         return loss(self.confirmed)
 
     @property
     def is_empty(self) -> bool:
-        """Whether nothing is left, not even a provisional one."""
+        """Whether there is no channel, not even a provisional one."""
         return not self.confirmed and not self.provisional
 
     def close(self) -> None:
-        """Drop all, at once."""
+        """Drop all channels."""
         for channel in list(self.confirmed):
             self._drop(channel)
         for channel in list(self.provisional):
@@ -180,7 +189,7 @@ class Channels:
 
 
 def prefer(first: Channel, second: Channel, *, own: MemberId, peer: MemberId, apart_s: float) -> Channel:
-    """Which of two channels both sides send on: the newer; if made at once by both, that of the smaller key."""
+    """Choose the newer channel or, after simultaneous handshakes, the one that the smaller key initiated."""
     apart = abs(first.created - second.created) > apart_s
     if apart or first.initiated == second.initiated:
         return second if second.created >= first.created else first

@@ -1,4 +1,4 @@
-"""What the parts of `Peers` share: who we are, the tables by which a datagram finds its owner, and the outbox."""
+"""The state that all peers of a member share: its identity, the routing tables for datagrams, and the inboxes."""
 
 from __future__ import annotations
 
@@ -6,13 +6,12 @@ from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import TYPE_CHECKING
 
 from failover.encoding.codec import Codec
 from failover.ids import NO_GENERATION, ClusterId, Generation, MemberId
 from failover.net.addresses import ADDRESSES_MAX, Address, AnyAddress, RelayedAddress
-from failover.net.crypto.channel import Channel
 from failover.net.crypto.copy_detection import CopyDetector
+from failover.net.crypto.handshake_limits import BURST_ALL, RATE_ALL
 from failover.net.peer.complaint_log import ComplaintLog
 from failover.net.peer.relay import Relayer
 from failover.net.peer.timings import NetTimings
@@ -23,50 +22,31 @@ from failover.net.transfers.incoming import UnfinishedSnapshots
 from failover.net.transfers.protocol import OpenSink
 from failover.net.transfers.receiver import Budget
 
-if TYPE_CHECKING:
-    from failover.net.crypto.noise import Initiator
-    from failover.net.peer.peer import Peer
+OBSERVED_ADVERTISED_MAX = 3
+INBOX_MAX = 4096
+"""The most messages, from all peers together, that may wait for the main loop."""
 
-
-OBSERVED_TOLD_MAX = 3
+DatagramHandler = Callable[[bytes, AnyAddress, float], None]
+"""Called with a datagram, its source and the current time."""
 
 
 class PeerRole(Enum):
-    """What a peer is to us."""
+    """How a peer relates to this member, which determines the frames that are accepted from it."""
 
     MEMBER = "member"
     GUEST = "guest"
-    """It holds one of our open invites; only JOIN is read from it."""
+    """The peer holds one of our open invites. Only its JOIN frames are accepted."""
     CONTACT = "contact"
-    """We are the guest."""
+    """This member is the guest, and is joining through the peer."""
     DEPARTED = "departed"
-    """It was a member: nothing but messages is read from it, of which the layers above take one question."""
+    """The peer was removed. Only its MESSAGE frames are accepted, so that it can ask about its removal."""
     FORMER = "former"
-    """It was a member when our generation began, and did not come along: only JOIN is read from it."""
-
-
-@dataclass(frozen=True, slots=True)
-class Attempt:
-    """An initiation under way."""
-
-    peer: Peer
-    initiator: Initiator
-    psk: bytes
-    mac1_key: bytes
-    """Of the RESPONSE: our own static key, and the entry key with which we asked."""
-    datagram: bytes
-    """The INITIATION, without mac2: what a COOKIE makes us say again."""
-    cookie_key: bytes
-    """Of a COOKIE in answer to it."""
-    asked: frozenset[AnyAddress]
-    """Where it was sent to."""
-    uncookied: set[AnyAddress]
-    """Those that have not answered with a COOKIE yet: one each is heard."""
+    """The peer belonged to the previous generation and has not joined this one. Only JOIN frames are accepted."""
 
 
 @dataclass(slots=True)
 class NetContext:
-    """One per `Peers`."""
+    """Shared by one `Peers` object and all of its components."""
 
     private_key: bytes = field(repr=False)
     member: MemberId
@@ -84,22 +64,25 @@ class NetContext:
     timings: NetTimings
     open_sink: OpenSink
     cluster: ClusterId
-    take_in: Callable[[bytes, AnyAddress, float], None]
-    """Takes a datagram that was passed on, as if it had come from the socket."""
-    seen_elsewhere: Callable[[float], None]
-    """Called when others begin to see this member at another address."""
+    on_relayed: DatagramHandler
+    """Handles a datagram that arrived through a relay as if it had come from the socket."""
+    on_new_address: Callable[[float], None]
+    """Called when a peer reports a public address for this member that was not known before."""
     generation: Generation = NO_GENERATION
-    """In which this member is."""
     note_key: Callable[[int, bytes], None] | None = None
-    """Told the keys of each channel, with the receiver index that names them: for the key log."""
+    """Called with the receiver index and the key of each direction of a new channel, for the key log."""
     copy_detector: CopyDetector = field(init=False)
     relayer: Relayer = field(init=False)
     observed: dict[MemberId, Address] = field(default_factory=dict)
-    """How the others see this member: what it looks like from outside its router."""
-    channels: dict[int, tuple[Peer, Channel]] = field(default_factory=dict)
-    attempts: dict[int, Attempt] = field(default_factory=dict)
+    """The address at which each peer sees this member. Behind a NAT, this is the public address."""
+    channels: dict[int, DatagramHandler] = field(default_factory=dict)
+    """The handler of DATA datagrams for each open channel, by receiver index."""
+    attempts: dict[int, DatagramHandler] = field(default_factory=dict)
+    """The handler of RESPONSE and COOKIE datagrams for each initiation in flight, by receiver index."""
     provisional_count: int = 0
     attempt_number: int = 0
+    deadline: float | None = None
+    """Caches the earliest deadline of all peers. A peer clears it when its deadline changes or it closes."""
     counters: Counter[str] = field(default_factory=Counter)
     unreliable: UnreliableRate = field(init=False)
     complaints: ComplaintLog = field(default_factory=ComplaintLog)
@@ -110,42 +93,43 @@ class NetContext:
     snapshot_inbox: list[tuple[MemberId, object, object]] = field(default_factory=list)
     snapshots_done: list[tuple[MemberId, bool]] = field(default_factory=list)
     restarted: list[MemberId] = field(default_factory=list)
-    exit_notices: list[bytes] = field(default_factory=list)
     claimed: TokenBucket | None = None
-    """For initiations to places that are only claimed, whoever is said to be there."""
+    """Limits the initiations that all peers together send to unverified addresses."""
+    responses: TokenBucket = field(default_factory=lambda: TokenBucket(RATE_ALL, BURST_ALL, 0.0))
+    """Limits how many RESPONSE datagrams are decrypted, because each one costs several key exchanges."""
     rolled_back: set[MemberId] = field(default_factory=set)
-    """Peers whose storage is a copy or an old backup; they must join again."""
+    """Peers whose storage is a copy or an old backup. They must join again."""
 
     def __post_init__(self) -> None:
         self.unreliable = UnreliableRate(self.counters)
-        self.relayer = Relayer(self)
+        self.relayer = Relayer(self.counters, self.on_relayed)
 
-    def send(self, datagram: bytes, place: AnyAddress, now: float) -> None:
-        """Send to an address, or through another member."""
-        if type(place) is RelayedAddress:
-            self.relayer.send(datagram, place, now)
+    def send(self, datagram: bytes, address: AnyAddress, now: float) -> None:
+        """Send a datagram directly or through a relay, depending on the type of the address."""
+        if isinstance(address, RelayedAddress):
+            self.relayer.send(datagram, address, now)
         else:
-            self.transmit(datagram, place)  # type: ignore[arg-type]  # `isinstance` would cost more, for each datagram
+            self.transmit(datagram, address)
 
     def candidates(self) -> tuple[Address, ...]:
-        """Where this member may be reached: as others see it, then as it sees itself."""
+        """Return the addresses to advertise for this member: those that peers observed, then the local ones."""
         seen = dict.fromkeys(self.observed.values())
-        elsewhere = [address for address in seen if address not in self.addresses]
-        return (*elsewhere[:OBSERVED_TOLD_MAX], *self.addresses)[:ADDRESSES_MAX]
+        public = [address for address in seen if address not in self.addresses]
+        return (*public[:OBSERVED_ADVERTISED_MAX], *self.addresses)[:ADDRESSES_MAX]
 
     def note_keys(self, *, ours: int, receive: bytes, theirs: int, send: bytes) -> None:
-        """A channel was made, with these indices; somebody may want to decrypt a recording of it."""
+        """Write the keys of a new channel to the key log, if there is one."""
         if self.note_key is not None:
             self.note_key(ours, receive)
             self.note_key(theirs, send)
 
     def new_index(self) -> int:
-        """A random u32 that names no channel and no attempt of ours."""
+        """Return a random 32-bit receiver index that no channel or initiation is using."""
         while True:
             index = int.from_bytes(self.entropy(4), "little")
             if index not in self.channels and index not in self.attempts:
                 return index
 
     def jitter(self) -> float:
-        """From 0 to 1."""
+        """Return a random number from 0 to 1."""
         return int.from_bytes(self.entropy(2), "little") / 65_536

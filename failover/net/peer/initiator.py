@@ -1,157 +1,181 @@
-"""The initiating side of handshakes with one peer: when to try, where to, and what a RESPONSE makes of it."""
+"""The initiating side of handshakes with one peer: when and where to send initiations, and how to read replies."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
 
 from failover.errors import MalformedBytes
-from failover.net.addresses import AnyAddress, RelayedAddress
+from failover.ids import MemberId
+from failover.net.addresses import AnyAddress, RelayedAddress, is_in_anothers_name
 from failover.net.crypto import cookies, handshake, noise
 from failover.net.crypto.channel import Channel
 from failover.net.crypto.cookies import ReceivedCookies
 from failover.net.datagram import VERSION
-from failover.net.peer.context import Attempt
+from failover.net.peer.context import NetContext
+from failover.net.peer.paths import Paths
 from failover.net.rate_limit import TokenBucket
-from failover.net.secrets import Secrets
-
-if TYPE_CHECKING:
-    from failover.net.peer.peer import Peer
 
 ATTEMPTS_MAX = 4
-"""Initiations of one peer whose answers still count: a round trip may be longer than the first retries."""
+"""How many initiations to one peer may still be answered. A round trip can take longer than the first retries."""
 TARGETS_MAX = 6
 HURRIED_S = 1.0
-"""To the next initiation after one that did not wait for its turn."""
+"""The backoff after an initiation that `hurry` sent ahead of schedule."""
 CLAIMED_PER_S, CLAIMED_BURST = 1.0, 24.0
-"""Initiations to places that are only claimed: each has 1,152 bytes, and the place may be a victim's."""
+"""The rate limit on initiations to unverified addresses. Each has 1,152 bytes, and may be going to a victim."""
 ALL_CLAIMED_PER_S, ALL_CLAIMED_BURST = 16.0, 256.0
-"""The same for all peers together: who makes up many members may give each of them the same place."""
+"""The same limit for all peers together, because an attacker could give many fake members the same address."""
 INFINITE = float("inf")
 
 
+@dataclass(frozen=True, slots=True)
+class _Attempt:
+    """An initiation in flight."""
+
+    initiator: noise.Initiator
+    psk: bytes
+    mac1_key: bytes
+    """Verifies the RESPONSE. It is derived from our static key and the entry key of the initiation."""
+    datagram: bytes
+    """The INITIATION without mac2, kept so that it can be resent with a cookie."""
+    cookie_key: bytes
+    """Decrypts a COOKIE that answers the initiation."""
+    targets: frozenset[AnyAddress]
+    uncookied: set[AnyAddress]
+    """The targets that have not sent a COOKIE yet. Only one is accepted from each."""
+
+
 class HandshakeInitiator:
-    """One per peer."""
+    """Sends initiations to one peer, with exponential backoff, until a handshake completes.
 
-    __slots__ = (
-        "_attempts",
-        "_backoff",
-        "_claimed",
-        "_cookies",
-        "_peer",
-        "_tries",
-        "_wanted_until",
-        "deadline",
-        "invite",
-    )
+    Args:
+        context: The state that all peers share.
+        member: The peer's ID.
+        paths: Supplies the addresses and relays to try.
+        accept: Called with the payload and the source of an authentic RESPONSE and the time. Returns False if it
+            comes from an outdated process of the peer.
+        on_channel: Called with the new channel, the source of the RESPONSE, the time, the size of the RESPONSE,
+            and whether the handshake has validated that source.
+        wake_at: Requests a call of `tick` no later than the given time.
+    """
 
-    def __init__(self, peer: Peer) -> None:
-        self._peer = peer
+    def __init__(
+        self,
+        context: NetContext,
+        member: MemberId,
+        paths: Paths,
+        *,
+        accept: Callable[[handshake.ResponsePayload, AnyAddress, float], bool],
+        on_channel: Callable[[Channel, AnyAddress, float, int, bool], None],
+        wake_at: Callable[[float], None],
+    ) -> None:
+        self._context = context
+        self._member = member
+        self._paths = paths
+        self._accept = accept
+        self._on_channel = on_channel
+        self._wake_at = wake_at
         self._attempts: list[int] = []
         self._cookies = ReceivedCookies()
         self._backoff = 0.0
         self._claimed: TokenBucket | None = None
         self._tries = 0
-        self._wanted_until = -INFINITE
+        self.wanted_at = -INFINITE
+        """When there was last something to send to the peer. The backoff has a lower cap for a while after."""
         self.deadline = INFINITE
-        """Of the next initiation; infinite = no handshake is under way."""
+        """When the next initiation is due. It is infinite if no handshake is in progress."""
         self.invite: tuple[bytes, bytes] | None = None
-        """Id and secret, when we are the guest."""
+        """The ID and the secret of the invite, if this member is the guest."""
 
     @property
     def is_running(self) -> bool:
-        """Whether initiations go out."""
+        """Whether a handshake is in progress."""
         return self.deadline != INFINITE
 
     @property
     def is_retrying(self) -> bool:
-        """Whether one initiation at least has not been answered in time."""
+        """Whether at least one initiation has timed out."""
         return self._tries >= 2
 
-    def wanted(self, now: float) -> None:
-        """Somebody wants to talk: keep trying often."""
-        self._wanted_until = now + self._peer.context.timings.wanted_s
-
     def start(self, now: float) -> None:
-        """Begin, unless under way."""
+        """Start a handshake, unless one is in progress."""
         if not self.is_running:
-            self._backoff = self._peer.context.timings.handshake_retry_s
+            self._backoff = self._context.timings.handshake_retry_s
             self._tries = 0
             self._initiate(now)
 
     def tick(self, now: float) -> None:
-        """The next try, if due."""
+        """Send the next initiation if it is due."""
         if now >= self.deadline:
             self._initiate(now)
 
     def hurry(self, now: float) -> None:
-        """Somebody knows where the peer may be: what is under way need not wait for its next turn.
+        """Send an initiation at once, because the peer may have a new address.
 
-        It does not become impatient, though: what somebody knows may be a lie, and the place a victim's.
+        The backoff does not restart from its minimum, since the address may be false and belong to a victim.
         """
-        if self.is_running or self._peer.channels.sending is None:
-            self._backoff = HURRIED_S
-            self._initiate(now)
+        self._backoff = HURRIED_S
+        self._initiate(now)
 
     def cancel(self) -> None:
-        """Forget what is under way: a channel was made, by either side, or the peer is none any more."""
+        """Abandon the handshake, because either side has established a channel or the peer was removed."""
         for index in self._attempts:
-            self._peer.context.attempts.pop(index, None)
+            self._context.attempts.pop(index, None)
         self._attempts.clear()
         self._tries = 0
         self.deadline = INFINITE
 
     def _initiate(self, now: float) -> None:
-        timings = self._peer.context.timings
+        context, timings = self._context, self._context.timings
         targets = self._targets(now)
         if targets:
             try:
                 datagram = self._new_attempt(targets)
-            except MalformedBytes:  # an old host let it in
-                self._peer.context.counters["peer: unusable key"] += 1
+            except MalformedBytes:  # A host running an older version admitted a member with an invalid key.
+                context.counters["peer: unusable key"] += 1
                 self.deadline = INFINITE
                 return
             for target in targets:
                 cookie = self._cookies.for_target(target, now)
-                shown = datagram if cookie is None else handshake.with_cookie(datagram, cookie)
-                self._peer.context.send(shown, target, now)
+                context.send(datagram if cookie is None else handshake.with_cookie(datagram, cookie), target, now)
         self._tries += 1
-        self.deadline = now + self._backoff * (1 + self._peer.context.jitter() / 4)
-        most = timings.handshake_retry_max_s if now < self._wanted_until else timings.handshake_retry_idle_s
-        self._backoff = min(self._backoff * 2, most)
-        self._peer.deadline = min(self._peer.deadline, self.deadline)
+        self.deadline = now + self._backoff * (1 + context.jitter() / 4)
+        is_wanted = now < self.wanted_at + timings.wanted_s
+        limit_s = timings.handshake_retry_max_s if is_wanted else timings.handshake_retry_idle_s
+        self._backoff = min(self._backoff * 2, limit_s)
+        self._wake_at(self.deadline)
 
     def _targets(self, now: float) -> list[AnyAddress]:
-        """Wherever the peer may be. What our ticket says is not claimed by others: it needs no judgement."""
-        peer = self._peer
-        claimed = list(peer.addresses.known) if self.invite is not None else peer.addresses.candidates()
-        active = () if peer.paths.active is None else (peer.paths.active,)
-        # Each has its turn, where there is not enough for all.
+        """Return the destinations of the next initiation. Addresses from our own ticket are not filtered."""
+        paths, addresses = self._paths, self._paths.addresses
+        claimed = addresses.candidates(self._context.addresses) if self.invite is None else list(addresses.known)
+        active = () if paths.active is None else (paths.active,)
+        # Rotate the list, so that every address is tried even if the limits do not allow all of them at once.
         first = self._tries % len(claimed) if claimed else 0
         direct = list(dict.fromkeys((*active, *claimed[first:], *claimed[:first])))[:TARGETS_MAX]
-        direct = [place for place in direct if self._may_try(place, place in claimed, now)]
-        relays = peer.context.relayer.ways_to(peer, now) if self._tries else []
+        direct = [address for address in direct if self._may_try(address, address in claimed, now)]
+        relays = paths.relay_routes(now) if self._tries else []
         return list(dict.fromkeys((*direct, *relays)))
 
-    def _may_try(self, place: AnyAddress, is_claimed: bool, now: float) -> bool:
-        """Whether an initiation may go there: always where the peer has answered, or where our ticket sends us."""
-        path = self._peer.paths.known.get(place)
-        if isinstance(place, RelayedAddress) or (path is not None and path.is_proved):
+    def _may_try(self, address: AnyAddress, is_claimed: bool, now: float) -> bool:
+        """Apply the rate limits. Relays, validated addresses and those from our own ticket are exempt."""
+        path = self._paths.known.get(address)
+        if isinstance(address, RelayedAddress) or (path is not None and path.is_proved):
             return True
-        if (
-            not is_claimed
-        ):  # the last datagram of a handshake came from there, and its sender may have written any source on it
+        if not is_claimed:  # The address is known only as the source of a handshake datagram, which can be forged.
             return path is not None and path.may_take(handshake.HANDSHAKE_SIZE, now)
         if self.invite is not None:
             return True
+        context = self._context
         self._claimed = self._claimed or TokenBucket(CLAIMED_PER_S, CLAIMED_BURST, now)
-        context = self._peer.context
         context.claimed = context.claimed or TokenBucket(ALL_CLAIMED_PER_S, ALL_CLAIMED_BURST, now)
         return self._claimed.take(now) and context.claimed.take(now)
 
     def _new_attempt(self, targets: list[AnyAddress]) -> bytes:
-        """A fresh initiation. Its psk is an older one in turn: the peer may not know the newest ones yet."""
-        context, peer = self._peer.context, self._peer
-        secrets: Secrets = context.secrets[self._tries % len(context.secrets)]
+        """Build and register an initiation. Retries cycle through the secrets, as the peer may lack the newest."""
+        context = self._context
+        secrets = context.secrets[self._tries % len(context.secrets)]
         context.attempt_number += 1
         invite_id, psk = self.invite or (handshake.NO_INVITE, secrets.psk)
         payload = handshake.InitiationPayload(
@@ -170,35 +194,49 @@ class HandshakeInitiator:
         initiator = noise.Initiator(
             static=context.private_key,
             ephemeral=context.entropy(32),
-            responder_static=peer.member,
+            responder_static=self._member,
             prologue=context.prologue,
             payload=payload.pack(),
         )
         index = context.new_index()
-        key = handshake.mac1_key(peer.member, secrets.entry_key)
+        key = handshake.mac1_key(self._member, secrets.entry_key)
         datagram = handshake.initiation(sender_index=index, noise_message=initiator.message, key=key)
-        context.attempts[index] = Attempt(
-            peer,
+        attempt = _Attempt(
             initiator,
             psk,
             mac1_key=handshake.mac1_key(context.member, secrets.entry_key),
             datagram=datagram,
-            cookie_key=cookies.cookie_key(peer.member, secrets.entry_key),
-            asked=frozenset(targets),
+            cookie_key=cookies.cookie_key(self._member, secrets.entry_key),
+            targets=frozenset(targets),
             uncookied=set(targets),
         )
+        context.attempts[index] = partial(self._on_reply, attempt)
         self._attempts.append(index)
         while len(self._attempts) > ATTEMPTS_MAX:
             context.attempts.pop(self._attempts.pop(0), None)
         return datagram
 
-    def cookie_received(self, attempt: Attempt, datagram: bytes, source: AnyAddress, now: float) -> None:
-        """A COOKIE that names `attempt`: the peer is under load, and wants to see that we are where we say.
+    def _on_reply(self, attempt: _Attempt, datagram: bytes, source: AnyAddress, now: float) -> None:
+        """Handle a COOKIE or a RESPONSE. The cheap checks of a RESPONSE come before the key exchange."""
+        counters = self._context.counters
+        if datagram[0] == cookies.TYPE_COOKIE:
+            self._on_cookie(attempt, datagram, source, now)
+        elif not handshake.has_valid_mac1(attempt.mac1_key, datagram):
+            counters["response: wrong mac1"] += 1
+        elif is_in_anothers_name(source, self._member):
+            counters["relay: in another's name"] += 1
+        elif not self._context.responses.take(now):
+            counters["response: too many"] += 1
+        else:
+            self._on_response(attempt, datagram, source, now)
 
-        Heard once from each place that was asked, and only the initiation that it asks for goes back: whoever
-        forges or repeats one gets nothing from us, least of all sent to somebody else.
+    def _on_cookie(self, attempt: _Attempt, datagram: bytes, source: AnyAddress, now: float) -> None:
+        """Resend the initiation with the cookie, which a peer under load requires as proof of our address.
+
+        One COOKIE is accepted from each target, and the initiation goes back to that target only. A forged or
+        replayed COOKIE therefore cannot be used for amplification or reflection.
         """
-        counters = self._peer.context.counters
+        counters = self._context.counters
         if source not in attempt.uncookied:
             counters["cookie: not asked for"] += 1
             return
@@ -211,11 +249,11 @@ class HandshakeInitiator:
             return
         attempt.uncookied.discard(source)
         self._cookies.keep(cookie, source, now)
-        self._peer.context.send(handshake.with_cookie(attempt.datagram, cookie), source, now)
+        self._context.send(handshake.with_cookie(attempt.datagram, cookie), source, now)
 
-    def response_received(self, attempt: Attempt, datagram: bytes, source: AnyAddress, now: float) -> None:
-        """A RESPONSE that names `attempt`. A forged one changes nothing: the genuine one still works."""
-        context, peer = self._peer.context, self._peer
+    def _on_response(self, attempt: _Attempt, datagram: bytes, source: AnyAddress, now: float) -> None:
+        """Complete the handshake. A forged RESPONSE changes no state, so the genuine one is still accepted."""
+        context = self._context
         sender_index, local_index, message = handshake.split_response(datagram)
         try:
             packed, keys = attempt.initiator.read_response_untrusted(message, attempt.psk)
@@ -226,13 +264,9 @@ class HandshakeInitiator:
         if payload.met.incarnation:
             context.copy_detector.own_run_reported(payload.met)
             return
-        is_old = payload.incarnation < peer.replay_filter.incarnation
-        if payload.version != VERSION or is_old or notes_rolled_back(peer, payload):
+        if payload.version != VERSION or not self._accept(payload, source, now):
             context.counters["response: refused"] += 1
             return
-        peer.run_proved(payload.run)
-        if not isinstance(source, RelayedAddress):
-            peer.addresses.observed(payload.observed, now)
         channel = Channel(
             send_key=keys.initiator_sends,
             receive_key=keys.responder_sends,
@@ -248,15 +282,6 @@ class HandshakeInitiator:
         context.note_keys(
             ours=local_index, receive=keys.responder_sends, theirs=sender_index, send=keys.initiator_sends
         )
-        # Where several were asked, it was read at one of them, and whoever reads it may answer in another's name.
-        peer.adopt(channel, source, now, size=len(datagram), is_proved=attempt.asked == {source})
-
-
-def notes_rolled_back(peer: Peer, said: handshake.InitiationPayload | handshake.ResponsePayload) -> bool:
-    """Whether the peer's storage was rolled back or copied; if so, it is noted."""
-    if not peer.replay_filter.is_rolled_back(said.run, said.previous_incarnation):
-        return False
-    if peer.role.value == "member":  # guests may draw keys without end; members are few
-        peer.context.rolled_back.add(peer.member)
-    peer.context.counters["handshake: storage rolled back or copied"] += 1
-    return True
+        # If the initiation went to several addresses, the peer could have forged any of them as its source.
+        is_proved = attempt.targets == {source}
+        self._on_channel(channel, source, now, len(datagram), is_proved)

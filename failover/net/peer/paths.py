@@ -1,292 +1,325 @@
-"""The paths to one peer: up to four places, one of them active.
+"""Chooses the network path to one peer, and probes for alternatives (path migration and NAT hole punching).
 
-A valid datagram from elsewhere moves nothing by itself, for an attacker on the way may have rewritten where it
-came from. A PING there must be answered from there; only then may that place take over, if the active one has been
-silent or the new one is clearly better. (QUIC, RFC 9000, 8.2 and 9.3, does the same.)
+Up to four paths are tracked, and one of them is active. A valid datagram from another address does not switch
+paths by itself, because an on-path attacker may have rewritten its source. The address must first be validated: a
+PING to it must be answered from it. It then takes over if the active path has gone silent or is clearly slower.
+QUIC does the same (RFC 9000, sections 8.2 and 9.3).
 
-While the active path is suspect, what matters goes out twice, over the best other path too; the replay window of
-the receiver removes the double. So a laptop that changes from one network to another costs a few heartbeats.
+When the active path stops delivering replies, it becomes *suspect*. Critical datagrams are then also sent over the
+best other path, and the receiver's replay window drops the duplicate, so a laptop that changes networks loses only
+a few heartbeats. A *search* starts as well: several rounds of PINGs to all candidate addresses and relays. These
+probes are rate limited, because an address that a peer claims may belong to a victim.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from dataclasses import dataclass
 
+from failover.ids import MemberId
 from failover.net import frames
-from failover.net.addresses import AnyAddress, RelayedAddress
+from failover.net.addresses import Address, AnyAddress, RelayedAddress, is_fair
 from failover.net.crypto.channel import Channel
+from failover.net.peer.channels import Channels
+from failover.net.peer.context import NetContext
 from failover.net.peer.path import Path
+from failover.net.rate_limit import TokenBucket
 from failover.net.transfers.congestion import RoundTripTime
 
-if TYPE_CHECKING:
-    from failover.net.peer.peer import Peer
-
 PATHS_MAX = 4
+CANDIDATES_MAX = 8
 PINGS_MAX = 32
 PING_LIFE_S = 10.0
-"""A later PONG was held up by a machine that slept, maybe this one: it says nothing about the path."""
+"""A PONG that takes longer was delayed by a sleeping computer, and is not a measurement of the path."""
 PING_BACK_S = 1.0
-"""A PING is answered by a PONG, and by a PING of our own if the last one was so long ago."""
-PROVE_AGAIN_S = 0.2
-"""Between PINGs to a place that is the active one, and has not answered yet."""
+"""A PING is answered with a PONG, and also with a PING if our last one is at least this old."""
+REVALIDATE_S = 0.2
+"""The interval between PINGs on an active path that has not been validated yet."""
 SUSPECT_MIN_S = 0.05
-"""Without an answer for this long, and for longer than answers usually take, a path is suspect."""
+"""A path is suspect once a reply takes longer than usual, and longer than this."""
 ASSURED_LEADING_S, ASSURED_FOLLOWING_S = 0.5, 1.5
-"""A side that was just told that it is heard does not doubt again for this long. Where two ways work and each side
-prefers another, the one with the smaller key asks in time, and stays; to the other its way falls silent, and it
-follows."""
+"""After a PONG has cleared a doubt about the active path, new doubts are ignored for this long.
+
+The two values break a tie when two paths work and each side prefers a different one. The side with the smaller key
+revalidates its path in time and keeps it. The other side sees its own path go silent, and follows.
+"""
 DOUBTED_AGAIN_S = 5.0
-"""A doubt that comes sooner after that concerns the active path alone, and is no reason to look for others."""
-ANSWER_MAX_S = 1.0
-"""A longer wait counts as this one: the peer, or this machine, may have slept for an hour in between."""
+"""A doubt that recurs within this time only revalidates the active path, and does not start a search."""
+REPLY_TIME_MAX_S = 1.0
+"""Samples of the reply time are capped, because either computer may have slept in between."""
 NO_WAY_BACK_S = 2.0
-"""A path that was just left is not taken again for this long, unless the new one is dead."""
+"""A path that was just abandoned is not chosen again for this long, unless its replacement fails."""
+PROBE_ROUNDS_S = (0.0, 0.1, 0.2, 0.4, 0.8)
+"""The schedule of a search. It has several rounds because hole punching works only once both sides have sent."""
+SEARCH_AGAIN_S = 30.0
+"""The interval between searches for a direct path while the active one is relayed."""
+PROBES_PER_S, PROBES_BURST = 10.0, 12.0
 INFINITE = float("inf")
 
 
+@dataclass(slots=True)
+class PeerAddresses:
+    """The unverified addresses at which a peer may be reachable."""
+
+    known: tuple[Address, ...]
+    """From the cluster's membership or from a ticket."""
+    claimed: tuple[Address, ...] = ()
+    """Advertised by the peer itself."""
+
+    def candidates(self, own: tuple[Address, ...]) -> list[Address]:
+        """Return the addresses that a member with the addresses `own` may safely probe, claimed ones first."""
+        unique = dict.fromkeys((*self.claimed, *self.known))
+        return [address for address in unique if is_fair(address, own)][:CANDIDATES_MAX]
+
+
 class Paths:
-    """One per peer. All times are seconds of the clock that `now` comes from."""
+    """The paths to one peer.
 
-    __slots__ = (
-        "_active_heard_at",
-        "_answers",
-        "_assured_until",
-        "_doubted_since",
-        "_left",
-        "_looked_for",
-        "_peer",
-        "_pinged_at",
-        "_pings",
-        "_suspect_at",
-        "_unanswered_since",
-        "_unproved",
-        "active",
-        "active_since",
-        "known",
-        "switches",
-    )
+    Args:
+        context: The state that all peers share.
+        member: The peer's ID.
+        channels: The peer's channels, which encrypt the PINGs.
+        addresses: The addresses that a search probes.
+        relay_routes: Returns the relayed routes to the peer at a given time.
+        on_switch: Called when another path becomes the active one.
+        wake_at: Requests a call of `tick` no later than the given time.
+    """
 
-    def __init__(self, peer: Peer) -> None:
-        self._peer = peer
+    def __init__(
+        self,
+        context: NetContext,
+        member: MemberId,
+        channels: Channels,
+        addresses: PeerAddresses,
+        *,
+        relay_routes: Callable[[float], list[RelayedAddress]],
+        on_switch: Callable[[], None],
+        wake_at: Callable[[float], None],
+    ) -> None:
+        self._context = context
+        self._channels = channels
+        self._on_switch = on_switch
+        self._wake_at = wake_at
+        self._assured_s = ASSURED_LEADING_S if context.member < member else ASSURED_FOLLOWING_S
+        self.addresses = addresses
+        self.relay_routes = relay_routes
         self.active: AnyAddress | None = None
-        self.known: dict[AnyAddress, Path] = {}
-        """The active one among them; the one that was heard last comes last."""
-        self._unproved: Path | None = None
-        """The active one, while it has not shown that the peer is there: a handshake does not tell an initiator
-        where its answer came from, and whoever confirms one may write any source on it."""
-        self.switches = 0
-        """How often another path took over."""
-        self._pings: dict[int, tuple[float, AnyAddress]] = {}
-        self._pinged_at = -INFINITE
-        self._active_heard_at = -INFINITE
-        self._unanswered_since = INFINITE
-        self._suspect_at = INFINITE
-        self._answers = RoundTripTime()
-        """From the first unanswered datagram on the active path to the next that came over it."""
-        self._doubted_since = INFINITE
-        """The peer itself tries other paths: does it hear us on this one? Until a PING over it is answered."""
-        self._assured_until = -INFINITE
-        self._looked_for = -INFINITE
-        self._left: AnyAddress | None = None
         self.active_since = -INFINITE
-        """When the active path was taken."""
+        self.known: dict[AnyAddress, Path] = {}
+        """All tracked paths, including the active one, ordered from least to most recently used."""
+        self.switches = 0
+        """How many times another path has taken over."""
+        self.deadline = INFINITE
+        """When `tick` must send the next round of probes."""
+        self._unproved: Path | None = None
+        """The active path, until it is validated. The last datagram of a handshake may have a forged source."""
+        self._pings: dict[int, tuple[float, AnyAddress]] = {}
+        """The send time and the destination of each unanswered PING, by token."""
+        self._pinged_at = self._active_heard_at = self._assured_until = -INFINITE
+        self._unanswered_since = self._suspect_at = INFINITE
+        self._reply_time = RoundTripTime()
+        """The time from the first unanswered datagram on the active path to the next one received on it."""
+        self._doubted_since = INFINITE
+        """When the peer began to use other paths, which suggests that it no longer receives on the active one.
+        A PONG on the active path clears the doubt."""
+        self._searched_for = -INFINITE
+        """The value of `_unanswered_since` at the last search, so that each outage starts only one."""
+        self._previous: AnyAddress | None = None
+        self._probe_rounds: list[float] = []
+        self._probe_limit: TokenBucket | None = None
 
     @property
     def is_direct(self) -> bool:
-        """Whether the peer is reached without another member's help."""
+        """Whether there is an active path and it does not use a relay."""
         return self.active is not None and not isinstance(self.active, RelayedAddress)
 
     @property
     def round_trip_s(self) -> float | None:
-        """Of the active path, smoothed; None until measured."""
+        """The smoothed round-trip time of the active path, or None until it has been measured."""
         path = self.known.get(self.active) if self.active is not None else None
         return path.round_trip.smoothed_s if path is not None else None
 
     def is_suspect(self, now: float) -> bool:
-        """Whether the active path has brought no answer for longer than usual."""
+        """Return whether a reply on the active path is overdue."""
         return now >= self._suspect_at
 
-    @property
-    def is_doubted(self) -> bool:
-        """Whether the peer itself tries other paths, and has not answered a PING over the active one since."""
-        return self._doubted_since != INFINITE
+    # Sending.
 
-    # Out.
+    def send(self, datagram: bytes, now: float, is_critical: bool, is_relaying: bool) -> None:
+        """Send a datagram over the active path or, while that is suspect, over another path that works.
 
-    def send(self, datagram: bytes, now: float, *, matters: bool, is_relaying: bool = False) -> None:
-        """Send over the active path; while that is suspect, over another that works, and what `matters` over both.
-
-        What passes on another's datagram (`is_relaying`) is not itself relayed.
+        A critical datagram is sent over both. A datagram that carries a RELAY frame is never relayed itself.
         """
-        assert self.active is not None
+        active = self.active
+        assert active is not None
         if now >= self._suspect_at:
-            self._send_in_doubt(datagram, now, matters=matters, may_be_relayed=not is_relaying)
+            self._send_while_suspect(datagram, now, is_critical=is_critical, may_be_relayed=not is_relaying)
             return
-        if self._unproved is None or self._unproved.may_take(len(datagram), now):
-            self._peer.context.send(datagram, self.active, now)
+        if self._unproved is not None and not self._unproved.may_take(len(datagram), now):
+            self._context.counters["send: to an address that has not answered"] += 1
+        elif type(active) is Address:  # Saves a call in the common case.
+            self._context.transmit(datagram, active)
         else:
-            self._peer.context.counters["send: to an address that has not answered"] += 1
+            self._context.send(datagram, active, now)
         if self._unanswered_since == INFINITE:
             self._unanswered_since = now
-            self._suspect_at = min(self._suspect_at, now + self._patience_s())
+            self._suspect_at = min(self._suspect_at, now + self._reply_timeout_s())
 
-    def _patience_s(self) -> float:
-        """How long an answer may take."""
-        answers = self._answers
-        return max(SUSPECT_MIN_S, (answers.smoothed_s or 0.0) + 4 * answers.deviation_s)
+    def _reply_timeout_s(self) -> float:
+        reply_time = self._reply_time
+        return max(SUSPECT_MIN_S, (reply_time.smoothed_s or 0.0) + 4 * reply_time.deviation_s)
 
-    def _send_in_doubt(self, datagram: bytes, now: float, *, matters: bool, may_be_relayed: bool) -> None:
+    def _send_while_suspect(self, datagram: bytes, now: float, *, is_critical: bool, may_be_relayed: bool) -> None:
         assert self.active is not None
-        if self._looked_for != self._unanswered_since:  # once for each time that the active path falls silent
-            self._looked_for = self._unanswered_since
-            self._peer.path_search.start(now)
-        context, ways = self._peer.context, [self.active]
+        if self._searched_for != self._unanswered_since:
+            self._searched_for = self._unanswered_since
+            self.start_search(now)
+        targets = [self.active]
         if self._unproved is not None and not self._unproved.may_take(len(datagram), now):
-            context.counters["send: to an address that has not answered"] += 1
-            ways.clear()
+            self._context.counters["send: to an address that has not answered"] += 1
+            targets.clear()
         other = self._best_other(now, may_be_relayed=may_be_relayed)
         works = other is not None and other.heard_at > min(self._unanswered_since, self._doubted_since)
-        if other is not None and (works or matters) and other.may_take(len(datagram), now):
-            ways.append(other.place)
-        if matters and not works and may_be_relayed:
-            ways += context.relayer.ways_to(self._peer, now)[:1]
-        for place in dict.fromkeys(ways if matters else ways[-1:]):
-            context.send(datagram, place, now)
+        if other is not None and (works or is_critical) and other.may_take(len(datagram), now):
+            targets.append(other.place)
+        if is_critical and not works and may_be_relayed:
+            targets += self.relay_routes(now)[:1]
+        for target in dict.fromkeys(targets if is_critical else targets[-1:]):
+            self._context.send(datagram, target, now)
 
     def _best_other(self, now: float, *, may_be_relayed: bool) -> Path | None:
-        """Beside the active one: the one heard last of those that answered, or of all."""
+        """Return the most recently used inactive path, preferring validated ones."""
         others = [path for path in reversed(self.known.values()) if path.place != self.active]
         if not may_be_relayed:
             others = [path for path in others if not path.is_relayed]
         return next((path for path in others if path.is_valid(now)), others[0] if others else None)
 
-    def ping(self, now: float, place: AnyAddress | None = None, channel: Channel | None = None) -> None:
-        """Ask for an answer from there; without a place, over the active path."""
-        channel, target = channel or self._peer.channels.sending, place or self.active
+    def ping(self, now: float, address: AnyAddress | None = None, channel: Channel | None = None) -> None:
+        """Send a PING, by default over the active path and the sending channel."""
+        channel, target = channel or self._channels.sending, address or self.active
         if channel is None or target is None:
             return
-        context = self._peer.context
-        token = int.from_bytes(context.entropy(8), "little")
+        token = int.from_bytes(self._context.entropy(8), "little")
         self._pings[token] = (now, target)
         if target == self.active:
             self._pinged_at = now
         while len(self._pings) > PINGS_MAX:
             del self._pings[next(iter(self._pings))]
         datagram = channel.seal(frames.ping(token))
-        if self._unproved is not None and target == self.active:
-            if not self._unproved.may_take(len(datagram), now):
-                return  # the peer will begin another handshake
-        else:
-            self.spent(target, len(datagram))
-        context.send(datagram, target, now)
+        if self._charge(target, len(datagram), now):  # If not, the peer will start another handshake.
+            self._context.send(datagram, target, now)
 
-    def spent(self, place: AnyAddress, size: int) -> None:
-        """A PING or PONG of this many bytes goes there; it counts against what an unvalidated place may get."""
-        path = self.known.get(place)
+    def _charge(self, address: AnyAddress, size: int, now: float) -> bool:
+        """Count a PING or PONG against the anti-amplification limit, and return whether it may be sent.
+
+        The limit blocks these two frames only on an unvalidated active path. Elsewhere, hole punching needs them.
+        """
+        if self._unproved is not None and self._unproved.place == address:
+            return self._unproved.may_take(size, now)
+        path = self.known.get(address)
         if path is not None:
             path.sent += size
-
-    def may_answer(self, place: AnyAddress, size: int, now: float) -> bool:
-        """Whether a PONG of this many bytes may go there; counts it if so.
-
-        Every PING is answered, so that both sides find their way through home routers; but not beyond the bound
-        at a place that only the last datagram of a handshake named, where nobody answers our own PING.
-        """
-        if self._unproved is not None and self._unproved.place == place:
-            return self._unproved.may_take(size, now)
-        self.spent(place, size)
         return True
 
-    def awaits(self, token: int) -> bool:
-        """Whether a PING with this token has not been answered yet."""
-        return token in self._pings
+    # Receiving.
 
-    def asked(self, source: AnyAddress, now: float) -> None:
-        """The peer has sent a PING over the active path: does it see us elsewhere? Its PONG would say so."""
-        # Where the way takes longer than a second, both would otherwise ask back for ever.
-        often_s = max(PING_BACK_S, 2 * (self.round_trip_s or 0.0))
-        if source == self.active and now - self._pinged_at >= often_s:
-            self.ping(now)
-
-    # In.
-
-    def heard(self, source: AnyAddress, size: int, now: float) -> None:
-        """A datagram of `size` bytes came from there, and was valid."""
+    def on_datagram(self, source: AnyAddress, size: int, now: float) -> None:
+        """Record that an authenticated datagram of `size` bytes arrived from `source`."""
         if source == self.active:
             self._active_heard_at = now
             if self._unproved is not None:
-                self._prove(self._unproved, size, now)
+                self._revalidate(self._unproved, size, now)
             if self._unanswered_since != INFINITE:
-                self._answers.sample(min(now - self._unanswered_since, ANSWER_MAX_S))
+                self._reply_time.sample(min(now - self._unanswered_since, REPLY_TIME_MAX_S))
                 self._unanswered_since = INFINITE
                 if self._doubted_since == INFINITE:
                     self._suspect_at = INFINITE
             return
-        path = self._note(source)
+        path = self._touch(source)
         path.heard_at = now
         path.received += size
         self._doubt(now)
         if path.is_valid(now):
             self._consider(path, now)
-        elif self._peer.path_search.may_probe(now):
-            self.ping(now, source)
+        else:
+            self._probe(now, source)
 
-    def _prove(self, path: Path, size: int, now: float) -> None:
-        """The PING of the handshake may have got lost."""
+    def _revalidate(self, path: Path, size: int, now: float) -> None:
+        """Send another PING on the unvalidated active path, in case the one after the handshake was lost."""
         path.received += size
-        if (
-            now - self._pinged_at >= PROVE_AGAIN_S
-            and path.may_take(0, now)
-            and self._peer.path_search.may_probe(now)
-        ):
+        if now - self._pinged_at >= REVALIDATE_S and path.may_take(0, now):
+            self._probe(now)
+
+    def on_ping(self, token: int, source: AnyAddress, now: float) -> None:
+        """Send a PONG to the source of a PING. A PING alone never changes the active path."""
+        channel = self._channels.sending
+        if channel is None:
+            return
+        datagram = channel.seal(frames.pong(token, None if isinstance(source, RelayedAddress) else source))
+        if self._charge(source, len(datagram), now):
+            self._context.send(datagram, source, now)
+        # The peer may have sent its PING because our public address changed. Its PONG would report the new one.
+        # The interval grows with the round-trip time, or two peers on a slow path would ping each other forever.
+        interval_s = max(PING_BACK_S, 2 * (self.round_trip_s or 0.0))
+        if source == self.active and now - self._pinged_at >= interval_s:
             self.ping(now)
 
-    def pong_received(self, frame: frames.Pong, source: AnyAddress, now: float) -> float | None:
-        """The answer to a PING; returns the round trip if it is one of the active path."""
-        sent_at, place = self._pings.pop(frame.token, (0.0, None))
-        if place is None:
-            self._peer.context.counters["pong: unknown"] += 1
+    def awaits(self, token: int) -> bool:
+        """Return whether a PING with this token is still unanswered."""
+        return token in self._pings
+
+    def on_pong(self, frame: frames.Pong, source: AnyAddress, now: float) -> float | None:
+        """Validate the path that a PONG arrived on. Return the round-trip time if it is the active path."""
+        sent_at, address = self._pings.pop(frame.token, (0.0, None))
+        if address is None:
+            self._context.counters["pong: unknown"] += 1
             return None
         if now - sent_at > PING_LIFE_S:
-            self._peer.context.counters["pong: late"] += 1
+            self._context.counters["pong: late"] += 1
             return None
-        if source != place:
-            self._peer.context.counters["pong: from elsewhere"] += 1
+        if source != address:
+            self._context.counters["pong: from elsewhere"] += 1
             return None
-        path = self._note(place)
+        path = self._touch(address)
         path.heard_at = path.validated_at = now
         path.sent = 0
         path.round_trip.sample(now - sent_at)
-        if place == self.active:
+        if address == self.active:
             if self._doubted_since != INFINITE:
-                leads = self._peer.context.member < self._peer.member
-                self._assured_until = now + (ASSURED_LEADING_S if leads else ASSURED_FOLLOWING_S)
+                self._assured_until = now + self._assured_s
             self._doubted_since = self._suspect_at = INFINITE
             self._unproved = None
             return now - sent_at
         self._consider(path, now)
         return None
 
+    def on_addresses(self, claimed: tuple[Address, ...], now: float) -> None:
+        """Store the addresses that the peer advertises, and search if any is new or there is no direct path."""
+        is_new = not set(claimed) <= {*self.addresses.claimed, *self.addresses.known}
+        self.addresses.claimed = claimed
+        if is_new or not self.is_direct:
+            self.start_search(now)
+
     def _doubt(self, now: float) -> None:
-        """The peer sends over another path: maybe since it hears nothing on this one."""
+        """Check the active path, because the peer has sent over another one."""
         if self._doubted_since != INFINITE or now < self._assured_until:
             return
         self._doubted_since = now
-        self._suspect_at = min(self._suspect_at, now + self._patience_s())
+        self._suspect_at = min(self._suspect_at, now + self._reply_timeout_s())
         if now - self._assured_until >= DOUBTED_AGAIN_S:
-            self._peer.path_search.start(now)
-        elif self._peer.path_search.may_probe(now):
-            self.ping(now)
+            self.start_search(now)
+        else:
+            self._probe(now)
 
-    def channel_made(
+    def on_handshake(
         self, source: AnyAddress, now: float, *, size: int, is_new_process: bool, is_proved: bool
     ) -> None:
-        """A handshake is complete; its last datagram, of `size` bytes, came from there: the peer holds the keys.
+        """Record a completed handshake whose last datagram, of `size` bytes, came from `source`.
 
-        That alone moves nothing either, if the path that there is works. And only the place to which the one
-        before it was sent is proved to be the peer's: another gets little until it answers.
+        A handshake does not replace a direct path that still works. It validates `source` only if the preceding
+        handshake datagram was sent there (`is_proved`). Otherwise, the anti-amplification limit applies.
         """
-        path = self._note(source)
+        path = self._touch(source)
         path.received += size
         path.heard_at = now
         if is_proved:
@@ -299,57 +332,104 @@ class Paths:
             or self._is_silent(now)
             or (not self.is_direct and not path.is_relayed and path.is_valid(now))
         ):
-            self._take(path, now)
-        elif source != self.active and self._peer.path_search.may_probe(now):
-            self.ping(now, source)
+            self._activate(path, now)
+        elif source != self.active:
+            self._probe(now, source)
         if not self.is_direct:
-            self._peer.path_search.start(now)
+            self.start_search(now)
 
-    def _note(self, place: AnyAddress) -> Path:
-        """What is known of it; it counts as the one used last."""
-        path = self.known.pop(place, None) or Path(place)
-        self.known[place] = path
+    def _touch(self, address: AnyAddress) -> Path:
+        """Return the path for `address`, creating it if necessary, and mark it as the most recently used."""
+        path = self.known.pop(address, None) or Path(address)
+        self.known[address] = path
         if len(self.known) > PATHS_MAX:
-            others = [each for each in self.known if each not in (self.active, place)]
+            others = [each for each in self.known if each not in (self.active, address)]
             del self.known[next((each for each in others if not self.known[each].is_proved), others[0])]
         return path
 
-    # Which is active.
+    # Choosing the active path.
 
     def _consider(self, path: Path, now: float) -> None:
-        """Let a validated path take over, if there is a reason."""
+        """Switch to a validated path if the active one is silent, unvalidated or clearly worse."""
         active = self.known.get(self.active) if self.active is not None else None
+        was_just_left = path.place == self._previous and now - self.active_since < NO_WAY_BACK_S
         if (
             active is None
             or self._is_silent(now)
             or (self._unproved is not None and not path.is_relayed)
-            or (self._is_better(path, active) and not self._was_left(path, now))
+            or (_is_better(path, active) and not was_just_left)
         ):
-            self._take(path, now)
+            self._activate(path, now)
             self.switches += 1
 
     def _is_silent(self, now: float) -> bool:
-        """Whether the active path has brought nothing for long, or nothing that shows that the peer hears us."""
+        """Return whether the active path has delivered nothing, or has been in doubt, for too long."""
         since = min(self._active_heard_at, self._doubted_since)
-        return now - since >= self._peer.context.timings.path_silence_s
+        return now - since >= self._context.timings.path_silence_s
 
-    def _is_better(self, path: Path, active: Path) -> bool:
-        if path.is_relayed != active.is_relayed:
-            return active.is_relayed
-        ours, theirs = path.round_trip.smoothed_s, active.round_trip.smoothed_s
-        return ours is not None and theirs is not None and ours < theirs / 2 - 0.005
-
-    def _was_left(self, path: Path, now: float) -> bool:
-        return path.place == self._left and now - self.active_since < NO_WAY_BACK_S
-
-    def _take(self, path: Path, now: float) -> None:
+    def _activate(self, path: Path, now: float) -> None:
         if path.place != self.active:
-            self._left, self.active_since = self.active, now
+            self._previous, self.active_since = self.active, now
             self.active = path.place
-            self._answers = RoundTripTime()
-            self._peer.path_changed()
+            self._reply_time = RoundTripTime()
+            self._on_switch()
         self._active_heard_at = now
         self._unproved = None if path.is_relayed or path.is_proved else path
         self._unanswered_since = self._doubted_since = self._suspect_at = INFINITE
         self._assured_until = -INFINITE
-        self._peer.path_search.path_taken(now, is_relayed=path.is_relayed)
+        if not path.is_relayed:
+            self._probe_rounds.clear()
+            self.deadline = INFINITE
+        elif not self._probe_rounds:
+            self._search_later(now)
+
+    # Searching for paths.
+
+    def start_search(self, now: float) -> None:
+        """Probe all candidate addresses several times within the next second."""
+        self._probe_rounds = [now + delay for delay in PROBE_ROUNDS_S]
+        self.deadline = now
+        self._wake_at(now)
+
+    def _search_later(self, now: float) -> None:
+        self.deadline = now + SEARCH_AGAIN_S * (1 + self._context.jitter() / 4)
+        self._wake_at(self.deadline)
+
+    def tick(self, now: float) -> None:
+        """Send the next round of probes if it is due."""
+        if now < self.deadline:
+            return
+        if self._channels.sending is None:
+            self._probe_rounds.clear()
+        elif self._probe_rounds:
+            self._probe_candidates(now)
+            self._probe_rounds = [at for at in self._probe_rounds if at > now]
+        elif not self.is_direct:
+            self.start_search(now)
+        self.deadline = min(self._probe_rounds, default=INFINITE)
+        if self.deadline == INFINITE and isinstance(self.active, RelayedAddress):
+            self._search_later(now)
+
+    def _probe_candidates(self, now: float) -> None:
+        is_doubted = self._doubted_since != INFINITE
+        relays = self.relay_routes(now) if self.is_suspect(now) else []
+        targets: list[AnyAddress] = [*self.addresses.candidates(self._context.addresses), *relays]
+        if self.active is not None and is_doubted:
+            targets.insert(0, self.active)
+        for target in dict.fromkeys(targets):
+            if target != self.active or is_doubted:
+                self._probe(now, target)
+
+    def _probe(self, now: float, address: AnyAddress | None = None) -> None:
+        """Send a PING if the rate limit for probes allows it."""
+        self._probe_limit = self._probe_limit or TokenBucket(PROBES_PER_S, PROBES_BURST, now)
+        if self._probe_limit.take(now):
+            self.ping(now, address)
+
+
+def _is_better(path: Path, active: Path) -> bool:
+    """A direct path beats a relayed one. Otherwise, the round-trip time must be clearly less than half."""
+    if path.is_relayed != active.is_relayed:
+        return active.is_relayed
+    new_s, active_s = path.round_trip.smoothed_s, active.round_trip.smoothed_s
+    return new_s is not None and active_s is not None and new_s < active_s / 2 - 0.005

@@ -1,44 +1,44 @@
-"""One other member, a guest, or the member that a newcomer turned to: takes its frames, and sends it messages."""
+"""The connection to one member, guest or contact: sends messages to it and dispatches the frames that it sends."""
 
 from __future__ import annotations
 
 from collections import deque
+from functools import partial
 
+from failover.encoding.codec import UnknownKind
 from failover.errors import MalformedBytes
 from failover.ids import MemberId
-from failover.net import frames
-from failover.net.addresses import Address, AnyAddress, RelayedAddress
+from failover.net import frames, message_log
+from failover.net.addresses import Address, AnyAddress, RelayedAddress, is_in_anothers_name
 from failover.net.crypto.channel import Channel
 from failover.net.crypto.copy_detection import Run
-from failover.net.crypto.handshake import InitiationPayload
+from failover.net.crypto.handshake import InitiationPayload, ResponsePayload
 from failover.net.crypto.handshake_replay import HandshakeReplayFilter
-from failover.net.datagram import HEADER_SIZE, TAG_SIZE
 from failover.net.peer.channels import Channels
-from failover.net.peer.context import NetContext, PeerRole
-from failover.net.peer.incoming_messages import IncomingMessages
+from failover.net.peer.context import INBOX_MAX, NetContext, PeerRole
 from failover.net.peer.initiator import HandshakeInitiator
-from failover.net.peer.path_search import PathSearch
-from failover.net.peer.paths import Paths
-from failover.net.peer.peer_addresses import PeerAddresses
+from failover.net.peer.paths import Paths, PeerAddresses
+from failover.net.rate_limit import TokenBucket
 from failover.net.transfers.congestion import RoundTripTime
-from failover.net.transfers.protocol import BATCH_SIZE_MAX, SnapshotSource
+from failover.net.transfers.protocol import BATCH_SIZE_MAX, SnapshotSink, SnapshotSource
 from failover.net.transfers.receiver import Receiver
 from failover.net.transfers.sender import Sender
 
 QUEUE_MAX = 16
-"""Small messages that wait for a channel; the newest are kept."""
+"""How many small messages may wait for a channel. The oldest are dropped first."""
 RECENT_ROUND_TRIPS = 4
 """Keepalives take about half a minute to collect this many samples."""
+ADDRESS_REPORTS_PER_S, ADDRESS_REPORTS_BURST = 1 / 30, 4.0
+"""How often a peer may report a new public address for this member. All other peers then probe that address."""
 INFINITE = float("inf")
 
-
-_TALK = (PeerRole.MEMBER, PeerRole.DEPARTED)
-_KIN = (PeerRole.MEMBER, PeerRole.FORMER)
-_ONCE = (frames.Ping, frames.Relay)
+# Looking up an enum member through its class is slow in Python 3.11, and these are needed for every datagram.
+_MEMBER, _GUEST = PeerRole.MEMBER, PeerRole.GUEST
+_ONCE_PER_DATAGRAM = (frames.Ping, frames.Relay)
 
 
 class Peer:
-    """See the module's docstring. All times are seconds of the clock that `now` comes from."""
+    """Combines the channels, paths, handshakes and transfers of one peer, and keeps the connection alive."""
 
     def __init__(
         self, context: NetContext, member: MemberId, role: PeerRole, known_addresses: tuple[Address, ...]
@@ -47,28 +47,36 @@ class Peer:
         self.member = member
         self.role = role
         self.is_foreign = False
-        """Whether it is in another generation than we are: only JOIN is read from it, whatever its role."""
-        self.addresses = PeerAddresses(self, known_addresses)
-        self.messages = IncomingMessages(self)
-        self.paths = Paths(self)
-        self.path_search = PathSearch(self)
+        """Whether the peer is in another generation. If so, only JOIN frames are accepted, whatever its role."""
         self.name = ""
         self.replay_filter = HandshakeReplayFilter(context.copy_detector.of(member))
         self.asked_at = INFINITE
-        """When it last asked to join, a guest."""
+        """When a guest last asked to join."""
         self.invites: set[bytes] = set()
-        """Those of which it has the secret, a guest."""
-        self.channels = Channels(self, context)
+        """The invites whose secret a guest has proved that it holds."""
         self.last_heard: float | None = None
         self.deadline = INFINITE
+        """When `tick` is due. Only `_wake_at` and `_reset_deadline` assign it, because the context caches it."""
         self.round_trip = RoundTripTime()
         self.recent_round_trips_s: deque[float] = deque(maxlen=RECENT_ROUND_TRIPS)
-        self.initiator = HandshakeInitiator(self)
         self._queue: deque[bytes] = deque(maxlen=QUEUE_MAX)
-        self._unanswered_since = INFINITE
-        self._probe_at = INFINITE
+        self._unanswered_since = self._probe_at = self._keepalive_at = INFINITE
         self._probe_every_s = context.timings.probe_s
-        self._keepalive_at = INFINITE
+        self._address_reports: TokenBucket | None = None
+        self.addresses = PeerAddresses(known_addresses)
+        self.channels = Channels(context, member, on_data=self._on_data)
+        self.paths = Paths(
+            context,
+            member,
+            self.channels,
+            self.addresses,
+            relay_routes=partial(context.relayer.routes_to, self),
+            on_switch=self._on_path_switch,
+            wake_at=self._wake_at,
+        )
+        self.initiator = HandshakeInitiator(
+            context, member, self.paths, accept=self._accept_response, on_channel=self.adopt, wake_at=self._wake_at
+        )
         self.sender = Sender(
             emit=self.emit,
             snapshot_done=lambda done: context.snapshots_done.append((member, done)),
@@ -76,20 +84,36 @@ class Peer:
         )
         self.receiver = Receiver(
             emit=self.emit,
-            open_sink=self.messages.open_sink,
-            batch_received=self.messages.received,
+            open_sink=self._open_sink,
+            batch_received=self._on_message,
             snapshot_received=lambda header, result: context.snapshot_inbox.append((member, header, result)),
             budget=context.budget,
             unfinished=context.unfinished,
             counters=context.counters,
         )
 
+    @property
+    def is_connected(self) -> bool:
+        """Whether there is a channel and the peer is still responsive on it."""
+        is_unresponsive = self.initiator.is_retrying and self._unanswered_since != INFINITE
+        return self.channels.sending is not None and not is_unresponsive
+
+    @property
+    def is_direct(self) -> bool:
+        """Whether the peer is reached without a relay."""
+        return self.paths.is_direct
+
+    @property
+    def _exchanges_messages(self) -> bool:
+        """Whether messages travel in MESSAGE frames. If not, they travel in JOIN frames."""
+        return self.role in (PeerRole.MEMBER, PeerRole.DEPARTED) and not self.is_foreign
+
     # Sending.
 
-    def emit(self, content: bytes, now: float, *, matters: bool = False, is_relaying: bool = False) -> bool:
-        """Seal and send the frames of one datagram; False if there is no channel or no place to send it to.
+    def emit(self, content: bytes, now: float, *, is_critical: bool = False, is_relaying: bool = False) -> bool:
+        """Encrypt frames and send them as one datagram. Return False if there is no channel or no path.
 
-        What `matters` goes over two paths while the active one is suspect.
+        A critical datagram is sent over two paths while the active one is suspect.
         """
         channel, paths = self.channels.sending, self.paths
         if channel is None or paths.active is None:
@@ -99,133 +123,172 @@ class Peer:
             channel = self.channels.sending
             if channel is None:
                 return False
-        paths.send(channel.seal(content), now, matters=matters, is_relaying=is_relaying)
+        paths.send(channel.seal(content), now, is_critical, is_relaying)
         if self._unanswered_since == INFINITE:
-            self._expect_answer(now)
+            self._expect_reply(now)
         return True
 
-    def _expect_answer(self, now: float) -> None:
-        """If nothing comes back: first a PING, then another handshake. Not to guests: they come to us."""
-        if self._unanswered_since == INFINITE and self.role is not PeerRole.GUEST:
+    def _expect_reply(self, now: float) -> None:
+        """Schedule a PING, and later a new handshake, in case nothing arrives. Guests reconnect by themselves."""
+        if self._unanswered_since == INFINITE and self.role is not _GUEST:
             self._unanswered_since = now
             self._probe_at = now + self._probe_every_s
-            self.deadline = min(self.deadline, self._probe_at)
+            self._wake_at(self._probe_at)
 
     def send_encoded(self, encoded: bytes, now: float) -> None:
-        """One message to a member: in a datagram, or as a batch; without a channel, it waits for one."""
+        """Send a message in one datagram or as a batch transfer. A small message waits if there is no channel."""
         if self.is_foreign:
             self.context.counters["send: to another generation"] += 1
             return
-        self.initiator.wanted(now)
+        self.initiator.wanted_at = now
         if self.channels.sending is None:
-            self._queue_encoded(encoded)
+            self._enqueue(encoded)
             self.initiator.start(now)
         elif len(encoded) <= frames.MESSAGE_SIZE_MAX:
-            if not self.emit(frames.message(encoded), now, matters=True):
-                self._queue_encoded(encoded)
+            if not self.emit(frames.message(encoded), now, is_critical=True):
+                self._enqueue(encoded)
                 self.initiator.start(now)
         elif len(encoded) <= BATCH_SIZE_MAX:
             self.sender.send_batch(encoded, now)
-            self.deadline = min(self.deadline, self.sender.deadline)
+            self._wake_at(self.sender.deadline)
         else:
             raise ValueError(f"a message of {len(encoded)} bytes; at most {BATCH_SIZE_MAX}")
 
-    def _queue_encoded(self, encoded: bytes) -> None:
+    def _enqueue(self, encoded: bytes) -> None:
         if len(encoded) > frames.MESSAGE_SIZE_MAX or len(self._queue) == QUEUE_MAX:
             self.context.counters["send: no channel"] += 1
         if len(encoded) <= frames.MESSAGE_SIZE_MAX:
             self._queue.append(encoded)
 
+    def _flush(self, now: float) -> None:
+        wrap = frames.message if self._exchanges_messages else frames.join
+        while self._queue:
+            if not self.emit(wrap(self._queue.popleft()), now):
+                self.context.counters["send: no channel"] += 1
+
     def send_join(self, encoded: bytes, now: float) -> None:
-        """One message on a guest's channel, in either direction; waits for the channel like any other."""
+        """Send a message between a guest and its contact, in either direction. It waits if there is no channel."""
         if len(encoded) > frames.MESSAGE_SIZE_MAX:
             raise ValueError(f"a join message of {len(encoded)} bytes; at most {frames.MESSAGE_SIZE_MAX}")
-        self.initiator.wanted(now)
+        self.initiator.wanted_at = now
         if not self.emit(frames.join(encoded), now):
-            self._queue_encoded(encoded)
+            self._enqueue(encoded)
             if self.role is not PeerRole.GUEST:
                 self.initiator.start(now)
 
+    def send_unreliable(self, frame: bytes, now: float) -> bool:
+        """Send an UNRELIABLE frame. If the peer is not connected, drop it, start connecting and return False."""
+        if self.is_connected and self.emit(frame, now):
+            return True
+        self.context.counters["lane: not connected"] += 1
+        self.initiator.wanted_at = now
+        if self.channels.sending is None:
+            self.initiator.start(now)
+        return False
+
     def send_snapshot(self, header: bytes, source: SnapshotSource, now: float) -> None:
-        """Begin a snapshot."""
+        """Start a snapshot transfer."""
         self.sender.send_snapshot(header, source, now)
-        self.deadline = min(self.deadline, self.sender.deadline)
+        self._wake_at(self.sender.deadline)
+
+    def advertise_addresses(self, now: float) -> None:
+        """Send this member's candidate addresses. Hole punching needs both sides to probe, so search as well."""
+        if self.is_foreign or self.role is PeerRole.FORMER:
+            return
+        self.emit(frames.candidate_addresses(self.context.candidates()), now, is_critical=True)
+        if not self.paths.is_direct or self.paths.is_suspect(now):
+            self.paths.start_search(now)
 
     def ping(self, now: float, channel: Channel | None = None) -> None:
-        """Measure the round trip, and see whether the peer is there."""
+        """Check that the peer is reachable, and measure the round-trip time."""
         self.paths.ping(now, channel=channel)
-        self._expect_answer(now)
+        self._expect_reply(now)
 
     # Receiving.
 
-    def data_received(self, channel: Channel, content: bytes, source: AnyAddress, now: float) -> None:
-        """The frames of a datagram that authenticated on `channel`."""
-        size = len(content) + HEADER_SIZE + TAG_SIZE
+    def _on_data(self, channel: Channel, datagram: bytes, source: AnyAddress, now: float) -> None:
+        """Authenticate a DATA datagram that is addressed to `channel`, and handle its frames."""
+        if type(source) is RelayedAddress and is_in_anothers_name(source, self.member):
+            self.context.counters["relay: in another's name"] += 1
+            return
+        if not self.channels.keep_receiving(channel, now):
+            self.context.counters["data: channel too old"] += 1
+            return
+        try:
+            content = channel.open_untrusted(datagram)
+        except MalformedBytes as error:
+            self.context.counters[str(error)] += 1
+            return
         self.last_heard = now
         self._unanswered_since = self._probe_at = INFINITE
         self._probe_every_s = self.context.timings.probe_s
-        if not channel.confirmed:
-            self.channels.confirm(channel)
-            self.adopt(channel, source, now, size=size, is_proved=source == channel.address)
+        if channel.confirmed:
+            self.paths.on_datagram(source, len(datagram), now)
         else:
-            self.paths.heard(source, size, now)
+            self.channels.confirm(channel)
+            if channel.claims is not None:
+                self._accept_claims(channel.claims)
+            self.adopt(channel, source, now, len(datagram), is_proved=source == channel.address)
+        # Nearly every datagram holds a single message from a member, so that case bypasses the frame parser.
+        body = frames.sole_message(content)
+        if body is not None and self.role is _MEMBER and not self.is_foreign:
+            self._on_message(body)
+        else:
+            self._on_frames(content, source, now)
+
+    def _on_frames(self, content: bytes, source: AnyAddress, now: float) -> None:
         try:
             found, unknown = frames.parse_untrusted(content)
         except MalformedBytes as error:
-            self.messages.unreadable("data: malformed frame", error)
+            self._report_unreadable("data: malformed frame", error)
             return
         if unknown is not None:
-            self.messages.unreadable("data: unknown frame", unknown)
+            self._report_unreadable("data: unknown frame", unknown)
         if len(found) > 1:
-            found = self._without_second_questions(found)
+            found = self._drop_repeated_requests(found)
         for frame in found:
-            self._take(frame, source, now)
+            self._on_frame(frame, source, now)
 
-    def _without_second_questions(self, found: list[frames.Frame]) -> list[frames.Frame]:
-        """One datagram full of what is answered, or passed on, would be worth a hundred of ours."""
+    def _drop_repeated_requests(self, found: list[frames.Frame]) -> list[frames.Frame]:
+        """Keep only the first PING and the first RELAY, so that one datagram cannot trigger a hundred."""
         kept: list[frames.Frame] = []
-        asked: set[type] = set()
+        seen: set[type] = set()
         for frame in found:
-            if type(frame) in _ONCE and type(frame) in asked:
+            if type(frame) in _ONCE_PER_DATAGRAM and type(frame) in seen:
                 self.context.counters["data: second question"] += 1
             else:
-                asked.add(type(frame))
+                seen.add(type(frame))
                 kept.append(frame)
         return kept
 
-    def _take(self, frame: frames.Frame, source: AnyAddress, now: float) -> None:
+    def _on_frame(self, frame: frames.Frame, source: AnyAddress, now: float) -> None:
         match frame:
-            case frames.Message(body) if self._talks:
-                self.messages.received(body)
-            case frames.Unreliable() if self.role is PeerRole.MEMBER and not self.is_foreign:
+            case frames.Message(body) if self._exchanges_messages:
+                self._on_message(body)
+            case frames.Unreliable() if self.role is _MEMBER and not self.is_foreign:
                 self.context.unreliable.received(self.member, frame)
             case frames.Ping(token):
-                self._answer_ping(token, source, now)
+                self.paths.on_ping(token, source, now)
             case frames.Pong():
-                self._pong_received(frame, source, now)
-            case frames.Join(body) if not self._talks:
-                self.messages.join_received(body)
+                self._on_pong(frame, source, now)
+            case frames.Join(body) if not self._exchanges_messages:
+                self._on_join(body, now)
             case _ if self.is_foreign:
                 self.context.counters["generation: frame not allowed"] += 1
             case _ if self.role is PeerRole.DEPARTED:
                 self.context.counters["departed: frame not allowed"] += 1
-            case _ if self.role is not PeerRole.MEMBER:
+            case _ if self.role is not _MEMBER:
                 self.context.counters["guest: frame not allowed"] += 1
             case frames.Relay():
-                self.context.relayer.received(self, frame, source, now)
+                self.context.relayer.on_relay(self, frame, source, now)
             case frames.RelayRefused():
-                self.context.relayer.refused(self.member, frame, now)
+                self.context.relayer.on_refused(self.member, frame, now)
             case frames.Addresses(candidates):
-                self.addresses.received(candidates, now)
+                self.paths.on_addresses(candidates, now)
             case _:
-                self._take_transfer(frame, now)
+                self._on_transfer_frame(frame, now)
 
-    @property
-    def _talks(self) -> bool:
-        """Whether messages pass; else JOIN does."""
-        return self.role in _TALK and not self.is_foreign
-
-    def _take_transfer(self, frame: frames.Frame, now: float) -> None:
+    def _on_transfer_frame(self, frame: frames.Frame, now: float) -> None:
         match frame:
             case frames.Chunk():
                 self.receiver.chunk(frame, now)
@@ -241,124 +304,189 @@ class Peer:
                 self.sender.ended(frame)
             case _:
                 self.context.counters["data: frame not allowed"] += 1
-        self.deadline = min(self.deadline, self.sender.deadline, self.receiver.deadline)
+        self._wake_at(min(self.sender.deadline, self.receiver.deadline))
 
-    # The paths.
+    def _on_message(self, body: bytes) -> None:
+        """Decode a member's message and put it in the inbox."""
+        context = self.context
+        try:
+            message = context.codec.decode_untrusted(body)
+        except UnknownKind as error:
+            self._report_unreadable("message: unknown kind", error)
+            return
+        except MalformedBytes as error:
+            self._report_unreadable("message: malformed", error)
+            return
+        if len(context.inbox) >= INBOX_MAX:
+            context.counters["message: inbox full"] += 1
+            return
+        message_log.received(self.member, message)
+        context.inbox.append((self.member, message))
 
-    def _answer_ping(self, token: int, source: AnyAddress, now: float) -> None:
-        """To where it came from, and nothing else there: no address is taken over by asking."""
-        if self.channels.sending is not None:
-            seen = None if isinstance(source, RelayedAddress) else source
-            datagram = self.channels.sending.seal(frames.pong(token, seen))
-            if self.paths.may_answer(source, len(datagram), now):
-                self.context.send(datagram, source, now)
-            self.paths.asked(source, now)
+    def _on_join(self, body: bytes, now: float) -> None:
+        """Decode a message from a JOIN frame and put it in the guest inbox."""
+        context = self.context
+        try:
+            message = context.codec.decode_untrusted(body)
+        except MalformedBytes as error:
+            self._report_unreadable("guest: malformed", error)
+            return
+        if type(message) not in context.guest_kinds or len(context.guest_inbox) >= INBOX_MAX:
+            context.counters["guest: message not allowed"] += 1
+            return
+        self.asked_at = now
+        message_log.received(self.member, message)
+        context.guest_inbox.append((self.member, message))
 
-    def _pong_received(self, frame: frames.Pong, source: AnyAddress, now: float) -> None:
+    def _open_sink(self, header: bytes, size: int) -> tuple[object, SnapshotSink] | None:
+        """Return the decoded header of a snapshot and the sink for its chunks, or None to refuse the snapshot."""
+        try:
+            message = self.context.codec.decode_untrusted(header)
+        except MalformedBytes as error:
+            self._report_unreadable("message: malformed", error)
+            return None
+        sink = self.context.open_sink(self.member, message, size)
+        return None if sink is None else (message, sink)
+
+    def _report_unreadable(self, reason: str, detail: object) -> None:
+        """Count and log input that is authentic but cannot be parsed."""
+        self.context.counters[reason] += 1
+        self.context.complaints.note(self.member, self.last_heard or 0.0, f"{reason}: {detail}")
+
+    # Paths.
+
+    def _on_pong(self, frame: frames.Pong, source: AnyAddress, now: float) -> None:
         if not isinstance(source, RelayedAddress) and self.paths.awaits(frame.token):
-            self.addresses.observed(frame.observed, now)
-        round_trip_s = self.paths.pong_received(frame, source, now)
+            self._record_observed(frame.observed, now)
+        round_trip_s = self.paths.on_pong(frame, source, now)
         if round_trip_s is not None:
             self.round_trip.sample(round_trip_s)
             self.recent_round_trips_s.append(round_trip_s)
             self.sender.round_trip.sample(round_trip_s)
 
-    def path_changed(self) -> None:
-        """Another path is the active one: what was measured says nothing of it."""
+    def _record_observed(self, address: Address | None, now: float) -> None:
+        """Record the address at which the peer claims to see this member."""
+        context = self.context
+        if address is None or self.role not in (PeerRole.MEMBER, PeerRole.CONTACT):
+            return
+        if address == context.observed.get(self.member):
+            return
+        if self._address_reports is None:
+            self._address_reports = TokenBucket(ADDRESS_REPORTS_PER_S, ADDRESS_REPORTS_BURST, now)
+        if not self._address_reports.take(now):
+            context.counters["pong: sees us elsewhere too often"] += 1
+            return
+        is_new = address not in context.observed.values() and address not in context.addresses
+        context.observed[self.member] = address
+        if is_new:
+            context.on_new_address(now)
+
+    def _on_path_switch(self) -> None:
+        """Discard the measurements of the previous path."""
         self.round_trip = RoundTripTime()
         self.recent_round_trips_s.clear()
         self.sender.controller.moved()
 
-    # Channels.
+    # Handshakes.
 
-    def claims_proved(self, claims: InitiationPayload) -> None:
-        """What the peer said in its initiation is its own word: it holds the keys."""
+    def detect_rollback(self, payload: InitiationPayload | ResponsePayload) -> bool:
+        """Return whether a handshake shows that the peer's storage was rolled back or copied, and record it."""
+        if not self.replay_filter.is_rolled_back(payload.run, payload.previous_incarnation):
+            return False
+        if self.role is PeerRole.MEMBER:  # Guests can generate any number of keys, so the set would be unbounded.
+            self.context.rolled_back.add(self.member)
+        self.context.counters["handshake: storage rolled back or copied"] += 1
+        return True
+
+    def _accept_response(self, payload: ResponsePayload, source: AnyAddress, now: float) -> bool:
+        """Apply an authentic RESPONSE, or return False if it comes from an outdated process of the peer."""
+        if payload.incarnation < self.replay_filter.incarnation or self.detect_rollback(payload):
+            return False
+        self._record_run(payload.run)
+        if not isinstance(source, RelayedAddress):
+            self._record_observed(payload.observed, now)
+        return True
+
+    def _accept_claims(self, claims: InitiationPayload) -> None:
+        """Apply the payload of the peer's initiation, now that the peer has proved that it holds the keys."""
         self.invites.add(claims.invite_id)
-        self.run_proved(claims.run, claims.attempt)
+        self._record_run(claims.run, claims.attempt)
         self.name = claims.name
         if self.role is PeerRole.MEMBER:
             self.addresses.claimed = claims.addresses
 
-    def run_proved(self, run: Run, attempt: int = 0) -> None:
-        """It has shown that it is this run, or a later one."""
+    def _record_run(self, run: Run, attempt: int = 0) -> None:
         self.replay_filter.proved(run, attempt)
         if self.role is PeerRole.MEMBER:
             self.context.copy_detector.proved(self.member, run)
 
     def add_provisional(self, channel: Channel) -> None:
-        """A responder's channel: receives, and waits for its first valid DATA."""
+        """Add a channel that the peer initiated. It only receives until its first valid DATA confirms it."""
         self.channels.add_provisional(channel)
-        self._set_deadline()
+        self._reset_deadline()
 
-    def adopt(self, channel: Channel, source: AnyAddress, now: float, *, size: int, is_proved: bool) -> None:
-        """A channel on which the peer has shown that it holds the keys, or will as soon as it hears from us.
+    def adopt(self, channel: Channel, source: AnyAddress, now: float, size: int, is_proved: bool) -> None:
+        """Start using the channel of a completed handshake.
 
-        It did so with a datagram of `size` bytes from `source`; `is_proved` if the handshake's other datagram went
-        there.
+        The last datagram of the handshake had `size` bytes and came from `source`. `is_proved` is true if the
+        preceding one was sent to that address, which validates it.
         """
         is_new_process = self.channels.adopt(channel, now)
-        self._look_at_generation(channel)
-        if is_new_process:
-            self.sender.reset()
-            self.receiver.reset()
-        self.paths.channel_made(source, now, size=size, is_new_process=is_new_process, is_proved=is_proved)
+        has_generation = self.role in (PeerRole.MEMBER, PeerRole.FORMER)
+        self.is_foreign = has_generation and channel.generation != self.context.generation
+        if self.is_foreign:
+            self._queue.clear()  # These messages were meant for a member of our generation.
+        if self.is_foreign or is_new_process:
+            self._reset_transfers()
+        self.paths.on_handshake(source, now, size=size, is_new_process=is_new_process, is_proved=is_proved)
         self.last_heard = now
         self._unanswered_since = self._probe_at = INFINITE
         self.initiator.cancel()
         self._keepalive_at = self._next_keepalive(now)
-        self._probe_every_s = self.context.timings.handshake_retry_s * 2  # the PING may be lost, and must not be
-        # On this very channel, whichever sends otherwise: it tells the responder that the handshake is complete.
+        # This PING confirms the handshake to the responder, so it must use the new channel and be retried quickly.
+        self._probe_every_s = self.context.timings.handshake_retry_s * 2
         self.ping(now, channel=channel)
         if is_new_process and self.role is PeerRole.MEMBER:
             self.context.restarted.append(self.member)
-            self.addresses.tell(now)
+            self.advertise_addresses(now)
         self._flush(now)
-        self._set_deadline()
+        self._reset_deadline()
 
-    def _look_at_generation(self, channel: Channel) -> None:
-        """What waited for a member of our generation is not for one of another."""
-        self.is_foreign = self.role in _KIN and channel.generation != self.context.generation
-        if self.is_foreign:
-            self._queue.clear()
-            self.sender.reset()
-            self.receiver.reset()
+    # Membership changes.
 
     def leave_generation(self) -> None:
-        """We are of another generation now: what was under way ends, and so do the channels."""
+        """Drop all channels and pending messages, because this member has moved to another generation."""
         self.close()
         self.is_foreign = False
         self._queue.clear()
         self._unanswered_since = self._probe_at = INFINITE
-        self._set_deadline()
-
-    def _flush(self, now: float) -> None:
-        wrap = frames.message if self._talks else frames.join
-        while self._queue:
-            if not self.emit(wrap(self._queue.popleft()), now):
-                self.context.counters["send: no channel"] += 1
+        self._reset_deadline()
 
     def set_role(self, role: PeerRole) -> None:
-        """It has departed, or is a member after all: what was under way ends, the channel stays."""
+        """Change the role. This aborts handshakes and transfers, but keeps the channels."""
         if role is not self.role:
             self.role, self.addresses.claimed = role, ()
             self.initiator.cancel()
-            self.sender.reset()
-            self.receiver.reset()
+            self._reset_transfers()
             self.context.unreliable.forget(self.member)
             self.context.observed.pop(self.member, None)
-            self._set_deadline()
+            self._reset_deadline()
 
     def close(self) -> None:
-        """Forget everything at once: the peer is no member any more, or we stop."""
+        """Drop all channels, handshakes and transfers. Call this whenever a peer is discarded."""
         self.channels.close()
         self.initiator.cancel()
+        self._reset_transfers()
+        self.context.deadline = None
+
+    def _reset_transfers(self) -> None:
         self.sender.reset()
         self.receiver.reset()
 
-    # Time.
+    # Timers.
 
     def tick(self, now: float) -> None:
-        """Whatever is due; sets the next `deadline`."""
+        """Run the timers that are due, and compute the next `deadline`."""
         self.channels.expire(now)
         if now >= self._handshake_due():
             self.initiator.start(now)
@@ -368,14 +496,19 @@ class Peer:
         if now >= self._keepalive_at and self.role is PeerRole.MEMBER:
             self._keepalive_at = self._next_keepalive(now)
             self.ping(now)
-        self.path_search.tick(now)
+        self.paths.tick(now)
         self.initiator.tick(now)
         self.sender.tick(now)
         self.receiver.tick(now)
-        self._set_deadline()
+        self._reset_deadline()
+
+    @property
+    def idle_at(self) -> float:
+        """When a guest that has stopped asking to join times out."""
+        return self.asked_at + self.context.timings.guest_idle_s if self.role is PeerRole.GUEST else INFINITE
 
     def _handshake_due(self) -> float:
-        """The peer has been silent, or the channel is old. Guests and departed come to us, never we to them."""
+        """Return when silence or the channel's age calls for a handshake. Guests and departed peers initiate."""
         if self.role in (PeerRole.GUEST, PeerRole.DEPARTED) or self.initiator.is_running:
             return INFINITE
         return min(self._unanswered_since + self.context.timings.silence_s, self.channels.rekey_at())
@@ -383,7 +516,12 @@ class Peer:
     def _next_keepalive(self, now: float) -> float:
         return now + self.context.timings.keepalive_s * (1 - self.context.jitter() / 4)
 
-    def _set_deadline(self) -> None:
+    def _wake_at(self, at: float) -> None:
+        if at < self.deadline:
+            self.deadline = at
+            self.context.deadline = None
+
+    def _reset_deadline(self) -> None:
         has_keepalive = self.role is PeerRole.MEMBER and self.channels.sending is not None
         self.deadline = min(
             self._handshake_due(),
@@ -391,19 +529,9 @@ class Peer:
             self._keepalive_at if has_keepalive else INFINITE,
             self.idle_at,
             self.channels.deadline,
-            self.path_search.deadline,
+            self.paths.deadline,
             self.initiator.deadline,
             self.sender.deadline,
             self.receiver.deadline,
         )
-
-    @property
-    def idle_at(self) -> float:
-        """When a guest has not asked to join for too long."""
-        return self.asked_at + self.context.timings.guest_idle_s if self.role is PeerRole.GUEST else INFINITE
-
-    @property
-    def is_connected(self) -> bool:
-        """Whether a channel is there and the peer has not gone silent on it."""
-        is_silent = self.initiator.is_retrying and self._unanswered_since != INFINITE
-        return self.channels.sending is not None and not is_silent
+        self.context.deadline = None

@@ -1,108 +1,124 @@
-"""Passes on datagrams between members that do not reach each other: one hop, for current members, within a rate.
+"""Relays datagrams between members that cannot reach each other: one hop, current members only, rate limited.
 
-The channel is between the two ends; the member in between sees who they are and how much they send.
+The channel is encrypted end to end. The relay learns only which members communicate and how much they send.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from collections import Counter
+from collections.abc import Callable, Iterable
+from typing import Protocol
 
 from failover.ids import MemberId
 from failover.net import frames
 from failover.net.addresses import AnyAddress, RelayedAddress, short_id
 from failover.net.datagram import DATAGRAM_SIZE_MAX
 from failover.net.rate_limit import TokenBucket
-
-if TYPE_CHECKING:
-    from failover.net.peer.context import NetContext
-    from failover.net.peer.peer import Peer
+from failover.net.transfers.congestion import RoundTripTime
 
 RELAYS_MAX = 2
-"""Common members through which one peer is tried."""
+"""The number of relays through which one peer is tried."""
 REFUSED_S = 2.0
-"""A member that could not pass on to a peer is not asked again for this long."""
+"""A relay that could not reach a peer is not used for that peer again for this long."""
 REFUSALS_MAX = 256
 BYTES_PER_S, BURST_BYTES = 512 * 1024.0, 256 * 1024.0
-"""What is passed on for one member, per second and at once."""
+"""The rate limit on the traffic that this member forwards for one sender."""
 OVERHEAD_SIZE = 76
-"""Of each datagram that is passed on: the frame and its datagram, and what the system puts around it."""
+"""The bytes that forwarding adds to a datagram: the RELAY frame and the DATA, UDP and IP headers."""
+
+
+class Hop(Protocol):
+    """The link to a member over which relayed datagrams can travel."""
+
+    member: MemberId
+    round_trip: RoundTripTime
+
+    @property
+    def is_direct(self) -> bool:
+        """Whether the link works without a relay of its own."""
+
+    @property
+    def is_connected(self) -> bool:
+        """Whether the member is responsive."""
+
+    def emit(self, content: bytes, now: float, *, is_critical: bool = False, is_relaying: bool = False) -> bool:
+        """Send frames over the link."""
 
 
 class Relayer:
-    """One per `Peers`; both what this member asks of others, and what it does for them."""
+    """Sends this member's datagrams through relays, and acts as a relay for the other members."""
 
-    def __init__(self, context: NetContext) -> None:
-        self._context = context
-        self._members: dict[bytes, Peer] = {}
+    def __init__(self, counters: Counter[str], on_relayed: Callable[[bytes, AnyAddress, float], None]) -> None:
+        self._counters = counters
+        self._on_relayed = on_relayed
+        self._members: dict[bytes, Hop] = {}
         self._refused: dict[RelayedAddress, float] = {}
-        """Until when."""
+        """The time until which each refused route is avoided."""
         self._buckets: dict[MemberId, TokenBucket] = {}
         self.passed_on = 0
-        """Datagrams."""
+        """The number of datagrams forwarded for other members."""
 
-    def set_members(self, peers: Iterable[Peer]) -> None:
-        """The current members: for nobody else is anything passed on."""
-        self._members = {short_id(peer.member): peer for peer in peers}
+    def set_members(self, hops: Iterable[Hop]) -> None:
+        """Set the current members. Nothing is relayed from or to any other peer."""
+        self._members = {short_id(hop.member): hop for hop in hops}
         self._buckets = {
             member: bucket for member, bucket in self._buckets.items() if short_id(member) in self._members
         }
 
-    # For this member.
+    # Using relays.
 
-    def ways_to(self, peer: Peer, now: float) -> list[RelayedAddress]:
-        """Through whom the peer may be reached, the nearest first."""
-        wanted = short_id(peer.member)
-        if self._members.get(wanted) is not peer:
+    def routes_to(self, target: Hop, now: float) -> list[RelayedAddress]:
+        """Return the relayed routes to `target`, ordered by the round-trip time to the relay."""
+        wanted = short_id(target.member)
+        if self._members.get(wanted) is not target:
             return []
-        ways = [
+        routes = [
             (other.round_trip.smoothed_s or 1.0, RelayedAddress(other.member, wanted))
             for other in self._members.values()
-            if other is not peer and other.paths.is_direct and other.is_connected
+            if other is not target and other.is_direct and other.is_connected
         ]
-        return [way for _, way in sorted(ways) if self._refused.get(way, now) <= now][:RELAYS_MAX]
+        return [route for _, route in sorted(routes) if self._refused.get(route, now) <= now][:RELAYS_MAX]
 
-    def send(self, datagram: bytes, place: RelayedAddress, now: float) -> None:
-        """Have a common member pass on a datagram."""
+    def send(self, datagram: bytes, route: RelayedAddress, now: float) -> None:
+        """Ask the relay in `route` to forward a datagram."""
         assert len(datagram) <= DATAGRAM_SIZE_MAX
-        relay = self._members.get(short_id(place.relay))
-        if relay is None or not relay.paths.is_direct:
-            self._context.counters["relay: out of reach"] += 1
+        relay = self._members.get(short_id(route.relay))
+        if relay is None or not relay.is_direct:
+            self._counters["relay: out of reach"] += 1
             return
-        relay.emit(frames.relay(frames.PASS_ON, place.member, datagram), now, matters=True, is_relaying=True)
+        relay.emit(frames.relay(frames.PASS_ON, route.member, datagram), now, is_critical=True, is_relaying=True)
 
-    def refused(self, relay: MemberId, frame: frames.RelayRefused, now: float) -> None:
-        """That member does not reach the other one either."""
-        self._refused = {way: until for way, until in self._refused.items() if until > now}
+    def on_refused(self, relay: MemberId, frame: frames.RelayRefused, now: float) -> None:
+        """Avoid a route for a while, because its relay cannot reach the target either."""
+        self._refused = {route: until for route, until in self._refused.items() if until > now}
         if len(self._refused) < REFUSALS_MAX:
             self._refused[RelayedAddress(relay, frame.member)] = now + REFUSED_S
 
-    # For others.
+    # Acting as a relay.
 
-    def received(self, sender: Peer, frame: frames.Relay, source: AnyAddress, now: float) -> None:
-        """A RELAY of that peer, in a datagram that came from `source`."""
-        counters = self._context.counters
+    def on_relay(self, sender: Hop, frame: frames.Relay, source: AnyAddress, now: float) -> None:
+        """Deliver or forward the datagram in a RELAY frame that arrived from `source`."""
         if isinstance(source, RelayedAddress):
-            counters["relay: second hop"] += 1
+            self._counters["relay: second hop"] += 1
         elif short_id(sender.member) not in self._members:
-            counters["relay: not for a member"] += 1
+            self._counters["relay: not for a member"] += 1
         elif frame.direction == frames.PASSED_ON:
-            self._context.take_in(frame.datagram, RelayedAddress(sender.member, frame.member), now)
+            self._on_relayed(frame.datagram, RelayedAddress(sender.member, frame.member), now)
         else:
-            self._pass_on(sender, frame, now)
+            self._forward(sender, frame, now)
 
-    def _pass_on(self, sender: Peer, frame: frames.Relay, now: float) -> None:
+    def _forward(self, sender: Hop, frame: frames.Relay, now: float) -> None:
         bucket = self._buckets.get(sender.member)
         if bucket is None:
             bucket = self._buckets[sender.member] = TokenBucket(BYTES_PER_S, BURST_BYTES, now)
-        if not bucket.take(now, len(frame.datagram) + OVERHEAD_SIZE):  # a refusal is an answer too
-            self._context.counters["relay: over the rate"] += 1
+        if not bucket.take(now, len(frame.datagram) + OVERHEAD_SIZE):  # The limit also covers refusals.
+            self._counters["relay: over the rate"] += 1
             return
         target = self._members.get(frame.member)
-        if target is None or target is sender or not (target.paths.is_direct and target.is_connected):
-            self._context.counters["relay: cannot pass on"] += 1
+        if target is None or target is sender or not (target.is_direct and target.is_connected):
+            self._counters["relay: cannot pass on"] += 1
             sender.emit(frames.relay_refused(frame.member), now)
             return
         self.passed_on += 1
         content = frames.relay(frames.PASSED_ON, short_id(sender.member), frame.datagram)
-        target.emit(content, now, matters=True, is_relaying=True)
+        target.emit(content, now, is_critical=True, is_relaying=True)

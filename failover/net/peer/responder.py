@@ -24,7 +24,6 @@ from failover.net.crypto.copy_detection import NO_RUN, Run
 from failover.net.crypto.handshake_limits import HandshakeLimits, Load, network_of
 from failover.net.datagram import VERSION
 from failover.net.peer.context import NetContext, PeerRole
-from failover.net.peer.initiator import notes_rolled_back
 from failover.net.peer.peer import Peer
 from failover.net.secrets import Secrets
 
@@ -173,7 +172,7 @@ class HandshakeResponder:
         """Answer it, or say why not: whether it is new, and of the run that should be there."""
         claims, replay_filter = question.claims, peer.replay_filter
         if replay_filter.is_to_be_told(claims.run, claims.previous_incarnation, claims.attempt):
-            notes_rolled_back(peer, claims)
+            peer.detect_rollback(claims)
             replay_filter.accepted(claims.incarnation, claims.attempt)
             self._tell_of_later_run(peer, question, now)
             return "stale incarnation"

@@ -9,15 +9,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
 
 from failover.ids import MemberId
 from failover.net.datagram import HEADER_SIZE, TAG_SIZE
 from failover.net.frames import Unreliable
 from failover.net.rate_limit import TokenBucket
-
-if TYPE_CHECKING:
-    from failover.net.peer.peer import Peer
 
 OVERHEAD_SIZE = HEADER_SIZE + TAG_SIZE + 28
 """Bytes of a datagram beside its frame: those of DATA, of UDP and of IPv4."""
@@ -59,22 +55,19 @@ class UnreliableRate:
         """It is no member any more."""
         self._buckets.pop(member, None)
 
-    def send(self, peers: Sequence[Peer], frame: bytes, now: float) -> None:
-        """Send a frame to each of these, as far as the rate allows; what does not leave now is lost."""
-        size = len(frame) + OVERHEAD_SIZE
-        # Otherwise the first would always be served where there is not enough for all.
-        self._turn = turn = (self._turn + 1) % len(peers) if peers else 0
-        for peer in (*peers[turn:], *peers[:turn]):
-            bucket = self._buckets.get(peer.member)
+    def send(
+        self, members: Sequence[MemberId], frame_size: int, now: float, emit: Callable[[MemberId], bool]
+    ) -> None:
+        """Call `emit` for each member that the rate limits allow, and charge for the frame if it returns True."""
+        size = frame_size + OVERHEAD_SIZE
+        # Rotate the order, so that the shared limit does not always starve the same members.
+        self._turn = turn = (self._turn + 1) % len(members) if members else 0
+        for member in (*members[turn:], *members[:turn]):
+            bucket = self._buckets.get(member)
             if bucket is None:
-                bucket = self._buckets[peer.member] = bucket_of(self._peer_rate)
+                bucket = self._buckets[member] = bucket_of(self._peer_rate)
             if not (bucket.has(now, size) and self._all.has(now, size)):
                 self._counters["lane: over the rate"] += 1
-            elif not peer.is_connected or not peer.emit(frame, now):
-                self._counters["lane: not connected"] += 1
-                peer.initiator.wanted(now)
-                if peer.channels.sending is None:
-                    peer.initiator.start(now)
-            else:
+            elif emit(member):
                 bucket.take(now, size)
                 self._all.take(now, size)

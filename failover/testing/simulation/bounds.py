@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from failover.net.peer.channels import CHANNELS_MAX, PROVISIONAL_MAX
-from failover.net.peer.incoming_messages import INBOX_MAX
+from failover.net.peer.context import INBOX_MAX
 from failover.node.hosting.host import WAITING_MAX
 from failover.node.hosting.membership_changes import CHANGES_MAX
 from failover.node.runtime.event_queue import EVENTS_MAX

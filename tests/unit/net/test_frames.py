@@ -107,3 +107,12 @@ def test_an_opening_and_a_whole_chunk_fit_into_one_datagram():
 def test_the_largest_unreliable_fits_into_one_datagram_with_room_for_fields_to_come():
     largest = frames.unreliable(frames.Way.MEMBER, bytes(16), 1, bytes(frames.UNRELIABLE_SIZE_MAX))
     assert len(largest) <= FRAMES_SIZE_MAX - 64
+
+
+@pytest.mark.parametrize("size", [0, 1, 255, 256, frames.MESSAGE_SIZE_MAX])
+def test_the_fast_path_accepts_exactly_one_complete_message(size):
+    body = bytes([frames.MESSAGE]) * size
+    data = frames.message(body)
+    assert frames.sole_message(data) == body
+    others = [frames.join(body), data + bytes([frames.PAD]), data + data, *(data[:n] for n in range(len(data)))]
+    assert [other for other in others if frames.sole_message(other) is not None] == []

@@ -110,10 +110,10 @@ def test_who_lies_about_how_others_look_does_not_have_them_tell_everybody_all_th
     def answer(token, source, now):
         network.send(peer.channels.sending.seal(frames.pong(token, next(lies))), mallory.address, alice.address)
 
-    peer._answer_ping = answer
-    told_to = others[1].peers._members[alice.member].addresses
-    news, original = [], told_to.received
-    told_to.received = lambda candidates, now: (news.append(candidates), original(candidates, now))
+    peer.paths.on_ping = answer
+    told_to = others[1].peers._members[alice.member].paths
+    news, original = [], told_to.on_addresses
+    told_to.on_addresses = lambda candidates, now: (news.append(candidates), original(candidates, now))
     for _ in range(55):
         peer.ping(network.now)  # is asked back
         network.run(1.1)
@@ -129,7 +129,7 @@ def test_who_departed_has_no_say_in_how_a_member_looks():
     talk(network, mallory, alice, bob, seconds=1)
     alice.peers.set_members({alice.member: (), bob.member: (bob.address,)}, {mallory.member: (mallory.address,)})
     peer = mallory.peers._members[alice.member]
-    peer._answer_ping = lambda token, source, now: peer.emit(frames.pong(token, VICTIM), now)
+    peer.paths.on_ping = lambda token, source, now: peer.emit(frames.pong(token, VICTIM), now)
     alice.peers._members[mallory.member].ping(network.now)
     network.run(0.1)
     assert VICTIM not in alice.peers._context.candidates()
@@ -205,7 +205,7 @@ def test_a_handshake_over_a_direct_path_moves_nothing_from_a_relayed_one_before_
     talk(network, alice, bob, carol, seconds=3)
     peer = alice.peers._members[bob.member]
     assert isinstance(peer.paths.active, RelayedAddress)
-    peer.paths.channel_made(VICTIM, network.now, size=1152, is_new_process=False, is_proved=False)
+    peer.paths.on_handshake(VICTIM, network.now, size=1152, is_new_process=False, is_proved=False)
     assert isinstance(peer.paths.active, RelayedAddress)
 
 
@@ -289,7 +289,7 @@ def test_a_peer_that_was_away_for_an_hour_is_watched_as_closely_as_before():
     network.cut.clear()
     bob.peers.send(alice.member, notice(1), network.now)
     network.run(0.05)
-    assert alice.peers._members[bob.member].paths._patience_s() < 5
+    assert alice.peers._members[bob.member].paths._reply_timeout_s() < 5
 
 
 def test_two_that_ask_each_other_over_a_very_long_way_come_to_rest():
@@ -327,7 +327,7 @@ def test_two_that_prefer_different_ways_settle_on_one():
     paths.ping(network.now, second(bob.address))
     network.run(0.5)
     path = paths.known[second(bob.address)]
-    paths._take(path, network.now)  # as if both had chosen at the same moment
+    paths._activate(path, network.now)  # as if both had chosen at the same moment
     talk(network, alice, bob, seconds=5)
     network.log.clear()
     switches = paths.switches + bob.peers._members[alice.member].paths.switches
@@ -343,5 +343,5 @@ def test_a_path_that_works_is_not_crowded_out_by_places_that_never_answer():
     paths = alice.peers._members[bob.member].paths
     spare = next(place for place in paths.known if isinstance(place, RelayedAddress))
     for number in range(20):
-        paths.heard(Address(f"198.51.{number}.1", 4000), 100, network.now)
+        paths.on_datagram(Address(f"198.51.{number}.1", 4000), 100, network.now)
     assert spare in paths.known and len(paths.known) == 4

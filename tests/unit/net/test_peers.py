@@ -339,3 +339,16 @@ def test_nothing_is_due_when_there_is_nobody():
     player = Network().player(1)
     assert player.peers.deadline == float("inf")
     player.peers.tick(1e9)
+
+
+def test_the_cached_deadline_follows_peers_that_connect_and_are_removed():
+    network = Network()
+    alice, bob = network.player(1), network.player(2)
+    meet(alice, bob)
+    assert alice.peers.deadline == float("inf")
+    alice.peers.connect(bob.member, network.now)
+    assert alice.peers.deadline < network.now + 1  # The handshake's retry.
+    network.run(5)
+    assert network.now < alice.peers.deadline < float("inf")  # The keepalive.
+    alice.peers.set_members({})
+    assert alice.peers.deadline == float("inf")

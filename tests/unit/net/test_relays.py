@@ -43,13 +43,13 @@ def test_the_relay_sees_neither_keys_nor_content():
     network, alice, bob, carol = two_homes(fickle=True)
     talk(network, alice, bob, carol, seconds=2)
     seen = []
-    original = carol.peers._context.relayer._pass_on
+    original = carol.peers._context.relayer._forward
 
     def spy(sender, frame, now):
         seen.append(frame.datagram)
         original(sender, frame, now)
 
-    carol.peers._context.relayer._pass_on = spy
+    carol.peers._context.relayer._forward = spy
     alice.peers.send(bob.member, append(1, 900), network.now)
     network.run(1)
     assert bob.received()[-1] == append(1, 900)
