@@ -11,12 +11,12 @@
     storage/           log, votes and snapshots on disk
     net/               encrypted datagrams between members
     state/             the replicated state: members, versions, answered requests, the game's own machine
-    node/              one running member: runtime/ (main loop, disk thread, clock), joining/, hosting/
+    node/              one running member, built around the Raft core
 
     machines/          a ready dictionary and a message queue
     testing/           your game on simulated computers; checkers
-    service/           a command on one of several machines; shared state over HTTP, a status page;
-                       sidecar/: a member beside a game in any language
+    service/           a command on one of several machines; shared state over HTTP, a status page
+    sidecar/           a member beside a game in any language
     cli/               the command line
 
 Each imports only what stands above it, `messages` and `settings` after `state`; the order is in
@@ -39,6 +39,7 @@ from failover.errors import (
     NotAdmitted,
     NotHost,
     OutcomeUnknown,
+    Overloaded,
     PortInUse,
     Refused,
     StorageCopied,
@@ -78,14 +79,15 @@ from failover.net.named_transport import NamedTransport
 from failover.net.peer.link_status import LinkStatus
 from failover.net.settings import Faults, FaultSettings, NetSettings
 from failover.net.sockets import Transport, UdpTransport
-from failover.node.generations import Loss
-from failover.node.hosting.host import Host, Request
+from failover.node.bootstrap.group import Group
+from failover.node.discovery.short_codes import listed_games, ticket_by_code
+from failover.node.hosting.host import Host
 from failover.node.hosting.server_runner import ServeHung, ServeReturned
-from failover.node.joining.group import Group
-from failover.node.joining.short_codes import listed_games, ticket_by_code
+from failover.node.hosting.watchdog_command import freeze_support
+from failover.node.recovery.generations import Loss
+from failover.node.requests.host_session import Request
+from failover.node.requests.unreliable import Unreliable
 from failover.node.runtime.surroundings import Surroundings
-from failover.node.runtime.unreliable_messages import Unreliable
-from failover.node.runtime.watchdog_command import freeze_support
 from failover.node.status import MemberStatus, Status
 from failover.raft.timing import Timing
 from failover.settings import Settings
@@ -142,6 +144,7 @@ __all__ = [
     "NotAdmitted",
     "NotHost",
     "OutcomeUnknown",
+    "Overloaded",
     "PortInUse",
     "QuorumLost",
     "QuorumRegained",

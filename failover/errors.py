@@ -6,6 +6,7 @@ FailoverError
 │   ├── BadAddress          not an address, or not one of this machine
 │   └── BadSettings         a value out of its range; says which and what would do
 ├── NotHost                 nobody hosts, or not this member (any more); nothing happened; ask again
+│   └── Overloaded          still the host, but too many commands wait for a quorum; nothing happened; retry
 ├── OutcomeUnknown          it may have happened or not; look at the state before trying again
 ├── Refused                 the host or its server function said no; nothing happened
 ├── LossNotAccepted         going on alone would lose what is known to be accepted; nothing happened
@@ -53,6 +54,11 @@ class BadSettings(UsageError):
 class NotHost(FailoverError):
     """Nothing happened. From `Member.request`: there was no host to ask within its timeout; ask again. From a
     `Host`: its tenure is over; the requester asks the next host by itself."""
+
+
+class Overloaded(NotHost):
+    """Nothing happened, because too many commands are waiting for a quorum (`Timing.uncommitted_bytes`). This
+    member is still the host, so `Host.propose` and `Host.commit` may be tried again shortly."""
 
 
 class OutcomeUnknown(FailoverError):

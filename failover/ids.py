@@ -1,10 +1,13 @@
-"""Names for the numbers and keys that are used in every package, so that one cannot be taken for another."""
+"""Distinct types for the ids and numbers that every package uses, and a decorator for value classes."""
 
 from __future__ import annotations
 
 import base64
+from dataclasses import dataclass
 from hashlib import blake2s
-from typing import NamedTuple, NewType
+from typing import NamedTuple, NewType, TypeVar, dataclass_transform
+
+_T = TypeVar("_T")
 
 MemberId = NewType("MemberId", bytes)
 """One running copy with one storage: the 32 raw bytes of its public key, drawn with the storage, never reused."""
@@ -31,6 +34,16 @@ SECRET_KEY_SIZE = 32
 
 NO_GENERATION = Generation(bytes(GENERATION_SIZE))
 """Of a newcomer that has yet to join."""
+
+
+@dataclass_transform(frozen_default=True)
+def immutable(cls: type[_T]) -> type[_T]:
+    """Make a hashable dataclass that only the type checker treats as frozen.
+
+    Use this for values that are created per message or per log entry. A real frozen dataclass sets each field
+    through `object.__setattr__`, which makes it about four times slower to create.
+    """
+    return dataclass(slots=True, unsafe_hash=True)(cls)
 
 
 class Epoch(NamedTuple):

@@ -21,15 +21,10 @@ from failover.messages import AskHandOver
 from failover.net.addresses import Address
 from failover.net.sockets import Transport
 from failover.net.tickets import Ticket
-from failover.node.generations import Loss
-from failover.node.hosting.host import Host
-from failover.node.hosting.server_runner import Serve
-from failover.node.joining import argument_checks as given
-from failover.node.joining import short_codes as codes
-from failover.node.joining.group import Group
-from failover.node.joining.group_contact import GroupLine
-from failover.node.joining.short_codes import CODE_S, INVITE_LONGER_S
-from failover.node.joining.startup import (
+from failover.node.bootstrap import argument_checks as given
+from failover.node.bootstrap.group import Group
+from failover.node.bootstrap.group_contact import GroupLine
+from failover.node.bootstrap.startup import (
     Start,
     check_stored,
     open_identity,
@@ -38,14 +33,19 @@ from failover.node.joining.startup import (
     reach_group,
     read_ticket,
 )
+from failover.node.components import Components
+from failover.node.discovery import short_codes as codes
+from failover.node.discovery.short_codes import CODE_S, INVITE_LONGER_S
+from failover.node.hosting.host import Host
+from failover.node.hosting.server_runner import Serve
 from failover.node.node import Node
-from failover.node.parts import Parts
+from failover.node.recovery.generations import Loss
+from failover.node.requests.unreliable import Unreliable
 from failover.node.runtime.event_queue import EventQueue, EventReader
 from failover.node.runtime.fitness import Fitness
 from failover.node.runtime.opened_transport import held_transport
 from failover.node.runtime.surroundings import Surroundings
 from failover.node.runtime.trio_tools import open_hidden_nursery, unbroken
-from failover.node.runtime.unreliable_messages import Unreliable
 from failover.node.status import Status, status_of
 from failover.settings import Settings
 from failover.state.cluster_info import Invite, open_invites
@@ -81,19 +81,18 @@ class Member(Generic[View]):
     @property
     def is_host(self) -> bool:
         """Whether this member is host at this very moment, by the caller's own look at the clock."""
-        tenure = self._parts.server.tenure
-        return tenure is not None and tenure.is_running()
+        session = self._parts.server.session
+        return session is not None and session.is_running()
 
     @property
     def epoch(self) -> Epoch | None:
         """The tenure that runs here, None if this member is not host."""
-        tenure = self._parts.server.tenure
-        return tenure.epoch if tenure is not None and tenure.is_running() else None
+        session = self._parts.server.session
+        return session.epoch if session is not None and session.is_running() else None
 
     def status(self) -> Status:
         """A frozen picture of this member and of what it knows of the others."""
-        with self._parts.loop.turns:
-            return status_of(self._parts, self.epoch)
+        return status_of(self._parts, self.epoch)
 
     # --- calls ---
 
@@ -163,7 +162,7 @@ class Member(Generic[View]):
             UsageError: the size, or nobody to send to.
             Closed: this member is closed.
         """
-        self._parts.lifetime.check_open()
+        self._parts.lifecycle.check_open()
         self._parts.unreliable.member_sends(body, to)
 
     def poll_unreliable(self) -> list[Unreliable]:
@@ -184,14 +183,14 @@ class Member(Generic[View]):
 
     def check_open(self) -> None:
         """Raise `Closed` if this member is closed or has stopped."""
-        self._parts.lifetime.check_open()
+        self._parts.lifecycle.check_open()
 
     async def read_barrier(self) -> None:
         """Return when `state` holds everything that was accepted before this call (a linearizable read).
 
         Waits as long as there is no host. Cancelling it does nothing.
         """
-        self._parts.lifetime.check_open()
+        self._parts.lifecycle.check_open()
         await self._parts.reads.barrier()
 
     async def invite(self, *, uses: int = 1, expires_s: float = 86_400.0) -> str:
@@ -227,7 +226,7 @@ class Member(Generic[View]):
         """
         title = codes.check(uses, valid_s, listed)
         ticket = await self.invite(uses=uses, expires_s=valid_s + INVITE_LONGER_S)
-        self._parts.lifetime.check_open()
+        self._parts.lifecycle.check_open()
         invite, replica = Ticket.parse(ticket).invite_id, self._parts.replica
         return self._parts.own_short_code.open(ticket, uses, valid_s, lambda: replica.knows_invite(invite), title)
 
@@ -240,7 +239,7 @@ class Member(Generic[View]):
             UsageError: the newest code was opened without `listed`, or closed, or there was none; or the title.
             Closed: this member is closed.
         """
-        self._parts.lifetime.check_open()
+        self._parts.lifecycle.check_open()
         self._parts.own_short_code.relist(title)
 
     def close_short_code(self) -> None:
@@ -258,7 +257,7 @@ class Member(Generic[View]):
             OutcomeUnknown: no host in time; ask again.
             UsageError: `invite_id` is not an `Invite.id`.
         """
-        self._parts.lifetime.check_open()
+        self._parts.lifecycle.check_open()
         given.check_invite_id(invite_id)
         await self._parts.requests.act(CloseInvite(invite_id))
 
@@ -301,17 +300,14 @@ class Member(Generic[View]):
         Raises:
             NotHost: there is no host at present, or nobody could take over; nothing happened.
         """
-        self._parts.lifetime.check_open()
-        core, loop = self._parts.core, self._parts.loop
-        if core.leader is None:
+        self._parts.lifecycle.check_open()
+        loop, leader = self._parts.loop, self._parts.engine.view.leader
+        if leader is None:
             raise NotHost("there is no host at present")
-        if core.leader != self.id:
-            loop.send(core.leader, AskHandOver(to))
-        else:
-            with loop.turns:
-                if not core.hand_over(to, loop.clock()):
-                    raise NotHost("nobody else can take over now: no other voter that may host is in reach")
-        loop.kick()
+        if leader != self.id:
+            loop.send(leader, AskHandOver(to))
+        elif not loop.command(lambda core, now: core.hand_over(to, now)):
+            raise NotHost("nobody else can take over now: no other voter that may host is in reach")
 
     def loss(self) -> Loss:
         """What `continue_alone` would give up now, as far as this member knows. Nothing happens."""
@@ -337,12 +333,12 @@ class Member(Generic[View]):
 
         If cancelled, it has happened all the same.
         """
-        self._parts.lifetime.check_open()
+        self._parts.lifecycle.check_open()
         loss = self._parts.generations.begin(accept_loss=accept_loss)
         with trio.move_on_after(self._settings.request_timeout_s):
             while not self.is_host:
-                await self._parts.lifetime.changed.park()
-                self._parts.lifetime.check_open()
+                await self._parts.lifecycle.changed.park()
+                self._parts.lifecycle.check_open()
         return loss
 
     def rejoin(self, generation: Generation) -> None:
@@ -356,7 +352,7 @@ class Member(Generic[View]):
             Refused: a quorum there went on without this member, which cannot come back with another past.
             Closed: this member is closed.
         """
-        self._parts.lifetime.check_open()
+        self._parts.lifecycle.check_open()
         self._parts.generations.rejoin(generation)
 
     async def remove(self, member: MemberId) -> None:
@@ -370,7 +366,7 @@ class Member(Generic[View]):
             OutcomeUnknown: no host in time.
             UsageError: `member` is not a member id.
         """
-        self._parts.lifetime.check_open()
+        self._parts.lifecycle.check_open()
         given.check_member_id(member)
         await self._parts.requests.act(Depart(member))
 
@@ -384,7 +380,7 @@ class Member(Generic[View]):
             Refused: it is the only voter: close it instead.
             OutcomeUnknown: no host in time; it may happen yet.
         """
-        self._parts.lifetime.check_open()
+        self._parts.lifecycle.check_open()
         await self._node.leave()
 
 
@@ -481,7 +477,7 @@ async def open_member(
                 start = await reach_group(line, store, opened_transport, start)
             opened = await open_identity(store, opened_transport, surroundings, start)
             async with open_hidden_nursery() as nursery:
-                parts = Parts(
+                parts = Components(
                     opened=opened,
                     storage=store,
                     transport=opened_transport,

@@ -32,15 +32,15 @@ from failover.events import Event
 from failover.ids import Epoch, Generation, MemberId
 from failover.member import Member, open_member
 from failover.net.sockets import Transport
-from failover.node.generations import Loss
+from failover.node.bootstrap.group import Group
+from failover.node.discovery.short_codes import CODE_S
 from failover.node.hosting.host import Host
-from failover.node.joining.group import Group
-from failover.node.joining.short_codes import CODE_S
+from failover.node.recovery.generations import Loss
+from failover.node.requests.unreliable import Unreliable, check_unreliable
 from failover.node.runtime.call_result import CallResult, is_in_asyncio
 from failover.node.runtime.fitness import Fitness
 from failover.node.runtime.process_timing import switch_threads_quickly
 from failover.node.runtime.surroundings import Surroundings
-from failover.node.runtime.unreliable_messages import Unreliable, check_unreliable
 from failover.node.status import Status
 from failover.settings import Settings
 from failover.state.cluster_info import Invite

@@ -5,13 +5,12 @@ Numbers from 64 on; a number is never used again (docs/reference/wire-format.md)
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import IntEnum
 from typing import Annotated
 
 from failover.encoding.bounds import MaxSize, Range
 from failover.encoding.codec import Codec
-from failover.ids import Generation, MemberId, Term
+from failover.ids import Generation, MemberId, Term, immutable
 from failover.net.secrets import SECRETS_MAX, Secrets
 from failover.raft import messages
 from failover.state.log_records import (
@@ -52,7 +51,7 @@ LINE_MAX = 5
 """As many as fit into a datagram."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Ask:
     """A request to the host of one term; a host of another term drops it, so a late copy does nothing."""
 
@@ -65,7 +64,7 @@ class Ask:
     body: Command
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class KeyedAsk:
     """An `Ask` of the application that carries a key, by which it is known again after a restart of its sender."""
 
@@ -90,7 +89,7 @@ class Verdict(IntEnum):
     """The key was used for a request with another body."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Answer:
     """The host's answer to an `Ask`."""
 
@@ -101,14 +100,14 @@ class Answer:
     body: Command
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class AskReadIndex:
     """From where on may I read?"""
 
     number: int
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class AnswerReadIndex:
     """What was committed when the question came, said by a leader that held its lease."""
 
@@ -116,14 +115,14 @@ class AnswerReadIndex:
     index: int
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class AskHandOver:
     """Please hand over, to `target` or to any other member; not kept, not answered: watch the host change."""
 
     target: MemberId | None
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class DigestReport:
     """The state's digest at an index, for comparing."""
 
@@ -131,28 +130,28 @@ class DigestReport:
     digest: Key
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Farewell:
     """You are no longer a member, since this index."""
 
     index: int
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class AskIntroduction:
     """Who are the members? Asked by one that was away and hears no leader: maybe it does not know the host."""
 
     applied_index: int
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Introduction:
     """The members, as far as the sender knows; believed only by those that hear no leader."""
 
     members: Annotated[tuple[MemberInfo, ...], MaxSize(INTRODUCED_MAX)]
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class JoinRequest:
     """A guest asks to be admitted with the invite that it holds."""
 
@@ -162,12 +161,12 @@ class JoinRequest:
     versions: Versions
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class JoinAsWitness(JoinRequest):
     """The same of a guest that has no application. Members that do not know this kind drop it."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class JoinAccepted:
     """A committed entry admitted the guest; this is what it needs to talk to the members as one of them."""
 
@@ -182,19 +181,19 @@ class JoinAccepted:
     """Of the library."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class JoinPending:
     """The host's application is being asked about the guest: go on asking."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class JoinRefused:
     """The guest was not admitted."""
 
     reason: Annotated[str, MaxSize(200)]
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Lineage:
     """Where the sender's generation comes from; all that members of two generations say to each other."""
 

@@ -70,7 +70,8 @@ PAGES = {
     "errors": Page(
         "Errors",
         "Everything that the library raises on purpose is a `FailoverError`.",
-        "FailoverError UsageError BadTicket BadAddress BadSettings NotHost OutcomeUnknown Refused LossNotAccepted"
+        "FailoverError UsageError BadTicket BadAddress BadSettings NotHost Overloaded OutcomeUnknown Refused"
+        " LossNotAccepted"
         " Superseded FoundedElsewhere WrongVersion NotAdmitted Unreachable Closed PortInUse StorageInUse"
         " StorageCorrupt StorageCopied StorageMissing StorageFailed MachineFailed ApplyFailed ServeHung"
         " ServeReturned MalformedBytes",

@@ -13,7 +13,7 @@ from failover.encoding.displayed_text import displayed_reason
 from failover.errors import FailoverError
 from failover.ids import MemberId, short
 from failover.messages import WIRE, JoinAccepted
-from failover.node.joining.storage_copies import read_met
+from failover.node.bootstrap.storage_copies import read_met
 from failover.raft.membership import Membership
 from failover.storage.inspection import Inspection, inspect_storage
 

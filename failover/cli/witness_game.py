@@ -25,7 +25,7 @@ from failover.errors import (
     StorageMissing,
     UsageError,
 )
-from failover.node.joining.startup import NOTE_PORT
+from failover.node.bootstrap.startup import NOTE_PORT
 from failover.node.runtime.surroundings import Surroundings
 
 AGAIN_FIRST_S, AGAIN_MAX_S = 5.0, 300.0

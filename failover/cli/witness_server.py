@@ -17,7 +17,7 @@ from failover.cli.witness_tickets import TicketFolder
 from failover.errors import BadTicket, FailoverError
 from failover.net.lan import short_code_text
 from failover.net.tickets import Ticket
-from failover.node.joining.short_codes import ticket_by_code
+from failover.node.discovery.short_codes import ticket_by_code
 
 GAMES_MAX = 64
 LOOK_S = 2.0

@@ -8,7 +8,7 @@ came through exactly these (CVE-2025-68131: shared references; CVE-2026-26209: d
 from __future__ import annotations
 
 import io
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, NoReturn
 
@@ -32,8 +32,8 @@ def _refuse(*_: object) -> NoReturn:
 # Every tag that cbor2 acts upon by itself; all others reach `tag_hook`.
 _KNOWN_TAGS = (*range(6), 25, 28, 29, 30, 35, 36, 37, 52, 54, 100, 256, 258, 260, 261, 1004, 43000, 55799)
 _REFUSED_TAGS: dict[int, Callable[..., Any]] = dict.fromkeys(_KNOWN_TAGS, _refuse)
-_load = partial(
-    cbor2.load,
+_decoder = partial(
+    cbor2.CBORDecoder,
     tag_hook=_refuse,
     object_hook=_refuse,
     semantic_decoders=_REFUSED_TAGS,
@@ -42,7 +42,10 @@ _load = partial(
     allow_duplicate_keys=False,
     strict_hashable_types=True,
 )
-_load(io.BytesIO(b"\0"))  # a cbor2 that is too old is refused here, and is no damage in what is read later
+_DECODE_ERRORS = (cbor2.CBORError, ValueError, TypeError, OverflowError, RecursionError, MemoryError)
+_decoder(
+    io.BytesIO(b"\0")
+).decode()  # a cbor2 that is too old is refused here, and is no damage in what is read later
 
 
 def load_untrusted(data: bytes) -> Any:
@@ -53,8 +56,8 @@ def load_untrusted(data: bytes) -> Any:
     """
     stream = io.BytesIO(data)
     try:
-        value = _load(stream, read_size=len(data) or 1)
-    except (cbor2.CBORError, ValueError, TypeError, OverflowError, RecursionError, MemoryError) as error:
+        value = _decoder(stream, read_size=len(data) or 1).decode()
+    except _DECODE_ERRORS as error:
         raise MalformedBytes(f"not our CBOR: {error}") from None
     if stream.tell() != len(data):  # cbor2 itself ignores what follows
         raise MalformedBytes("bytes after the message")
@@ -89,7 +92,23 @@ class Codec:
         Raises MalformedBytes for anything else (UnknownKind where no class has the kind), also where the class
         itself refuses the values.
         """
-        array = load_untrusted(data)
+        return self._from_array(load_untrusted(data))
+
+    def decode_all_untrusted(self, messages: Sequence[bytes]) -> Iterator[object]:
+        """Yield what `decode_untrusted` returns for each message, or None for an empty one, using one decoder."""
+        stream, end = io.BytesIO(b"".join(messages)), 0
+        decode = _decoder(stream, read_size=256).decode
+        for data in messages:
+            end += len(data)
+            try:
+                array = decode() if data else None
+            except _DECODE_ERRORS as error:
+                raise MalformedBytes(f"not our CBOR: {error}") from None
+            if stream.tell() != end:
+                raise MalformedBytes("a message does not fill its bytes exactly")
+            yield self._from_array(array) if data else None
+
+    def _from_array(self, array: Any) -> object:
         if type(array) is not list or not array or type(array[0]) is not int:
             raise MalformedBytes("a message is an array that begins with its kind")
         decode = self._decoders.get(array[0])

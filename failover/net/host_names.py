@@ -1,4 +1,4 @@
-"""Names of machines, with a port, for where the address may change; `joining/name_lookup.py` asks for them."""
+"""Host names with a port, for addresses that may change. `node/discovery/dns_cache.py` resolves them."""
 
 from __future__ import annotations
 

@@ -11,11 +11,12 @@ from failover.errors import FailoverError, FoundedElsewhere
 from failover.ids import ClusterId, MemberId
 from failover.net.addresses import Address
 from failover.net.tickets import Ticket
-from failover.node.joining.group import SAID, Elsewhere, Founded, Hello, Lost, NoHost, Welcome
-from failover.node.joining.group_contact import LOOK_S, NOT_STARTED, NOTE_FOUNDING, GroupLine
-from failover.node.joining.group_start import HERE_S
-from failover.node.parts import Parts
+from failover.node.bootstrap.group import SAID, Elsewhere, Founded, Hello, Lost, NoHost, Welcome
+from failover.node.bootstrap.group_contact import LOOK_S, NOT_STARTED, NOTE_FOUNDING, GroupLine
+from failover.node.bootstrap.group_start import HERE_S
+from failover.node.components import Components
 from failover.node.status import members_of
+from failover.raft.core import Core
 from failover.state.log_records import Depart
 from failover.storage.memory import MemoryStorage
 
@@ -34,7 +35,7 @@ GONE_S = 60.0
 class GroupMembers:
     """One member's part in it. Machines that say hello are answered by the host, or by all while there is none."""
 
-    def __init__(self, parts: Parts, line: GroupLine) -> None:
+    def __init__(self, parts: Components, line: GroupLine) -> None:
         self._parts, self._line = parts, line
         note = parts.context.storage.get_note(NOTE_FOUNDING)
         founded = SAID.decode_untrusted(note) if note is not None else None
@@ -57,7 +58,9 @@ class GroupMembers:
                             nursery.start_soon(self._answer, message, source)
                             if self._may_give_up and self._cannot_begin(message, clock()):
                                 self._give_up("too few machines know of this cluster")
-                        case Lost(cluster) if cluster != self._cluster and self._parts.core.leader is not None:
+                        case Lost(cluster) if (
+                            cluster != self._cluster and self._parts.engine.view.leader is not None
+                        ):
                             self._line.send(Elsewhere(self._cluster), source)
                         case Elsewhere(cluster) if cluster != self._cluster and self._has_never_begun:
                             self._give_up("the other machines founded a cluster without this one")
@@ -78,7 +81,9 @@ class GroupMembers:
     def _has_never_begun(self) -> bool:
         """Whether this member has nothing but the founding: then nothing was accepted that needed it."""
         founding = self._founding
-        return founding is not None and self._parts.core.log.last_index == len(founding.members)
+        return founding is not None and self._parts.engine.with_core(Core.status).last_index == len(
+            founding.members
+        )
 
     @property
     def _may_give_up(self) -> bool:
@@ -87,7 +92,7 @@ class GroupMembers:
 
     def _cannot_begin(self, hello: Hello, now: float) -> bool:
         """Whether more than half of the machines are here without this cluster: the others are no majority."""
-        if self._parts.core.leader is not None:
+        if self._parts.engine.view.leader is not None:
             self._patient_until = now + FIRST_HOST_S
         if self._founding is None or hello.member not in {each.member for each in self._founding.members}:
             self._hellos[hello.member] = now
@@ -95,16 +100,16 @@ class GroupMembers:
         return now > self._patient_until and 2 * (len(self._hellos) + 1) > self._line.group.machines
 
     def _give_up(self, why: str) -> None:
-        self._parts.lifetime.stop(FoundedElsewhere(f"{why}: use a new storage"))
+        self._parts.lifecycle.stop(FoundedElsewhere(f"{why}: use a new storage"))
 
     async def _answer(self, hello: Hello, source: Address) -> None:
         """Say to a machine without a cluster how it gets into this one."""
         founding = self._founding
         if founding is not None and hello.member in {each.member for each in founding.members}:
             self._line.send(Founded(founding), source)
-        elif self._parts.core.leader is None:
+        elif self._parts.engine.view.leader is None:
             self._line.send(NoHost(), source)
-        elif self._parts.server.tenure is not None:
+        elif self._parts.server.session is not None:
             with suppress(FailoverError):
                 self._line.send(Welcome(hello.member, await self._ticket(hello.member)), source)
 
@@ -123,15 +128,14 @@ class GroupMembers:
         """The host ends the membership of one that another machine has taken the place of."""
         now = self._parts.loop.clock()
         self._expire_tickets(now)
-        with self._parts.loop.turns:
-            members = members_of(self._parts, now)
+        members = members_of(self._parts, self._parts.engine.view, self._parts.engine.with_core(Core.status))
         is_here = {each.member: each.is_connected for each in members}
         self._away_since = {
             each: self._away_since.get(each, now) for each, is_connected in is_here.items() if not is_connected
         }
         joined = {key for key in self._tickets if key in is_here}
         if (
-            self._parts.server.tenure is None
+            self._parts.server.session is None
             or len(members) <= self._line.group.machines
             or len(joined) < len(self._tickets)  # a removal would end their tickets
         ):

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from failover.ids import Epoch, Generation, LogIndex, MemberId, Term
 from failover.net.peer.link_status import LinkStatus
-from failover.node.host_changes import Change, host_of
-from failover.node.parts import Parts
+from failover.net.peers import Peers
+from failover.node.components import Components
+from failover.node.hosting.host_changes import Change
 from failover.raft.membership import Membership
-from failover.state.log_records import MemberInfo, Versions
+from failover.raft.status import CoreStatus, CoreView, Role
+from failover.state.log_records import Versions
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,78 +110,67 @@ HEARD_S = 2.0
 """A member of which nothing came for longer does not count as connected."""
 
 
-def status_of(parts: Parts, epoch: Epoch | None) -> Status:
-    """How all looks from this member now; `epoch` is the tenure that runs here."""
-    me, core, cluster_info, now = parts.context.me, parts.core, parts.replica.cluster_info, parts.loop.clock()
-    leader_role, membership = core.leader_role, core.log.membership
+def status_of(parts: Components, epoch: Epoch | None) -> Status:
+    """Return this member's status. `epoch` is set if it is the host."""
+    view, core = parts.engine.with_core(lambda core, now: (core.view(), core.status(now)))
+    cluster_info = parts.replica.cluster_info
+    # The previous membership counts too: if this leader failed now, the others might still use it.
+    reachable = _reachable(parts, view.members) if view.role is Role.LEADER else None
     return Status(
-        member=me,
+        member=parts.context.me,
         name=parts.opened.info.name,
-        generation=parts.peers.generation,
-        role=core.role.value,
-        term=core.term,
+        generation=parts.engine.generation,
+        role=view.role.value,
+        term=view.term,
         epoch=epoch,
-        host=host_of(core),
-        last_log_index=core.log.last_index,
+        host=view.host,
+        last_log_index=core.last_index,
         commit_index=core.commit_index,
         applied_index=core.applied_index,
         durable_index=core.durable_index,
-        snapshot_index=core.log.snapshot_index,
+        snapshot_index=core.snapshot_index,
         digest=parts.replica.cached_digest(),
-        members=members_of(parts, now),
+        members=members_of(parts, view, core),
         left_behind=tuple(cluster_info.former) if cluster_info else (),
-        failures_survived=_survivable(parts, now) if leader_role else None,
-        next_hosts=core.fitness.next_hosts(membership, core.leader),
-        promise_ms=leader_role.promise_s(now) * 1_000 if leader_role else 0.0,
+        failures_survived=None if reachable is None else min(m.survivable(reachable) for m in view.memberships),
+        next_hosts=core.next_hosts,
+        promise_ms=core.promise_s * 1_000,
         timeline=tuple(parts.host_changes.timeline),
         dropped=parts.dropped(),
         version=cluster_info.version if cluster_info else 0,
         level=cluster_info.level if cluster_info else 0,
-        trouble=parts.lifetime.trouble,
+        trouble=parts.lifecycle.trouble,
         slow_snapshot_ms=parts.snapshots.watch.slow_ms,
         inactive=parts.context.inactive_members(),
     )
 
 
-def _survivable(parts: Parts, now: float) -> int | None:
-    """By the membership before, too, until the others are known to have the one in force: were this leader lost
-    in that moment, they would go by the old one, in which it may be needed."""
-    memberships = parts.core.log.possible_memberships(parts.core.commit_index)
-    voters = frozenset(voter for each in memberships for voter in each.all_voters)
-    here = {voter for voter in voters if _is_heard(parts, voter, now)}
-    return min((each.survivable(here) for each in memberships), default=None)
-
-
-def members_of(parts: Parts, now: float) -> tuple[MemberStatus, ...]:
+def members_of(parts: Components, view: CoreView, core: CoreStatus) -> tuple[MemberStatus, ...]:
     """Return the status of each active member, as this member sees it."""
-    core = parts.core
-    hints = {**core.fitness.hints(), parts.context.me: core.fitness.hint}
-    links = parts.peers.links(now)
+    active = parts.context.active_members()
+    links, reachable = parts.engine.with_peers(Peers.links), _reachable(parts, active)
     return tuple(
-        _member(parts, info, hints.get(member, 0), links.get(member), now)
-        for member, info in sorted(parts.context.active_members().items())
+        MemberStatus(
+            member=member,
+            name=info.name,
+            kind=_kind(member, view.membership),
+            votes=_votes(member, view.membership),
+            is_host=member == view.host,
+            is_connected=member in reachable,
+            round_trip_ms=links[member].round_trip_ms if member in links else None,
+            hint=core.fitness.get(member, 0),
+            versions=info.versions,
+            link=links.get(member),
+        )
+        for member, info in sorted(active.items())
     )
 
 
-def _member(parts: Parts, info: MemberInfo, hint: int, link: LinkStatus | None, now: float) -> MemberStatus:
-    member, core = info.member, parts.core
-    return MemberStatus(
-        member=member,
-        name=info.name,
-        kind=_kind(member, core.log.membership),
-        votes=_votes(member, core.log.membership),
-        is_host=member == host_of(core),
-        is_connected=_is_heard(parts, member, now),
-        round_trip_ms=link.round_trip_ms if link else None,
-        hint=hint,
-        versions=info.versions,
-        link=link,
-    )
+def _reachable(parts: Components, members: Iterable[MemberId]) -> set[MemberId]:
+    def find(peers: Peers, now: float) -> set[MemberId]:
+        return {m for m in members if (heard := peers.last_heard(m)) is not None and now - heard < HEARD_S}
 
-
-def _is_heard(parts: Parts, member: MemberId, now: float) -> bool:
-    heard = parts.peers.last_heard(member)
-    return member == parts.context.me or (heard is not None and now - heard < HEARD_S)
+    return parts.engine.with_peers(find) | {parts.context.me}
 
 
 def _votes(member: MemberId, membership: Membership | None) -> bool:

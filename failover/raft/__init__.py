@@ -1,22 +1,23 @@
-"""Consensus: decides, and does nothing else. It has no clock, no randomness of its own, no disk and no network.
+"""Raft consensus with leases, as a pure state machine: no clock, randomness, disk or network of its own.
 
-core.py            messages and times in, one `Effects` value out (effects.py)
-member_state.py    term, vote, log and what else a member knows in every role
-messages.py        what members send to each other
-timing.py          all durations and sizes that can be set
+Code outside this package drives `core.Core` and may use the value types in the first group. The rest is private.
 
-follower.py        appends what the leader sends, and promises to help no other
-candidate.py       when a member stands for leader; one round of asking for votes is in election.py
-leader.py          sends heartbeats and holds the lease, together with:
-    replication.py, progress.py         what each follower has, and what to send next
-    lease.py, promise_length.py         how long it may act as host, and how long a promise it asks for
-    reads.py                            linearizable reads
-    hand_over.py, stuck_leader.py       giving leadership to another; leader_patience.py: how soon
-    voter_care.py, voter_choice.py      which members should vote
-    host_ranking.py                     which member would be the best next host
+    core.py            the state machine: inputs in, one `Effects` value out
+    effects.py         what the core asks its driver to do
+    status.py          immutable descriptions of the core's state
+    messages.py        log entries, and the messages between members
+    membership.py      voters, learners and witnesses (quorum.py has the arithmetic)
+    timing.py          configurable timeouts and limits
 
-log.py, disk_progress.py, apply_progress.py    entries in memory, on disk, applied
-membership.py, quorum.py                       voters, learners and witnesses; majorities
-estimators.py                                  smoothed round trips, decaying maxima
-new_generation.py                              going on alone, without a quorum
+    member_state.py    the term, vote and log, which all roles share
+    follower.py        appends the leader's entries and grants promises
+    candidate.py       decides when to campaign; election.py counts one round of votes
+    leader.py          heartbeats, membership changes and leadership transfer
+    replication.py     what the leader sends next, and what is committed; progress.py tracks one follower
+    lease.py           promises and the lease, which rule out two hosts
+    reads.py           linearizable reads that do not rely on clocks
+    log.py             the log in memory; disk_progress.py and apply_progress.py track what is durable and applied
+    estimators.py      round-trip time and decaying maximum
+
+    policy/            advice on who should vote and host, and on timeouts; never affects safety
 """

@@ -1,15 +1,20 @@
-"""One member's Raft: inputs in, one `Effects` value out.
+"""One member's Raft state machine: inputs go in, and one `Effects` value comes out.
 
-The main loop calls any number of inputs (`receive`, `tick`, `propose`, `stored`, ...) and then `take_effects`,
-which is a round. Every input first looks whether the lease has run out, so that a member that was paused stops
-being host before it does anything else. What a role knows lives in an object that dies with the role:
+The driver calls any number of input methods (`receive`, `tick`, `propose`, `on_stored` and so on) and then
+`take_effects`. The same state and the same inputs always produce the same effects, because the time comes with
+each call and the random numbers come from the driver.
 
-    FOLLOWER       neither `election` nor `leader_role`
-    PRE_CANDIDATE  `election`, first stage: would you vote for me?
-    CANDIDATE      `election`, second stage: vote for me
-    LEADER         `leader_role`
+`Core` compares terms and makes every change of role. The work within a role belongs to a private object, and
+anything that is only valid for one election or one term as leader is discarded together with its object:
 
-Same state and same inputs give the same effects: the time comes with each call, and randomness from outside.
+    role             _candidate_role.election   _leader_role
+    follower         None                       None
+    pre-candidate    a pre-vote                 None
+    candidate        a vote                     None
+    leader           None                       set
+
+Every input first checks whether the lease has expired, so a process that was paused stops being the host before
+it does anything else.
 """
 
 from __future__ import annotations
@@ -24,7 +29,9 @@ from failover.raft.effects import Effects, HardState, SnapshotMeta, StopReason
 from failover.raft.election import Election, Stage
 from failover.raft.follower import FollowerRole
 from failover.raft.leader import LeaderRole
-from failover.raft.member_state import MemberState, Role
+from failover.raft.log import LogReader
+from failover.raft.member_state import MemberState
+from failover.raft.membership import Membership
 from failover.raft.messages import (
     AppendEntries,
     AppendResponse,
@@ -43,11 +50,12 @@ from failover.raft.messages import (
     VoteRequest,
     VoteResponse,
 )
+from failover.raft.status import CoreStatus, CoreView, Role
 from failover.raft.timing import Timing
 
 
-class Core(MemberState):
-    """One member's Raft. Not thread-safe, never blocks, does no I/O."""
+class Core:
+    """One member's Raft state machine. It never blocks, does no I/O and is not thread-safe."""
 
     def __init__(
         self,
@@ -57,147 +65,170 @@ class Core(MemberState):
         hard_state: HardState,
         snapshot: SnapshotMeta | None,
         entries: Iterable[Entry],
-        dice: Callable[[], float],
+        rng: Callable[[], float],
         now: float,
     ) -> None:
-        """Start from what the storage holds.
+        """Start as a follower from the contents of the storage.
 
         Args:
-            me: this member.
-            timing: durations and bounds.
-            hard_state: as stored last.
-            snapshot: where the stored snapshot stands, if there is one; the machine is restored from it.
-            entries: as stored, consecutive.
-            dice: draws uniformly from [0, 1).
-            now: seconds on the member's clock, which counts suspend; no later call gives a smaller value.
+            me: this member's id.
+            timing: timeouts and limits.
+            hard_state: the stored term, vote and promise ceiling.
+            snapshot: the position of the stored snapshot, from which the state machine has been restored.
+            entries: the stored log.
+            rng: returns uniform random numbers in [0, 1).
+            now: seconds on a clock that never goes back and keeps running during suspend.
         """
-        super().__init__(me, timing, hard_state, snapshot, entries, now)
-        self.candidate_role = CandidateRole(self, dice)
-        self.follower_role = FollowerRole(self, self.candidate_role)
-        self.leader_role: LeaderRole | None = None
-        self._now = now
+        self._state = MemberState(me, timing, hard_state, snapshot, entries, now)
+        self._follower_role = FollowerRole(self._state)
+        self._candidate_role = CandidateRole(self._state, rng)
+        self._leader_role: LeaderRole | None = None
         self._resigned_term: Term | None = None
         """A term that this member gave up, and releases as soon as its server function has stopped."""
-        self.candidate_role.wait(now)
+        self._candidate_role.reset_timer(now)
 
-    # --- what others may look at ---
+    # --- queries ---
 
     @property
-    def election(self) -> Election | None:
-        """The candidacy under way, if there is one."""
-        return self.candidate_role.election
+    def term(self) -> Term:
+        """The current term."""
+        return self._state.term
+
+    @property
+    def leader(self) -> MemberId | None:
+        """The leader of the current term, if it is known."""
+        return self._state.leader
 
     @property
     def role(self) -> Role:
-        """This member's role of the moment."""
-        if self.leader_role is not None:
+        """This member's current role."""
+        if self._leader_role is not None:
             return Role.LEADER
-        if self.election is None:
+        election = self._candidate_role.election
+        if election is None:
             return Role.FOLLOWER
-        return Role.PRE_CANDIDATE if self.election.stage is Stage.PRE_VOTE else Role.CANDIDATE
+        return Role.PRE_CANDIDATE if election.stage is Stage.PRE_VOTE else Role.CANDIDATE
+
+    @property
+    def log(self) -> LogReader:
+        """Read-only access to the entries in memory."""
+        return self._state.log
+
+    @property
+    def commit_index(self) -> LogIndex:
+        """The last entry that this member knows to be committed."""
+        return self._state.commit_index
+
+    @property
+    def applied_index(self) -> LogIndex:
+        """The last entry that was reported with `on_applied`."""
+        return self._state.apply_progress.applied_index
+
+    @property
+    def host_term(self) -> Term | None:
+        """The term in which this member is the host, or None if it is not."""
+        return self._state.host_term
 
     @property
     def lease_until(self) -> float:
-        """Until when the tenure may act, on this member's clock; -inf without a tenure.
-
-        The margin is for hearing `StopHost` in time; a check at use may go up to the true end of the lease.
-        """
-        if self.tenure is None or self.leader_role is None:
+        """The end of the host's lease, or -inf on other members. `stop_host` comes `Timing.margin_s` earlier."""
+        if self._state.host_term is None or self._leader_role is None:
             return -math.inf
-        return self.leader_role.lease.until(self.leader_role.membership)
+        return self._leader_role.lease.until(self._leader_role.membership)
 
-    # --- inputs ---
+    def leader_contact(self, now: float) -> tuple[float, float]:
+        """Return the time of the last contact with a leader, and the length of the last promise."""
+        state = self._state
+        return state.leader_heard_at if self._leader_role is None else now, state.promise.granted_s
+
+    def view(self) -> CoreView:
+        """Return who leads and who is a member."""
+        state, log = self._state, self._state.log
+        return CoreView(
+            self.role,
+            state.term,
+            state.leader,
+            log.membership,
+            log.membership_index,
+            log.membership_in_doubt(state.commit_index),
+            self._candidate_role.quorum_loss,
+            state.crashed_term,
+            state.promise.released_term,
+        )
+
+    def status(self, now: float) -> CoreStatus:
+        """Return the log's indexes and the policy's results."""
+        state, leader_role, fitness = self._state, self._leader_role, self._state.policy.fitness
+        progress = leader_role.replication.progress if leader_role else {}
+        return CoreStatus(
+            last_index=state.log.last_index,
+            last_term=state.log.last_term,
+            commit_index=state.commit_index,
+            applied_index=self.applied_index,
+            durable_index=state.disk_progress.durable_index,
+            snapshot_index=state.log.snapshot_index,
+            leader_commit_index=self._follower_role.leader_commit_index,
+            fitness={each.member: each.hint for each in fitness.order} | {state.me: fitness.hint},
+            next_hosts=fitness.next_hosts(state.log.membership, state.leader),
+            promise_s=leader_role.promise_s(now) if leader_role else 0.0,
+            closing=frozenset(member for member, each in progress.items() if each.is_leaving),
+        )
+
+    # --- messages and time ---
 
     def receive(self, sender: MemberId, message: Message, now: float) -> None:
-        """Take in a message from another member, authenticated and in its bounds; nothing else is believed."""
-        self.wake(now)
-        match message:
-            case (
-                Heartbeat()
-                | AppendEntries()
-                | CommitNotice()
-                | InstallSnapshot()
-                | RankingNotice()
-                | ExitCommitment()
-            ):
-                self.follower_role.receive(sender, message, now)
-            case HeartbeatResponse():
-                if self._is_current(message.term, now) and self.leader_role:
-                    self.leader_role.heartbeat_answered(sender, message, now)
-            case AppendResponse():
-                if self._is_current(message.term, now) and self.leader_role:
-                    self.leader_role.append_answered(sender, message, now)
+        """Handle a message whose sender is authenticated and whose fields are within their bounds."""
+        self._check_lease(now)
+        match message:  # the most frequent kinds come first
+            case AppendResponse() | HeartbeatResponse():
+                if self._observe_term(message.term, now) and self._leader_role is not None:
+                    self._leader_role.on_response(sender, message, now)
+            case AppendEntries() | CommitNotice() | Heartbeat() | InstallSnapshot():
+                self._on_leader_message(sender, message, now)
+            case RankingNotice() | ExitCommitment():
+                if message.term == self._state.term and sender == self._state.leader:
+                    self._follower_role.on_announcement(message)
             case PreVoteRequest():
-                self.candidate_role.on_pre_vote_request(sender, message, now)
+                self._candidate_role.on_pre_vote_request(sender, message, self._vote_withheld_until(now), now)
             case VoteRequest():
-                self.candidate_role.on_vote_request(sender, message, now)
-            case PreVoteResponse():
-                self.candidate_role.answered(Stage.PRE_VOTE, sender, message, now)
-            case VoteResponse():
-                self.candidate_role.answered(Stage.VOTE, sender, message, now)
+                self._on_vote_request(sender, message, now)
+            case PreVoteResponse() | VoteResponse():
+                stage = Stage.PRE_VOTE if isinstance(message, PreVoteResponse) else Stage.VOTE
+                self._on_vote_response(stage, sender, message, now)
             case HandOver():
-                self.candidate_role.take_hand_over(sender, message, now)
+                self._candidate_role.on_hand_over(sender, message, now)
             case ReleaseNotice():
                 self._on_release(message, now)
             case _:
                 assert_never(message)
 
-    def set_exit_commitment(self, digest: bytes) -> None:
-        """Set the SHA-256 hash of the secret that a watchdog reveals once this process has died."""
-        self.exit_commitment = digest
-        if self.leader_role is not None:
-            for member in self.leader_role.replication.progress:
-                self.leader_role.resend_commitment(member)
-
     def receive_exit_notice(self, secret: bytes, now: float) -> bool:
         """Handle an unauthenticated exit notice, and return whether it is that of the current term's leader."""
-        self.wake(now)
-        is_valid = self.follower_role.is_exit_notice(secret)
+        self._check_lease(now)
+        is_valid = self._follower_role.is_exit_notice(secret)
         if is_valid:
-            self._on_release(ReleaseNotice(self.term, crashed=True), now)
+            self._on_release(ReleaseNotice(self._state.term, crashed=True), now)
         return is_valid
 
-    def _on_release(self, notice: ReleaseNotice, now: float) -> None:
-        if notice.crashed and notice.term <= self.term:
-            self.crashed_term = max(self.crashed_term, notice.term)  # for `HostChanged`, even if it comes late
-        is_current = self._is_current(notice.term, now) and self.leader_role is None
-        if is_current and self.promise.released_term != notice.term:
-            self._release(notice)
-            self.candidate_role.on_release(now, crashed=notice.crashed)
-
-    def _release(self, notice: ReleaseNotice) -> None:
-        """Void this member's promises, and tell the others: some may have no direct path to the old leader."""
-        self.promise.void(notice.term)
-        members = self.log.membership.members if self.log.membership is not None else frozenset()
-        for member in sorted(members - {self.me, self.leader}):
-            self.send_now(member, notice)
-
-    def _release_resigned_term(self) -> None:
-        if self._resigned_term == self.term and self.host_is_stopped:
-            self._resigned_term = None
-            self._release(ReleaseNotice(self.term, crashed=False))
-
     def tick(self, now: float) -> None:
-        """Do what is due. Early and repeated calls do no harm."""
-        self.wake(now)
-        if self.leader_role is not None:
-            self.leader_role.tick(now)
-        else:
-            self.candidate_role.tick(now)
+        """Run the timers that have expired. Early and repeated calls are harmless."""
+        self._check_lease(now)
+        if self._leader_role is None:
+            self._candidate_role.tick(now)
+        elif not self._leader_role.tick(now):
+            self._step_down(now)
+
+    # --- commands ---
 
     def propose(self, command: bytes, now: float) -> Entry | None:
-        """Append a command of the running tenure.
-
-        Returns:
-            The entry, appended in memory and neither stored nor committed yet; None when there is no tenure
-            (any more) or too much is uncommitted: then nothing happened.
-        """
-        self.wake(now)
-        if self.tenure is None or self.leader_role is None:
+        """Append a command of the host. Returns None if this is not the host, or if too much is uncommitted."""
+        self._check_lease(now)
+        state = self._state
+        if state.host_term is None or state.apply_progress.backlog_bytes > state.timing.uncommitted_bytes:
             return None
-        if self.apply_progress.uncommitted_bytes > self.timing.uncommitted_bytes:
-            return None
-        return self.leader_role.propose(command)
+        entry = Entry(LogIndex(state.log.last_index + 1), state.term, command)
+        state.log.append(entry)
+        return entry
 
     def change_membership(
         self,
@@ -207,260 +238,385 @@ class Core(MemberState):
         now: float,
         new_witnesses: Iterable[MemberId] = (),
     ) -> Entry | None:
-        """Append a change to exactly these voters and learners, with a command for the layer above.
+        """Begin a change to exactly these voters and learners, with a command for the layer above.
 
-        Those among `new_witnesses` that were no members are witnesses from now on.
+        Those in `new_witnesses` that are not members yet become witnesses.
 
         Returns:
-            The entry that begins the change; None if it cannot begin now: this member does not lead, another
-            change is in progress, the lease would not hold, or this member itself would stop being a voter
-            (it hands over first).
+            The first entry of the change, or None if it cannot begin now: this member is not the leader, another
+            change is in progress, the lease would not hold, or this member would lose its own vote.
         """
-        self.wake(now)
-        if self.leader_role is None:
+        self._check_lease(now)
+        if self._leader_role is None:
             return None
-        return self.leader_role.change_voters(
+        return self._leader_role.change_membership(
             frozenset(voters), frozenset(learners), command, now, frozenset(new_witnesses)
         )
 
-    def hand_over(self, target: MemberId | None, now: float) -> bool:
-        """Begin to hand over to `target`, or to whoever is best; False if nobody could take over.
-
-        Until the target is ready and no change of membership is in progress the tenure goes on; if that takes too
-        long, it goes on as if nothing had been asked.
-        """
-        self.wake(now)
-        return self.leader_role is not None and self.leader_role.succession.begin(target, now)
-
-    def resign(self, now: float, stand_again_after_s: float = 0.0, reason: StopReason = StopReason.CLOSED) -> None:
-        """Stop leading at once, without a successor. The term is released when the server function has stopped."""
-        self.wake(now)
-        if self.leader_role is not None:
-            self.step_down(now, reason)
-            self.candidate_role.back_off(now, stand_again_after_s)
-            self._resigned_term = self.term
-            self._release_resigned_term()
-
-    def close(self, now: float) -> None:
-        """The last input: stop leading, or tell the leader that this member closes."""
-        self.resign(now)
-        self.follower_role.tell_of_closing()
-
     def read_index(self, now: float) -> LogIndex | None:
-        """The index that a linearizable read must wait for, by the lease; None if this member cannot say.
-
-        Never before the own no-op is committed: until then the true commit index is not known (Raft, 8).
-        """
-        self.wake(now)
-        return self.leader_role.reads.index_by_lease(now) if self.leader_role is not None else None
+        """Return the index that a linearizable read must wait for, or None unless this member holds the lease."""
+        self._check_lease(now)
+        return self._leader_role.read_index(now) if self._leader_role is not None else None
 
     def read(self, now: float) -> int | None:
-        """Ask for an index to read at by a round of the quorum, whatever the clocks do.
+        """Request a read index that a quorum confirms, and that therefore does not rely on clocks.
 
         Returns:
-            The number under which `Effects.reads` will have the answer, also a refusal; None: refused at once.
+            The number under which `Effects.reads` will report the result, or None if it is refused immediately.
         """
-        self.wake(now)
-        return self.leader_role.reads.ask() if self.leader_role is not None else None
+        self._check_lease(now)
+        return self._leader_role.begin_read() if self._leader_role is not None else None
 
-    def stored(self, number: int, now: float) -> bool:
-        """Write `number` is durable, and so is every earlier one; returns whether a round should follow."""
-        self.wake(now)
-        was_candidate, commit_index = self.election is not None, self.commit_index
-        self.disk_progress.stored(number)
-        if self.disk_progress.hard_state_is_durable:
-            self.promise.ceiling_is_durable()
-            self.candidate_role.own_vote_is_durable(now)
-        if self.leader_role is not None and self.durable_index > commit_index:
-            self.leader_role.replication.advance_commit(now)
-        return was_candidate or self.commit_index > commit_index or self.apply_progress.has_grown
+    def hand_over(self, target: MemberId | None, now: float) -> bool:
+        """Begin a leadership transfer to `target` or to the best voter. Returns False if none could take over."""
+        self._check_lease(now)
+        return self._leader_role is not None and self._leader_role.begin_transfer(target, now)
 
-    def applied(self, index: LogIndex, now: float) -> bool:
-        """The state machine has applied everything up to `index`; returns whether a round should follow."""
-        self.wake(now)
-        self.apply_progress.applied(index)
-        may_host_now = self.leader_role is not None and not self.leader_role.has_hosted
-        return may_host_now or self.apply_progress.has_grown or self.apply_progress.has_more(self.commit_index)
+    def resign(self, now: float, campaign_after_s: float = 0.0, reason: StopReason = StopReason.CLOSED) -> None:
+        """Step down now, without a successor. The term is released when the server function has stopped."""
+        self._check_lease(now)
+        if self._leader_role is not None:
+            self._step_down(now, reason)
+            self._candidate_role.back_off(now, campaign_after_s)
+            self._resigned_term = self._state.term
+            self._release_resigned_term()
 
-    def application_went_on(self, now: float) -> None:
-        """The application was busy, and is not any more: commit what waited for it."""
-        self.wake(now)
-        self.application_busy_since = math.inf
-        if self.leader_role is not None:
-            self.leader_role.replication.advance_commit(now)
+    def resign_if_replaceable(self, now: float) -> None:
+        """Resign if the other members can elect a host without this one."""
+        if self._leader_role is not None and self._leader_role.policy.others_can_elect(now):
+            self.resign(now, reason=StopReason.HANDED_OVER)
 
-    def member_restarted(self, member: MemberId) -> None:
-        """Record that `member` is a new process, which does not know this leader's exit commitment."""
-        if self.leader_role is not None:
-            self.leader_role.resend_commitment(member)
+    def abdicate(self, backoff_s: float, now: float) -> None:
+        """Hand over, or else resign, and let the other voters campaign first for `backoff_s`."""
+        state = self._state
+        state.policy.deprioritize(now + backoff_s)
+        if not self.hand_over(None, now):
+            is_alone = state.log.membership is not None and state.log.membership.voters == {state.me}
+            self.resign(now, campaign_after_s=backoff_s if is_alone else 0.0)
 
-    def host_stopped(self, now: float) -> None:
-        """The server function has unwound completely."""
-        self.wake(now)
-        self.host_is_stopped = self.tenure is None
-        self.promise.unwinding_until = -math.inf
+    def set_leaving(self, is_leaving: bool) -> None:
+        """While this is set, the leader takes this member's vote away and does not hand over to it."""
+        self._state.is_leaving = is_leaving
+
+    def advance_leaving(self, now: float, *, is_overdue: bool) -> bool:
+        """Take the next step after `set_leaving`, and return whether the member should still wait.
+
+        Once `is_overdue`, it no longer waits for a response that the leader may never send.
+        """
+        state = self._state
+        if self._leader_role is not None:
+            if not self._leader_role.policy.has_successor(now):
+                return False
+            self.hand_over(None, now)
+            return True
+        if self._candidate_role.is_vote_needed(now):
+            must_wait = not (is_overdue and state.timing.voters_kept > 1)
+        else:
+            # A promotion may already be in flight. If it came after this member had gone, it could cost the others
+            # their quorum, so wait until the leader has confirmed that there is none.
+            must_wait = state.leader is not None and not self._follower_role.is_dismissed and not is_overdue
+        if must_wait:
+            self._follower_role.announce_closing()
+        return must_wait
+
+    def close(self, now: float) -> None:
+        """Resign, or notify the leader that this member is closing. This is the last input."""
+        self.resign(now)
+        self._follower_role.announce_closing()
+
+    def set_fitness(self, hint: int) -> None:
+        """Set how fit this member is to host, from 1 to 255 with higher being fitter, or 0 for unknown."""
+        self._state.policy.fitness.set_hint(hint)
+
+    def deprioritize(self, until: float) -> None:
+        """Let every other voter campaign before this member, until the given time."""
+        self._state.policy.deprioritize(until)
+
+    def set_exit_commitment(self, digest: bytes) -> None:
+        """Set the SHA-256 hash of the secret that a watchdog reveals once this process has died."""
+        self._state.exit_commitment = digest
+        if self._leader_role is not None:
+            for member in self._leader_role.replication.progress:
+                self._leader_role.resend_commitment(member)
+
+    def set_application_busy(self, is_busy: bool, now: float) -> None:
+        """Report whether the application is blocking its thread. A leader commits nothing meanwhile."""
+        self._check_lease(now)
+        self._state.is_application_busy = is_busy
+        if self._leader_role is not None:
+            self._leader_role.replication.advance_commit(now)
+
+    # --- forced recovery after quorum loss ---
+
+    def recovery_blocker(self, now: float) -> str:
+        """Return why `begin_generation` is not allowed now, or an empty string if it is."""
+        self.tick(now)
+        state, membership = self._state, self._state.log.membership
+        if membership is None or state.installing is not None:
+            return "it has not received the state yet"
+        if state.me not in membership.voters | membership.learners | membership.learners_next:
+            return "its membership is ending"
+        if state.is_witness:
+            return "a witness has no application"
+        if state.leader is not None:
+            return "there is a host"
+        if self._candidate_role.quorum_loss is None or state.promise.withheld_until() > now:
+            return "a quorum may still be reachable; wait for QuorumLost"
+        return ""
+
+    def begin_generation(self, command: bytes, now: float) -> Entry:
+        """Append a membership of this member alone. This is the one operation that breaks Raft's rules.
+
+        The others may have committed entries that this member lacks, so the result is a fork of the history, and
+        the driver must never again deliver a message from the old generation. Uncommitted entries stay, since they
+        may have been committed elsewhere. The member then wins an election by itself and commits all of them.
+        """
+        assert not self.recovery_blocker(now)
+        state = self._state
+        self._follower_role.leader_commit_index = LogIndex(0)
+        self._become_follower(Term(state.term + 1), None, now)  # the term becomes durable with the entry
+        entry = Entry(LogIndex(state.log.last_index + 1), state.term, command, Membership(frozenset({state.me})))
+        state.log.append(entry)
+        return entry
+
+    # --- completions of effects ---
+
+    def on_stored(self, number: int, now: float) -> bool:
+        """Record that all writes up to `number` are durable. Returns whether there may be new effects."""
+        self._check_lease(now)
+        state, disk = self._state, self._state.disk_progress
+        was_candidate, commit_index = self._candidate_role.election is not None, state.commit_index
+        disk.on_stored(number)
+        if disk.hard_state_is_durable:
+            state.promise.on_ceiling_stored()
+            if was_candidate and self._candidate_role.on_own_vote_stored(now):
+                self._become_leader(now)
+        if self._leader_role is not None and disk.durable_index > commit_index:
+            self._leader_role.replication.advance_commit(now)
+        return was_candidate or state.commit_index > commit_index or state.apply_progress.wants_snapshot
+
+    def on_applied(self, index: LogIndex, now: float) -> bool:
+        """Record that all entries up to `index` are applied. Returns whether there may be new effects."""
+        self._check_lease(now)
+        progress = self._state.apply_progress
+        progress.on_applied(index)
+        may_host_now = self._leader_role is not None and not self._leader_role.has_hosted
+        return may_host_now or progress.wants_snapshot or progress.handed_out < self._state.commit_index
+
+    def on_host_stopped(self, now: float) -> None:
+        """Record that the server function has unwound completely."""
+        self._check_lease(now)
+        self._state.host_is_stopped = self._state.host_term is None
+        self._state.promise.unwinding_until = -math.inf
         self._release_resigned_term()
 
-    def snapshot_stored(self, meta: SnapshotMeta | None, now: float) -> None:
-        """The snapshot that was asked for is durable (None: it failed, and is asked for again later)."""
-        self.wake(now)
-        self.keeping = None
-        if (upto := self.apply_progress.snapshot_stored(meta)) is not None:
-            self.disk_progress.compact_to(upto)
+    def on_snapshot_stored(self, meta: SnapshotMeta | None, now: float) -> None:
+        """Record the result of `take_snapshot` or `keep_snapshot`. After None, the core asks again later."""
+        self._check_lease(now)
+        self._state.keeping = None
+        if (upto := self._state.apply_progress.on_snapshot_stored(meta)) is not None:
+            self._state.disk_progress.compact_to(upto)
 
-    def snapshot_installed(self, now: float) -> None:
-        """The snapshot of `install_snapshot` is stored and restored."""
-        self.wake(now)
-        self.follower_role.installed()
+    def on_snapshot_installed(self, now: float, *, succeeded: bool = True) -> None:
+        """Record the result of `install_snapshot`. An unreadable snapshot is treated as if it had been lost."""
+        self._check_lease(now)
+        if succeeded:
+            self._follower_role.on_snapshot_installed()
+        self._state.installing = None
 
-    def snapshot_refused(self, now: float) -> None:
-        """The snapshot of `install_snapshot` cannot be read: all is as if it had never come."""
-        self.wake(now)
-        self.installing = None
+    def on_snapshot_sent(self, member: MemberId, now: float, *, arrived: bool) -> None:
+        """Record the result of `send_snapshot`. The member may still lose the snapshot in a crash."""
+        self._check_lease(now)
+        if self._leader_role is not None:
+            self._leader_role.replication.on_snapshot_sent(member, now, arrived=arrived)
 
-    def transfer_ended(self, member: MemberId, now: float, *, arrived: bool) -> None:
-        """The transfer of a snapshot to `member` has ended; what arrived may still be lost there, in a crash."""
-        self.wake(now)
-        if self.leader_role is not None:
-            self.leader_role.replication.transfer_ended(member, now, arrived=arrived)
+    def on_member_restarted(self, member: MemberId) -> None:
+        """Record that `member` is a new process, which does not know this leader's exit commitment."""
+        if self._leader_role is not None:
+            self._leader_role.resend_commitment(member)
 
-    def _hard_state(self) -> HardState:
-        return HardState(self.term, self.voted_for, self.promise.ceiling_written_s)
-
-    # --- the round ---
+    # --- output ---
 
     def take_effects(self, now: float) -> Effects:
-        """Return everything decided since the last call, and forget it."""
-        if self.leader_role is not None:
-            self.leader_role.conclude(now)
-        become_host = self._begin_tenure_if_permitted(now)
-        write = self.disk_progress.next_write(self._hard_state, now)
-        apply = () if self.installing else self.apply_progress.next_entries(self.commit_index)
-        self.deadline = self._next_deadline()
-        may_take = self.apply_progress.has_grown and not self.is_witness
-        may_take = may_take and not self._applied_is_joint()
-        take_snapshot = may_take and self.apply_progress.snapshot_is_due(self.disk_progress.durable_index)
-        return self.out.take(write, apply, take_snapshot, become_host, self.deadline)
+        """Return everything that was decided since the last call."""
+        state, disk, progress = self._state, self._state.disk_progress, self._state.apply_progress
+        if self._leader_role is not None and not self._leader_role.flush(now):
+            self._step_down(now)
+        become_host = self._begin_hosting(now)
+        write = disk.next_write(state.hard_state, now)
+        apply = () if state.installing else progress.next_entries(state.commit_index)
+        state.deadline = self._next_deadline(now)
+        take_snapshot = (
+            progress.wants_snapshot and self._may_take_snapshot() and progress.begin_snapshot(disk.durable_index)
+        )
+        return state.out.take(write, apply, take_snapshot, become_host, state.deadline)
 
-    def _applied_is_joint(self) -> bool:
-        """Such a membership names some members twice, and a snapshot is announced in one datagram."""
-        at = self.log.membership_at(self.applied_index)
-        return at is not None and at.membership.is_joint
+    def idle_deadline(self, now: float) -> float | None:
+        """Return the next deadline if `take_effects` would return nothing else, and None if it might.
 
-    def rest(self, now: float) -> float | None:
-        """When to call `tick`, if there is nothing else to do; None: call `take_effects`.
-
-        Most of what comes in changes what the core knows, and nothing that it decides: of five idle members, the
-        leader takes in four answers to each round of heartbeats; of a commit among three, the second answer comes
-        when all is done. A round for each of these would cost more than the answer itself.
+        Most inputs, such as heartbeat responses and acknowledgements beyond the quorum, cause no effects. This
+        check is much cheaper than collecting an empty `Effects`.
         """
-        if not self._may_rest(now):
+        state, progress = self._state, self._state.apply_progress
+        if state.out or state.disk_progress.has_changes or progress.wants_snapshot:
             return None
-        self.deadline = self._next_deadline()
-        return self.deadline
+        if progress.handed_out < state.commit_index and state.installing is None:
+            return None
+        if not (state.leader is not None if self._leader_role is None else self._leader_role.is_idle(now)):
+            return None
+        state.deadline = self._next_deadline(now)
+        return state.deadline
 
-    def _may_rest(self, now: float) -> bool:
-        """Whether `take_effects` would have nothing to hand out but the next deadline.
+    def _next_deadline(self, now: float) -> float:
+        state = self._state
+        if state.apply_progress.handed_out < state.commit_index and not state.installing:
+            return now
+        return self._candidate_role.deadline if self._leader_role is None else self._leader_role.deadline(now)
 
-        It may say no where that is so; never yes where it is not.
-        """
-        if self.out or self.disk_progress.has_news or self.apply_progress.has_grown:
-            return False
-        if self.apply_progress.has_more(self.commit_index) and self.installing is None:
-            return False
-        if self.leader_role is None:
-            return self.leader is not None  # without one every little thing may be of interest
-        return self.leader_role.may_rest(now)
+    def _may_take_snapshot(self) -> bool:
+        # A joint membership names some members twice, and a snapshot's header must fit into one datagram.
+        at = self._state.log.membership_at(self.applied_index)
+        return not self._state.is_witness and not (at is not None and at.membership.is_joint)
 
-    def _next_deadline(self) -> float:
-        if self.apply_progress.has_more(self.commit_index) and not self.installing:
-            return self._now
-        if self.leader_role is not None:
-            return min(self.leader_role.deadline, self.leader_role.lost_at(self._now))
-        return self.candidate_role.deadline
-
-    def wake(self, now: float) -> None:
-        """Before anything else: a lease that has run out ends the tenure."""
-        self._now = now
-        if now < self.deadline:
-            return  # nothing is due, and so the lease has not run out either: most calls end here
-        self.deadline = math.inf  # until the next round says what is due
-        if self.leader_role is not None:
-            self.deadline = self.leader_role.lost_at(now)
-            if now >= self.deadline:
-                self.leader_role.lease_ran_out(now)
-                self.step_down(now)
-                self.deadline = math.inf
-
-    # --- host ---
-
-    def _begin_tenure_if_permitted(self, now: float) -> Term | None:
-        leader_role = self.leader_role
-        if leader_role is None or not self.host_is_stopped or not leader_role.may_host(now):
+    def _begin_hosting(self, now: float) -> Term | None:
+        state, leader_role = self._state, self._leader_role
+        if leader_role is None or not state.host_is_stopped or not leader_role.may_host(now):
             return None
         leader_role.has_hosted = True
-        self.tenure, self.host_is_stopped = self.term, False
-        self.candidate_role.leader_is_known()
-        return self.term
+        state.host_term, state.host_is_stopped = state.term, False
+        self._candidate_role.on_leader_known()
+        return state.term
 
-    # --- roles ---
+    # --- terms and votes ---
 
-    def become_follower(self, term: Term, leader: MemberId | None, now: float) -> None:
-        """Follow in `term`, which is this member's own or a higher one."""
-        assert term >= self.term
-        self.end_tenure(StopReason.HIGHER_TERM, self.lease_until, now)
-        if self.leader_role is not None:
-            self.leader_role.reads.refuse_all()
-            self.leader_heard_at = now  # it was this member itself
-        self.candidate_role.election = self.leader_role = None
-        if term > self.term:
-            self.begin_term(term, None)
-        self.leader = leader
-        self.candidate_role.wait(now)
+    def _observe_term(self, term: Term, now: float) -> bool:
+        """Adopt a higher term, and return whether `term` is the current one."""
+        if term > self._state.term:
+            self._become_follower(term, None, now)
+        return term == self._state.term
 
-    def follow(self, leader: MemberId, term: Term, now: float) -> None:
-        """Take in that `leader` leads `term`."""
-        assert term > self.term or self.leader_role is None, "two leaders in one term"
-        if term > self.term or self.election is not None or self.leader != leader:
-            self.become_follower(term, leader, now)
-            self.promise_length.on_leader_known(now)
-        self.leader_heard_at = now
-        self.candidate_role.leader_is_known()
+    def _on_leader_message(
+        self, sender: MemberId, message: AppendEntries | CommitNotice | Heartbeat | InstallSnapshot, now: float
+    ) -> None:
+        state, follower_role = self._state, self._follower_role
+        if isinstance(message, AppendEntries) and not message.is_well_formed:
+            return  # no correct leader sends this, and applying half of it would be worse than ignoring it
+        if message.term < state.term:
+            follower_role.reject_stale(sender, message)
+            return
+        if isinstance(message, Heartbeat) and message.term == state.promise.released_term:
+            return  # the release overtook it, and a new promise would only delay the election
+        assert message.term > state.term or self._leader_role is None, "two leaders in one term"
+        if message.term > state.term or self._candidate_role.election is not None or state.leader != sender:
+            self._become_follower(message.term, sender, now)
+            state.policy.promise_length.on_leader_known(now)
+        state.leader_heard_at = now
+        self._candidate_role.on_leader_known()
+        match message:
+            case AppendEntries():
+                follower_role.on_append(sender, message)
+            case CommitNotice():
+                follower_role.commit(message.commit_index)
+            case Heartbeat():
+                follower_role.on_heartbeat(sender, message, now)
+                self._candidate_role.reset_timer(now)
+            case InstallSnapshot():
+                follower_role.on_snapshot(sender, message)
 
-    def step_down(self, now: float, reason: StopReason = StopReason.LEASE_LOST) -> None:
-        """Stop leading and let the others elect."""
-        assert self.leader_role is not None
-        self.leader_role.reads.refuse_all()
-        self.leader_heard_at = now
-        self.end_tenure(reason, self.lease_until, now)
-        self.candidate_role.election = self.leader_role = None
-        self.leader = None
-        self.candidate_role.back_off(now)
+    def _on_vote_request(self, candidate: MemberId, request: VoteRequest, now: float) -> None:
+        """Grant or refuse a vote (Raft, 5.2 and 5.4.1). The response waits until term and vote are durable."""
+        state, granted, retry_after_s = self._state, False, 0.0
+        if request.term >= state.term:
+            if request.release is not None:
+                state.promise.void(request.release.term)
+            # A member that is bound by a promise does not even adopt the term. Otherwise any candidate could
+            # depose a leader that holds its lease.
+            retry_after_s = max(0.0, self._vote_withheld_until(now) - now)
+            if not retry_after_s:
+                self._observe_term(request.term, now)
+                is_up_to_date = state.log.is_up_to_date(request.last_log_index, request.last_log_term)
+                granted = state.voted_for in (None, candidate) and is_up_to_date
+        if granted:
+            state.vote_for(candidate)
+            self._candidate_role.yield_to_other(now)
+        state.send_after_store(candidate, VoteResponse(state.term, request.term, granted, retry_after_s))
 
-    def begin_term(self, term: Term, voted_for: MemberId | None) -> None:
-        """Enter a higher term, with this vote in it."""
-        self.term, self.voted_for = term, voted_for
-        self.disk_progress.hard_state_changed()
-        self.follower_role.forget_early()
+    def _on_vote_response(
+        self, stage: Stage, sender: MemberId, response: PreVoteResponse | VoteResponse, now: float
+    ) -> None:
+        election: Election | None = self._candidate_role.election
+        is_grant = election is not None and election.is_answered_by(stage, response) and response.granted
+        if response.term > self._state.term and not is_grant:
+            self._become_follower(response.term, None, now)
+        elif self._candidate_role.on_response(stage, sender, response, now):
+            self._become_leader(now)
 
-    def lead(self, now: float) -> None:
-        """A quorum voted for this member."""
-        self.candidate_role.election = None
-        self.leader = self.me
-        self.promise_length.on_leader_known(now)
-        self.leader_role = LeaderRole(self, now)
-        self.look_at_next_input()
-        self.leader_role.append_noop()
-        self.leader_role.tick(now)
+    def _vote_withheld_until(self, now: float) -> float:
+        if self._leader_role is not None and not self._leader_role.has_released:
+            return now + self._state.timing.promise_s  # when asked again, this leader may have lost its lease
+        return self._state.promise.withheld_until()
 
-    def barred_until(self, now: float) -> float:
-        """Until when this member may help nobody to lead."""
-        if self.leader_role is not None and not self.leader_role.has_released:
-            return now + self.timing.promise_s  # a leader with a lease; asked again, it may have lost it
-        return self.promise.bars_until()
+    # --- releases ---
 
-    def _is_current(self, term: Term, now: float) -> bool:
-        """Whether an answer belongs to this term; a higher term ends this member's leading."""
-        if term > self.term:
-            self.become_follower(term, None, now)
-        return term == self.term
+    def _on_release(self, notice: ReleaseNotice, now: float) -> None:
+        state = self._state
+        if notice.crashed and notice.term <= state.term:
+            state.crashed_term = max(state.crashed_term, notice.term)  # for `HostChanged`, even if it comes late
+        is_current = self._observe_term(notice.term, now) and self._leader_role is None
+        if is_current and state.promise.released_term != notice.term:
+            self._release(notice)
+            self._candidate_role.on_release(now, crashed=notice.crashed)
+
+    def _release(self, notice: ReleaseNotice) -> None:
+        """Void this member's promises, and notify the others: some may have no direct path to the old leader."""
+        state = self._state
+        state.promise.void(notice.term)
+        members = state.log.membership.members if state.log.membership is not None else frozenset()
+        for member in sorted(members - {state.me, state.leader}):
+            state.send_now(member, notice)
+
+    def _release_resigned_term(self) -> None:
+        if self._resigned_term == self._state.term and self._state.host_is_stopped:
+            self._resigned_term = None
+            self._release(ReleaseNotice(self._state.term, crashed=False))
+
+    # --- changes of role ---
+
+    def _check_lease(self, now: float) -> None:
+        state = self._state
+        if now < state.deadline:
+            return  # the deadline includes the end of the lease, so most calls end here
+        state.deadline = math.inf if self._leader_role is None else self._leader_role.expires_at(now)
+        if self._leader_role is not None and now >= state.deadline:
+            self._leader_role.on_expired(now)
+            self._step_down(now)
+            state.deadline = math.inf
+
+    def _become_follower(self, term: Term, leader: MemberId | None, now: float) -> None:
+        state = self._state
+        assert term >= state.term
+        self._leave_role(StopReason.HIGHER_TERM, now)
+        if term > state.term:
+            state.begin_term(term, None)
+        state.leader = leader
+        self._candidate_role.reset_timer(now)
+
+    def _become_leader(self, now: float) -> None:
+        state = self._state
+        self._candidate_role.election = None
+        state.leader = state.me
+        state.policy.promise_length.on_leader_known(now)
+        self._leader_role = LeaderRole(state, now)
+        self._leader_role.tick(now)
+
+    def _step_down(self, now: float, reason: StopReason = StopReason.LEASE_LOST) -> None:
+        self._leave_role(reason, now)
+        self._state.leader = None
+        self._candidate_role.back_off(now)
+
+    def _leave_role(self, reason: StopReason, now: float) -> None:
+        if self._leader_role is not None:
+            self._state.stop_hosting(reason, self.lease_until, now)
+            self._leader_role.reads.refuse_all()
+            self._state.leader_heard_at = now
+        self._candidate_role.election = self._leader_role = None

@@ -1,8 +1,8 @@
-"""What is to be stored, what is being stored, what is durable.
+"""Tracks what has to be written, what is being written and what is durable.
 
-Writes complete in their order, some time after they were handed out; meanwhile the log may have moved on. A
-truncation lowers what the writes under way can make durable, so that a late completion never makes the entries
-that replaced the old ones look durable (the ABA race of etcd's asynchronous storage writes).
+Writes complete in order, some time after they were handed out, and the log may change meanwhile. A truncation
+therefore lowers the index that the pending writes can make durable. Otherwise a late completion would make the
+replacement entries look durable (the ABA problem of etcd's asynchronous storage writes).
 """
 
 from __future__ import annotations
@@ -13,100 +13,96 @@ from dataclasses import dataclass
 
 from failover.ids import LogIndex
 from failover.raft.effects import HardState, Write
-from failover.raft.messages import Entry
+from failover.raft.log import Log
 
 
 @dataclass(slots=True)
 class _Pending:
     number: int
     last_index: LogIndex
-    """The last entry that is durable with this write; lowered by later truncations."""
+    """The last entry that this write makes durable."""
     since: float
     has_hard_state: bool
     has_vote: bool
 
 
 class DiskProgress:
-    """Collects one `Write` per round and knows how far the disk has come."""
+    """Collects the changes to the log and the hard state into one `Write` at a time."""
 
-    def __init__(self, durable_index: LogIndex) -> None:
-        self.durable_index = durable_index
+    def __init__(self, log: Log) -> None:
+        self._log = log
+        self.durable_index = self._handed_out = log.last_index
         self._number = 0
         self._pending: deque[_Pending] = deque()
         self._hard_state_changed = self._vote_changed = False
         self._hard_states_pending = self._votes_pending = 0
-        self._entries: list[Entry] = []
         self._truncate_from: LogIndex | None = None
         self._compact_to: LogIndex | None = None
 
     @property
-    def has_news(self) -> bool:
-        """Whether `next_write` has something to hand out."""
-        return bool(self._hard_state_changed or self._entries or self._truncate_from or self._compact_to)
+    def has_changes(self) -> bool:
+        """Whether `next_write` would return a write."""
+        has_entries = self._log.last_index > self._handed_out
+        return has_entries or bool(self._hard_state_changed or self._truncate_from or self._compact_to)
 
     @property
     def hard_state_is_durable(self) -> bool:
-        """Whether term, vote and ceiling are on disk as they are in memory."""
+        """Whether the term, the vote and the promise ceiling are all on disk."""
         return not self._hard_state_changed and not self._hard_states_pending
 
     @property
     def vote_is_durable(self) -> bool:
-        """Whether term and vote are, even if a higher ceiling is still being written."""
+        """Whether the term and the vote are on disk, even if a higher ceiling is still being written."""
         return not self._vote_changed and not self._votes_pending
 
-    def hangs(self, now: float, patience_s: float) -> bool:
-        """Whether the oldest write has been under way for longer than `patience_s`."""
-        return bool(self._pending) and now - self._pending[0].since > patience_s
+    def is_stalled(self, now: float, timeout_s: float) -> bool:
+        """Return whether the oldest write has been pending for longer than `timeout_s`."""
+        return bool(self._pending) and now - self._pending[0].since > timeout_s
 
-    def hard_state_changed(self) -> None:
-        """Have term, vote and ceiling stored with this round."""
+    def on_vote_changed(self) -> None:
+        """Include the hard state in the next write, because the term or the vote has changed."""
         self._hard_state_changed = self._vote_changed = True
 
-    def ceiling_changed(self) -> None:
-        """The same, but term and vote are as they were."""
+    def on_ceiling_changed(self) -> None:
+        """Include the hard state in the next write, because the promise ceiling has changed."""
         self._hard_state_changed = True
 
-    def append(self, entry: Entry) -> None:
-        """Have an entry stored with this round."""
-        self._entries.append(entry)
-
     def truncate_from(self, index: LogIndex) -> None:
-        """Have the entries from `index` on dropped, wherever they are by now."""
-        while self._entries and self._entries[-1].index >= index:
-            self._entries.pop()
+        """Drop the entries from `index` on, whether they are durable, pending or not handed out yet."""
         self._truncate_from = min(self._truncate_from or index, index)
         last = LogIndex(index - 1)
-        self.durable_index = min(self.durable_index, last)
+        self.durable_index, self._handed_out = min(self.durable_index, last), min(self._handed_out, last)
         for write in self._pending:
             write.last_index = min(write.last_index, last)
 
     def compact_to(self, index: LogIndex) -> None:
-        """Have the entries up to `index` deleted; a durable snapshot covers them."""
+        """Delete the entries up to `index`, which a durable snapshot covers."""
         self._compact_to = index
 
+    def on_restored(self, index: LogIndex) -> None:
+        """Record that a durable snapshot from the leader has replaced the log up to `index`, or all of it."""
+        self._handed_out = self._log.last_index
+        self.durable_index = max(min(self.durable_index, self._log.last_index), index)
+
     def next_write(self, hard_state: Callable[[], HardState], now: float) -> Write | None:
-        """Hand out what has come together since the last call, if anything."""
-        if not self.has_news:
+        """Return the changes since the last call, or None if there are none."""
+        if not self.has_changes:
             return None
         self._number += 1
-        write = Write(
-            number=self._number,
-            hard_state=hard_state() if self._hard_state_changed else None,
-            truncate_from=self._truncate_from,
-            entries=tuple(self._entries),
-            compact_to=self._compact_to,
-        )
-        last = self._entries[-1].index if self._entries else LogIndex(0)
+        entries = tuple(self._log.between(self._handed_out, self._log.last_index))
+        changed = hard_state() if self._hard_state_changed else None
+        write = Write(self._number, changed, self._truncate_from, entries, self._compact_to)
+        self._handed_out = self._log.last_index
+        last = self._handed_out if entries else LogIndex(0)
         self._pending.append(_Pending(self._number, last, now, self._hard_state_changed, self._vote_changed))
         self._hard_states_pending += self._hard_state_changed
         self._votes_pending += self._vote_changed
         self._hard_state_changed = self._vote_changed = False
-        self._entries.clear()
         self._truncate_from = self._compact_to = None
         return write
 
-    def stored(self, number: int) -> None:
-        """Write `number` is durable, and with it every earlier one."""
+    def on_stored(self, number: int) -> None:
+        """Record that all writes up to `number` are durable."""
         while self._pending and self._pending[0].number <= number:
             done = self._pending.popleft()
             self._hard_states_pending -= done.has_hard_state

@@ -1,21 +1,20 @@
-"""What the core decides, for the main loop to carry out: one value per round.
+"""What the core asks its driver to do.
 
-The fields stand in the order in which they are carried out. The main loop decides nothing: it stops and starts
-the host, writes, sends and applies as told, and reports what is done (`Core.stored`, `applied`, `host_stopped`).
+The driver makes no decisions. It executes the fields of `Effects` in their order, and reports each completion to
+the core (`Core.on_stored`, `Core.on_applied` and so on).
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import NamedTuple
 
-from failover.ids import LogIndex, MemberId, Term
+from failover.ids import LogIndex, MemberId, Term, immutable
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry, HeartbeatResponse, Message
 
-ALL_ANSWERED_MAX = 5
-"""So many heartbeats that come together are each answered: a leader takes a round without an answer for loss."""
+COALESCE_AFTER = 5
+"""This many queued heartbeats are answered individually, because the leader treats an unanswered one as lost."""
 
 
 class StopReason(Enum):
@@ -62,7 +61,7 @@ class ReadAnswer:
     """Whoever has applied this may read; None: this member cannot say (any more), ask the present leader."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Write:
     """One transaction of the storage. Either all of it survives a crash or none of it.
 
@@ -70,7 +69,7 @@ class Write:
     """
 
     number: int
-    """Goes back with `Core.stored`. Numbers rise by one; completions are reported in their order."""
+    """Goes back with `Core.on_stored`. Numbers rise by one; completions are reported in their order."""
     hard_state: HardState | None = None
     truncate_from: LogIndex | None = None
     entries: tuple[Entry, ...] = ()
@@ -79,42 +78,45 @@ class Write:
     """Entries up to here may be deleted; the stored snapshot covers them."""
 
 
-class Effects(NamedTuple):
-    """Everything to do before the next input is waited for. Empty fields mean: nothing of this kind.
-
-    Made several times for every message, and so a tuple: a frozen dataclass takes four times as long to make.
-    """
+@immutable
+class Effects:
+    """Everything to do before waiting for the next input."""
 
     stop_host: StopReason | None = None
-    """First of all, at once: the tenure is over. The server function's scope is cancelled, then `host_stopped`."""
+    """Do this first: cancel the server function, and call `Core.on_host_stopped` when it has unwound."""
     messages_now: tuple[tuple[MemberId, Message], ...] = ()
-    """May leave before `write` is durable (the leader's appends and heartbeats: dissertation, 10.2.1)."""
+    """May be sent before `write` is durable, like the leader's appends and heartbeats (dissertation, 10.2.1)."""
     write: Write | None = None
-    """To be made durable; `Core.stored(write.number)` afterwards."""
+    """Make this durable, then call `Core.on_stored`."""
     messages_after_store: tuple[tuple[MemberId, Message], ...] = ()
-    """Must not leave before `write`, and every earlier write, is durable (votes and answers)."""
+    """Must wait until `write` and all earlier writes are durable, like votes and acknowledgements."""
     apply: tuple[Entry, ...] = ()
-    """Committed, in order, once each; `Core.applied` afterwards."""
+    """Apply these committed entries in order, then call `Core.on_applied`."""
     install_snapshot: SnapshotMeta | None = None
-    """The snapshot just received under this meta is to be stored and restored; `Core.snapshot_installed`."""
+    """Store and restore the snapshot that was just received, then call `Core.on_snapshot_installed`."""
     keep_snapshot: SnapshotMeta | None = None
-    """The snapshot just received under this meta is to be stored as it is: a witness has no state to restore, and
-    its log goes on behind it; `Core.snapshot_stored` afterwards."""
+    """On a witness: store the received snapshot and keep the log, then call `Core.on_snapshot_stored`."""
     send_snapshot: tuple[MemberId, ...] = ()
-    """These members need the stored snapshot; `Core.transfer_ended` afterwards."""
+    """Send the stored snapshot to these members, then call `Core.on_snapshot_sent`."""
     take_snapshot: bool = False
-    """The log has grown: take a snapshot at the applied index; `Core.snapshot_stored` afterwards."""
+    """Take a snapshot at the applied index, then call `Core.on_snapshot_stored`."""
     become_host: Term | None = None
-    """The tenure of this term begins: start the server function."""
+    """Start the server function for this term."""
     reads: tuple[ReadAnswer, ...] = ()
-    """Questions for an index to read at, answered or refused."""
+    """The results of `Core.read`."""
     deadline: float = float("inf")
-    """Call `Core.tick` when the clock reaches this, unless another input comes first."""
+    """Call `Core.tick` at this time, unless another input comes first."""
+
+    @property
+    def concerns_application(self) -> bool:
+        """Whether there is anything to do besides sending messages and writing the log."""
+        has_snapshot = self.install_snapshot or self.keep_snapshot or self.send_snapshot or self.take_snapshot
+        return bool(self.apply or self.stop_host or self.become_host or self.reads or has_snapshot)
 
 
 @dataclass(slots=True)
 class Outbox:
-    """What came together since the last round; the fields are those of `Effects`."""
+    """Collects the effects that the roles produce between two calls of `Core.take_effects`."""
 
     stop_host: StopReason | None = None
     messages_now: list[tuple[MemberId, Message]] = field(default_factory=list)
@@ -125,28 +127,20 @@ class Outbox:
     reads: list[ReadAnswer] = field(default_factory=list)
 
     def __bool__(self) -> bool:
-        """Whether there is anything in it."""
-        return bool(
-            self.stop_host
-            or self.messages_now
-            or self.messages_after_store
-            or self.install_snapshot
-            or self.keep_snapshot
-            or self.send_snapshot
-            or self.reads
-        )
+        has_snapshot = self.install_snapshot or self.keep_snapshot or self.send_snapshot
+        return bool(self.messages_now or self.messages_after_store or self.stop_host or self.reads or has_snapshot)
 
-    def drop_older_answer(self, to: MemberId, answer: HeartbeatResponse) -> None:
-        """Make room for this answer where many wait: it says all that the one before it does.
+    def coalesce(self, to: MemberId, response: HeartbeatResponse) -> None:
+        """If many messages are queued, drop the previous heartbeat response that `response` supersedes.
 
-        After a pause of seconds hundreds of heartbeats are in the socket. Their answers would keep the leader from
-        reading those of the other members, on which its lease depends.
+        After a pause of several seconds, the socket holds hundreds of heartbeats. Their responses would keep the
+        leader from reading those of the other members, on which its lease depends.
         """
-        for waiting in (self.messages_now, self.messages_after_store):
-            if len(waiting) >= ALL_ANSWERED_MAX:
-                receiver, last = waiting[-1]
-                if receiver == to and isinstance(last, HeartbeatResponse) and last.round < answer.round:
-                    waiting.pop()
+        for queued in (self.messages_now, self.messages_after_store):
+            if len(queued) >= COALESCE_AFTER:
+                receiver, last = queued[-1]
+                if receiver == to and isinstance(last, HeartbeatResponse) and last.round < response.round:
+                    queued.pop()
 
     def take(
         self,
@@ -156,24 +150,21 @@ class Outbox:
         become_host: Term | None,
         deadline: float,
     ) -> Effects:
-        """All of it, with what the end of a round adds; begins the next round."""
-        effects = Effects(  # in the order of the fields: naming them takes longer than all the rest
-            self.stop_host,
-            tuple(self.messages_now),
-            write,
-            tuple(self.messages_after_store),
-            apply,
-            self.install_snapshot,
-            self.keep_snapshot,
-            tuple(self.send_snapshot),
-            take_snapshot,
-            become_host,
-            tuple(self.reads),
-            deadline,
+        """Return the collected effects together with the given ones, and empty the outbox."""
+        effects = Effects(
+            stop_host=self.stop_host,
+            messages_now=tuple(self.messages_now),
+            write=write,
+            messages_after_store=tuple(self.messages_after_store),
+            apply=apply,
+            install_snapshot=self.install_snapshot,
+            keep_snapshot=self.keep_snapshot,
+            send_snapshot=tuple(self.send_snapshot),
+            take_snapshot=take_snapshot,
+            become_host=become_host,
+            reads=tuple(self.reads),
+            deadline=deadline,
         )
         self.stop_host = self.install_snapshot = self.keep_snapshot = None
-        self.messages_now.clear()
-        self.messages_after_store.clear()
-        self.send_snapshot.clear()
-        self.reads.clear()
+        self.messages_now, self.messages_after_store, self.send_snapshot, self.reads = [], [], [], []
         return effects

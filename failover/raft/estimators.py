@@ -23,8 +23,8 @@ class RoundTrip:
         self.deviation_s += (abs(sample_s - self.smoothed_s) - self.deviation_s) / 4
         self.smoothed_s += (sample_s - self.smoothed_s) / 8
 
-    def patience_s(self, least_s: float) -> float:
-        """How long to wait for an answer before sending again."""
+    def timeout_s(self, least_s: float) -> float:
+        """Return the retransmission timeout."""
         return max(least_s, 2 * self.smoothed_s, self.smoothed_s + 4 * self.deviation_s)
 
 

@@ -1,55 +1,86 @@
-"""The leader's role: one object per term led, gone with the role, so that nothing of it can act later.
+"""The leader's role: heartbeats and the lease, membership changes, reads, and leadership transfer.
 
-Leading is not hosting. A tenure begins only when the leader's own no-op is committed and applied, the lease is
-held, and no earlier server function of this member still runs; it ends for good with the first doubt.
+There is one `LeaderRole` per term as leader, so none of its state can affect a later term.
+
+Leading is not the same as hosting. A leader becomes the host only once its no-op entry is committed and applied,
+it holds the lease, and no earlier server function of this member is still running. It hosts at most once per term.
+
+A leadership transfer (dissertation, 3.10) has three phases:
+
+    waiting    The host continues until no membership change is in progress and the target is nearly caught up.
+               In this phase the transfer can still be abandoned without any effect.
+    stopped    The host has stopped. Its server function unwinds while the target receives the last entries.
+               Some member must now take over, so any voter that has the whole log may replace a slow target.
+    released   The promises of this term are void, and the target has been asked to campaign.
 """
 
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING
+from dataclasses import dataclass
 
 from failover.ids import LogIndex, MemberId
-from failover.raft.hand_over import PendingHandOver, Succession
+from failover.raft.effects import StopReason
 from failover.raft.lease import Lease
+from failover.raft.member_state import MemberState
 from failover.raft.membership import Membership
-from failover.raft.messages import AppendResponse, Entry, ExitCommitment, Heartbeat, HeartbeatResponse
-from failover.raft.progress import Progress, Sending
-from failover.raft.reads import Reads
+from failover.raft.messages import (
+    AppendResponse,
+    Entry,
+    ExitCommitment,
+    HandOver,
+    Heartbeat,
+    HeartbeatResponse,
+    RankingNotice,
+    Release,
+)
+from failover.raft.policy.leader_policy import LeaderPolicy
+from failover.raft.progress import Progress
+from failover.raft.reads import PendingReads
 from failover.raft.replication import Replication
-from failover.raft.stuck_leader import StuckCheck
-from failover.raft.voter_care import VoterCare
 
-if TYPE_CHECKING:
-    from failover.raft.member_state import MemberState
-
-AWAY_S = 0.25
-"""Members without a vote that are away are asked no more often. Closing ends no membership: there may be many."""
-HEARTBEAT_REPEATS = 4
-"""How often an unanswered heartbeat is sent before the next round."""
+ABSENT_LEARNER_INTERVAL_S = 0.25
+"""The heartbeat interval for unresponsive learners. There may be many, since closing does not end a membership."""
+HEARTBEAT_ATTEMPTS = 4
+"""How many times an unanswered heartbeat is sent before the next round."""
 COMMITMENT_ACKS = 3
 """The exit commitment accompanies a member's heartbeats until it has answered this many. It has no acknowledgement
 of its own and is not repeated forever, because members of older versions log it as unknown."""
 
 
+@dataclass(slots=True)
+class Transfer:
+    """A leadership transfer in progress."""
+
+    target: MemberId
+    expires_at: float
+    to_any: bool
+    """Whether another voter may replace the target."""
+    stopped: bool = False
+    released: bool = False
+    release_at: float = math.inf
+    """The end of the old lease. After that the release no longer waits for the server function to unwind."""
+    to_any_at: float = math.inf
+    retransmit_at: float = math.inf
+
+
 class LeaderRole:
-    """What a leader knows and does in its one term."""
+    """One term as leader. `tick` and `flush` return False to make `Core` step down."""
 
     def __init__(self, state: MemberState, now: float) -> None:
         self._state = state
         self.replication = Replication(state)
-        first_promise_s = state.promise_length.seconds(state.election_round_trip_s, now)
+        first_promise_s = state.policy.promise_length.seconds(state.election_round_trip_s, now)
         self.lease = Lease(state.me, state.timing, now + first_promise_s)
-        self.voter_care = VoterCare(state, self, now)
-        self.first_index = LogIndex(state.log.last_index + 1)
-        """The own no-op: before it is committed nothing of earlier terms is known to be (Raft, 5.4.2 and 8)."""
+        self.policy = LeaderPolicy(state.me, state.timing, state.log, self.replication.progress, state.policy, now)
+        self.reads = PendingReads(state.me, state.out)
+        self.transfer: Transfer | None = None
         self.has_hosted = False
-        self.is_witness = state.is_witness
-        """Whether this leader has no application: it only brings another up to date, and hands over."""
-        self.succession = Succession(state, self, now)
-        self.reads = Reads(state, self)
-        self.stuck_check = StuckCheck(state, self, now)
+        self._is_witness = state.is_witness
         self._next_round = now
+        self._noop_index = self._append(b"", None).index
+        """Until this entry is committed, the true commit index is unknown (Raft, 5.4.2 and 8)."""
+        state.deadline = -math.inf
 
     @property
     def membership(self) -> Membership:
@@ -59,116 +90,196 @@ class LeaderRole:
         return membership
 
     @property
-    def pending_hand_over(self) -> PendingHandOver | None:
-        """The hand-over under way."""
-        return self.succession.under_way
-
-    @property
     def has_released(self) -> bool:
-        """Whether the promises made to this leader in this term are void."""
-        return self.succession.has_released
+        """Whether the promises made to this leader are void."""
+        return self.transfer is not None and self.transfer.released
 
     @property
-    def is_settled(self) -> bool:
-        """Whether the own no-op is committed."""
-        return self._state.commit_index >= self.first_index
+    def has_committed_in_term(self) -> bool:
+        """Whether this leader's no-op is committed."""
+        return self._state.commit_index >= self._noop_index
 
     @property
-    def is_outgoing(self) -> bool:
-        """Whether this leader has no vote any more: it won in a joint membership that takes its vote away."""
-        membership = self.membership
-        return self._state.me not in membership.voters and not membership.is_joint
-
-    @property
-    def is_changing(self) -> bool:
-        """Whether a change of membership is in progress."""
+    def is_changing_membership(self) -> bool:
+        """Whether a membership change is in progress."""
         return self._state.log.membership_index > self._state.commit_index or self.membership.is_joint
 
-    def lost_at(self, now: float) -> float:
-        """When this leader must step down unless more promises come in."""
-        handing = self.succession.under_way
-        if handing is not None and handing.released:
-            return handing.give_up_at
-        return self.lease.lost_at(self.membership, now)
+    @property
+    def _is_caretaker(self) -> bool:
+        """Whether this leader may not host, and only brings a successor up to date.
+
+        That applies to a witness, and to a member that won in a joint membership which took its vote away.
+        """
+        return self._is_witness or self._state.me not in self.membership.all_voters
 
     def may_host(self, now: float) -> bool:
-        """Whether a tenure may begin now, as far as the leader's role goes."""
+        """Return whether this leader may become the host now."""
         return (
             not self.has_hosted
-            and not self.is_witness
-            and self._state.me in self.membership.all_voters
-            and self.pending_hand_over is None
-            and self._state.applied_index >= self.first_index
+            and not self._is_caretaker
+            and self.transfer is None
+            and self._state.apply_progress.applied_index >= self._noop_index
             and self.lease.usable_until(self.membership) > now
         )
 
-    @property
-    def deadline(self) -> float:
-        """When `tick` has something to do (stepping down is the core's to watch)."""
-        due = min(self.replication.deadline, self.succession.deadline)
-        if self.has_released:
-            return due  # heartbeats have ended
-        return min(due, self._next_round, *[each.heartbeat_due for each in self.replication.progress.values()])
+    # --- timers ---
 
-    def tick(self, now: float) -> None:
-        """Send what is due."""
-        if self.stuck_check.is_hopeless(now):
-            self.stuck_check.make_way(now)
-            return
+    def expires_at(self, now: float) -> float:
+        """Return when this leader must step down unless it receives more promises."""
+        if self.transfer is not None and self.transfer.released:
+            return self.transfer.expires_at
+        return self.lease.expires_at(self.membership, now)
+
+    def on_expired(self, now: float) -> None:
+        """Record that the target of the transfer or a quorum did not respond in time."""
+        if self.transfer is not None and self.transfer.released:
+            self._state.policy.failed_transfers.add(self.transfer.target, now)
+        else:
+            self._state.policy.promise_length.on_lease_lost(now)
+
+    def deadline(self, now: float) -> float:
+        """Return when `tick` or `flush` has something to do."""
+        transfer, progress = self.transfer, self.replication.progress.values()
+        due = [self.expires_at(now), self.replication.notice_at, *[each.retransmit_at for each in progress]]
+        if transfer is not None:
+            due += transfer.expires_at, transfer.release_at, transfer.to_any_at, transfer.retransmit_at
+        if transfer is None or not transfer.released:
+            due += self._next_round, *[each.heartbeat_due for each in progress]
+        return min(due)
+
+    def tick(self, now: float) -> bool:
+        """Send the heartbeats and retransmissions that are due."""
+        state, progress = self._state, self.replication.progress
+        if self.policy.check_stalled(state.commit_index, now):
+            return False
         self.replication.tick(now)
-        self.succession.consider(now)
+        self._consider_transfer(now)
         if self.has_released:
-            return  # no new promises: the others must be free for the target, or for an election
+            return True  # no new promises, because the others must be free to vote
         if now >= self._next_round:
-            # Anchored to the schedule, not to the wake-up, but never in a burst after a stall.
-            self._next_round = max(self._next_round + self._state.timing.heartbeat_s, now)
+            # Keep to the schedule despite late wake-ups, but do not catch up in a burst after a stall.
+            self._next_round += state.timing.heartbeat_s
             if self._next_round <= now:
-                self._next_round = now + self._state.timing.heartbeat_s
-            self.voter_care.look(now)
-            for progress in self.replication.progress.values():
-                progress.heartbeat_repeats = 0
-            self._send_heartbeats(self.replication.progress, now)
-            return
-        unanswered = {m: p for m, p in self.replication.progress.items() if p.heartbeat_due <= now}
-        if unanswered:
+                self._next_round = now + state.timing.heartbeat_s
+            self._follow_advice(now)
+            for each in progress.values():
+                each.heartbeat_attempts = 0
+            self._send_heartbeats(progress, now)
+        elif unanswered := {member: each for member, each in progress.items() if each.heartbeat_due <= now}:
             self._send_heartbeats(unanswered, now)
+        return True
 
-    def conclude(self, now: float) -> None:
-        """Once a round: decide what follows from all that came in, then send what there is to send."""
-        if self.membership.is_joint:
-            self.leave_joint()
-        self.voter_care.look(now)
-        if self.succession.under_way is not None or self.is_witness or self.is_outgoing:
-            self.succession.go_on(now)
-            if not self._state.is_leader:
-                return  # it has just given up
-        self.reads.confirm()
-        if self.reads.needs_round():
-            self._send_heartbeats(self.replication.progress, now)
+    def flush(self, now: float) -> bool:
+        """Act on all inputs since the last call, and send what they made possible."""
+        state = self._state
+        if self.membership.is_joint and state.log.membership_index <= state.commit_index:
+            self._append(b"", self.membership.leave_joint())
+        self._follow_advice(now)
+        if self._is_caretaker:
+            self._consider_transfer(now)
+        if self.transfer is not None and not self._advance_transfer(self.transfer, now):
+            return False
+        if self.reads.waiting:
+            self.reads.confirm(self.membership)
+            if self.reads.needs_round(self.lease.round):
+                self._send_heartbeats(self.replication.progress, now)
         self.replication.flush(now)
+        return True
 
-    def heartbeat_answered(self, sender: MemberId, message: HeartbeatResponse, now: float) -> None:
-        """Count a promise towards the lease."""
+    def is_idle(self, now: float) -> bool:
+        """Return True only if `flush` and `may_host` would have no effect."""
+        if not self.has_hosted or self.transfer is not None or self.reads.waiting or now >= self.policy.review_at:
+            return False
+        membership = self.membership
+        return not membership.is_joint and self._state.me in membership.voters and self.replication.is_idle()
+
+    def _follow_advice(self, now: float) -> None:
+        if now < self.policy.review_at:
+            return
+        state, members = self._state, self.membership.members
+        advice = self.policy.review(now, is_leaving=state.is_leaving, is_host=state.host_term is not None)
+        if advice.ranking is not None:
+            notice = RankingNotice(state.term, advice.ranking)
+            for member in self.replication.progress:
+                state.send_now(member, notice)
+        if advice.voters and self.change_membership(advice.voters, members - advice.voters, b"", now) is None:
+            self.policy.retry_soon(now)
+        if advice.successor is not None:
+            self.begin_transfer(advice.successor, now)
+
+    # --- heartbeats ---
+
+    def on_response(self, sender: MemberId, message: AppendResponse | HeartbeatResponse, now: float) -> None:
+        """Handle a response from the current term."""
         progress = self.replication.progress.get(sender)
         if progress is None:
-            return
-        timing = self._state.timing
-        self.voter_care.heard(progress, message)
-        progress.log_reaches = message.last_log_index
+            return  # it was removed while the response was in flight
+        if isinstance(message, AppendResponse):
+            self.replication.on_response(sender, progress, message, now)
+        else:
+            self._on_heartbeat_response(sender, progress, message, now)
+
+    def _on_heartbeat_response(
+        self, sender: MemberId, progress: Progress, message: HeartbeatResponse, now: float
+    ) -> None:
+        if progress.record_report(message, self.lease.round):
+            self.policy.review_at = -math.inf  # a member that is closing should not have to wait
         if self._owes_commitment(progress) and message.round >= progress.first_commitment_round:
             progress.commitment_acks += 1
-        self.reads.heard(sender, message.round)
+        if message.round <= self.lease.round:
+            self.reads.record_response(sender, message.round)
         # A member grants very little until it has stored a higher ceiling. A lease that began with such a promise
         # would expire before the next heartbeat, so ignore it and ask again.
-        is_too_short = 0 < message.promise_s < timing.promise_s / 2
-        sent = self.lease.answered(sender, message.round, 0.0 if is_too_short else message.promise_s)
-        if sent is not None:
-            progress.heartbeat_round_trip.add(now - sent)
-        progress.is_alive_again(now)
+        is_too_short = 0 < message.promise_s < self._state.timing.promise_s / 2
+        sent_at = self.lease.record_promise(sender, message.round, 0.0 if is_too_short else message.promise_s)
+        if sent_at is not None:
+            progress.heartbeat_round_trip.add(now - sent_at)
+        progress.record_contact(now)
         if not is_too_short:
-            progress.heartbeat_due, progress.heartbeat_repeats = math.inf, 0
+            progress.heartbeat_due, progress.heartbeat_attempts = math.inf, 0
         if message.round == 0 and self._may_dismiss(sender, progress) and not self.has_released:
             self._send_heartbeats({sender: progress}, now)
+
+    def _send_heartbeats(self, to: dict[MemberId, Progress], now: float) -> None:
+        state, learners = self._state, self.membership.learners
+        promises = {member: self._promise_s(member, progress, now) for member, progress in to.items()}
+        round_ = self.lease.begin_round(now, max(promises.values(), default=0.0))
+        is_new_leader = self.policy.is_new_leader(now)
+        includes_absent = round_ % max(1, round(ABSENT_LEARNER_INTERVAL_S / state.timing.heartbeat_s)) == 0
+        for member, progress in to.items():
+            is_reachable = is_new_leader or progress.is_reachable(now)
+            if member in learners and not is_reachable and not includes_absent:
+                continue
+            commit_index = min(state.commit_index, progress.match_index)
+            progress.commit_sent = max(progress.commit_sent, commit_index)
+            rank = self.policy.ranking.rank(member)
+            state.send_now(member, Heartbeat(state.term, round_, promises[member], commit_index, rank))
+            if state.exit_commitment is not None and self._owes_commitment(progress):
+                state.send_now(member, ExitCommitment(state.term, state.exit_commitment))
+            timeout_s = progress.heartbeat_round_trip.timeout_s(state.timing.repeat_min_s)
+            may_retransmit = is_reachable and progress.heartbeat_attempts < HEARTBEAT_ATTEMPTS
+            progress.heartbeat_due = now + timeout_s if may_retransmit else math.inf
+            progress.heartbeat_attempts += 1
+
+    def promise_s(self, now: float) -> float:
+        """Return the longest promise that a voter is asked for."""
+        voters = self.membership.all_voters
+        asked = [self._promise_s(m, each, now) for m, each in self.replication.progress.items() if m in voters]
+        return max(asked, default=self._state.policy.promise_length.seconds(0.0, now))
+
+    def _promise_s(self, member: MemberId, progress: Progress, now: float) -> float:
+        if self._may_dismiss(member, progress):
+            return 0.0
+        state, round_trip = self._state, progress.heartbeat_round_trip
+        round_trip_s = round_trip.smoothed_s if round_trip.is_measured else state.election_round_trip_s
+        return state.policy.promise_length.seconds(round_trip_s, now)
+
+    def _may_dismiss(self, member: MemberId, progress: Progress) -> bool:
+        """Return whether the member is closing and has no vote in any membership that may still be in force."""
+        state = self._state
+        return progress.is_leaving and not any(
+            member in each.all_voters for each in state.log.possible_memberships(state.commit_index)
+        )
 
     def _owes_commitment(self, progress: Progress) -> bool:
         return self._state.exit_commitment is not None and progress.commitment_acks < COMMITMENT_ACKS
@@ -178,55 +289,27 @@ class LeaderRole:
         if (progress := self.replication.progress.get(member)) is not None:
             progress.commitment_acks, progress.first_commitment_round = 0, self.lease.round + 1
 
-    def has_closed(self, member: MemberId) -> bool:
-        """Whether the last that it said was that it closes."""
-        progress = self.replication.progress.get(member)
-        return progress is not None and progress.is_leaving
+    # --- reads ---
 
-    def may_rest(self, now: float) -> bool:
-        """Whether `conclude` and the beginning of a tenure have nothing to do; it may say no where that is so."""
-        if not self.has_hosted or self.succession.under_way is not None or self.reads.is_asked:
-            return False
-        membership = self.membership
-        if membership.is_joint or self._state.me not in membership.voters or self.voter_care.is_due(now):
-            return False
-        last_index = self._state.log.last_index
-        return all(
-            progress.next_index > last_index and progress.sending is not Sending.PROBE
-            for progress in self.replication.progress.values()
-        )
+    def read_index(self, now: float) -> LogIndex | None:
+        """Return the commit index while the lease proves that no other member leads."""
+        return self._state.commit_index if self._may_read() and self.lease.until(self.membership) > now else None
 
-    def append_answered(self, sender: MemberId, message: AppendResponse, now: float) -> None:
-        """Take in how far a log has come."""
-        self.replication.answered(sender, message, now)
-
-    def promise_s(self, now: float) -> float:
-        """Return the longest promise that a voter is asked for."""
-        voters = self.membership.all_voters
-        asked = [self._promise_s(m, each, now) for m, each in self.replication.progress.items() if m in voters]
-        return max(asked, default=self._state.promise_length.seconds(0.0, now))
-
-    def _promise_s(self, member: MemberId, progress: Progress, now: float) -> float:
-        if self._may_dismiss(member, progress):
-            return 0.0
-        state, round_trip = self._state, progress.heartbeat_round_trip
-        round_trip_s = round_trip.smoothed_s if round_trip.is_measured else state.election_round_trip_s
-        return state.promise_length.seconds(round_trip_s, now)
-
-    def _may_dismiss(self, member: MemberId, progress: Progress) -> bool:
-        """Return whether the member is closing and has no vote in any membership that may still be in force."""
+    def begin_read(self) -> int | None:
+        """Have the next round of heartbeats confirm the commit index. Returns the read's number, or None."""
         state = self._state
-        return progress.is_leaving and not any(
-            member in each.all_voters for each in state.log.possible_memberships(state.commit_index)
-        )
+        if not self._may_read() or self.reads.is_full:
+            return None
+        state.last_read_number += 1
+        self.reads.add(state.last_read_number, state.commit_index, self.lease.round + 1)
+        return state.last_read_number
 
-    def lease_ran_out(self, now: float) -> None:
-        """No quorum answered in time."""
-        self.succession.lost(now)
-        if not self.has_released:
-            self._state.promise_length.on_lease_lost(now)
+    def _may_read(self) -> bool:
+        return self.has_committed_in_term and not self.has_released
 
-    def change_voters(
+    # --- membership changes ---
+
+    def change_membership(
         self,
         voters: frozenset[MemberId],
         learners: frozenset[MemberId],
@@ -234,69 +317,108 @@ class LeaderRole:
         now: float,
         new_witnesses: frozenset[MemberId] = frozenset(),
     ) -> Entry | None:
-        """Append what leads to exactly these voters and learners; None if that cannot be started now.
+        """Append the first entry of a change to these voters and learners, or return None if it must wait.
 
-        One change at a time, none before the own no-op is committed (the single-server bug of 2015 applies to
-        joint changes too), and none under which the lease would not hold.
+        Only one change runs at a time, and none before this leader's no-op is committed: the single-server bug
+        of 2015 applies to joint consensus too. A change under which the lease would not hold is also refused.
         """
         current = self.membership
-        if (
-            not self.is_settled
-            or self.is_changing
-            or self.pending_hand_over is not None
-            or self._state.me not in voters
-        ):
+        if not self.has_committed_in_term or self.is_changing_membership or self.transfer is not None:
             return None
-        if not voters - current.witnesses - (new_witnesses - current.members):
-            return None  # nobody would be left to host
+        if self._state.me not in voters or not voters - current.witnesses - (new_witnesses - current.members):
+            return None  # this leader must hand over first, or no voter could host
         if voters == current.voters:
-            target = current.with_learners(learners, new_witnesses)
-        else:
-            target = current.entering(voters, learners, new_witnesses)
-            if self.lease.usable_until(target) <= now:
-                return None
-        return self._append(command, target)
-
-    def leave_joint(self) -> None:
-        """End a joint membership as soon as it is committed; the entry itself makes sure that it is done once."""
-        if self.membership.is_joint and self._state.log.membership_index <= self._state.commit_index:
-            self._append(b"", self.membership.leaving())
-
-    def append_noop(self) -> None:
-        """Append the own no-op, which commits what earlier terms left."""
-        self._append(b"", None)
-
-    def propose(self, command: bytes) -> Entry:
-        """Append a command of the host."""
-        return self._append(command, None)
+            return self._append(command, current.with_learners(learners, new_witnesses))
+        joint = current.enter_joint(voters, learners, new_witnesses)
+        return self._append(command, joint) if self.lease.usable_until(joint) > now else None
 
     def _append(self, command: bytes, membership: Membership | None) -> Entry:
         state = self._state
         entry = Entry(LogIndex(state.log.last_index + 1), state.term, command, membership)
-        state.append(entry)
+        state.log.append(entry)
         if membership is not None:
-            self.replication.adopt(membership)
-            state.look_at_next_input()
+            self.replication.set_membership(membership)
+            state.deadline = -math.inf  # the lease may end sooner under the new quorum
         return entry
 
-    def _send_heartbeats(self, to: dict[MemberId, Progress], now: float) -> None:
+    # --- leadership transfer ---
+
+    def begin_transfer(self, target: MemberId | None, now: float) -> bool:
+        """Begin a transfer to `target` or to the best voter. Returns False if that member cannot take over."""
+        if self.transfer is not None:
+            return target in (None, self.transfer.target)
+        successors = self.policy.successors(now)
+        chosen = self.policy.best(successors, now) if target is None else target
+        if chosen is None or chosen not in successors:
+            return False
+        self.transfer = Transfer(chosen, now + self._state.timing.hand_over_s, to_any=target is None)
+        return True
+
+    def _consider_transfer(self, now: float) -> None:
+        """Begin a transfer if this leader cannot serve the application."""
         state = self._state
-        asked = {member: self._promise_s(member, progress, now) for member, progress in to.items()}
-        round_ = self.lease.begin_round(now, max(asked.values(), default=0.0))
-        every = max(1, round(AWAY_S / state.timing.heartbeat_s))
-        is_young = self.voter_care.is_young(now)
-        all_are_asked = round_ % every == 0 or is_young
-        warm = self.membership.learners
-        for member, progress in to.items():
-            if not (all_are_asked or member not in warm or progress.is_alive(now)):
-                continue
-            commit = min(state.commit_index, progress.match_index)
-            progress.commit_sent = max(progress.commit_sent, commit)
-            rank = self.voter_care.ranking.rank(member)
-            state.send_now(member, Heartbeat(state.term, round_, asked[member], commit, rank))
-            if state.exit_commitment is not None and self._owes_commitment(progress):
-                state.send_now(member, ExitCommitment(state.term, state.exit_commitment))
-            patience = progress.heartbeat_round_trip.patience_s(state.timing.repeat_min_s)
-            alive = (is_young or progress.is_alive(now)) and progress.heartbeat_repeats < HEARTBEAT_REPEATS
-            progress.heartbeat_due = now + patience if alive else math.inf
-            progress.heartbeat_repeats += 1
+        if self.transfer is not None:
+            return
+        if self._is_caretaker:
+            must_transfer = self.has_committed_in_term
+        else:  # an earlier server function that never unwinds would leave the cluster without a host
+            is_unwinding = not state.host_is_stopped and state.host_term is None
+            must_transfer = is_unwinding and now > self.policy.elected_at + state.timing.hand_over_s
+        if must_transfer:
+            self.begin_transfer(None, now)
+        elif (
+            state.disk_progress.is_stalled(now, state.policy.disk_timeout.seconds(now))
+            and self.policy.can_commit_without_disk(state.disk_progress.durable_index, now)
+            and self.begin_transfer(None, now)
+        ):
+            state.policy.disk_timeout.back_off(now)
+
+    def _advance_transfer(self, transfer: Transfer, now: float) -> bool:
+        """Take the steps of the transfer that are due. Returns False if it failed after the host had stopped."""
+        state = self._state
+        if not transfer.stopped and transfer.to_any:
+            transfer.target = self.policy.best(self.policy.successors(now), now) or transfer.target
+        is_ineligible = not transfer.stopped and transfer.target not in self.membership.voters_that_may_host
+        if is_ineligible or (now >= transfer.expires_at and not transfer.released):
+            state.policy.failed_transfers.add(transfer.target, now)
+            self.transfer = None
+            return not transfer.stopped or self._is_witness  # a witness tries again with another target
+        if not transfer.stopped:
+            self._stop_for_transfer(transfer, now)
+        if transfer.stopped and not transfer.released:
+            self._release_for_transfer(transfer, now)
+        if transfer.released and now >= transfer.retransmit_at:
+            state.send_now(transfer.target, HandOver(state.term, Release(state.me, state.term)))
+            round_trip = self.replication.progress[transfer.target].heartbeat_round_trip
+            transfer.retransmit_at = now + round_trip.timeout_s(state.timing.repeat_min_s)
+        return True
+
+    def _stop_for_transfer(self, transfer: Transfer, now: float) -> None:
+        state = self._state
+        is_caught_up = self.replication.progress[transfer.target].is_caught_up(state.log.last_index)
+        if self.is_changing_membership or not self.has_committed_in_term or not is_caught_up:
+            return
+        transfer.stopped = True
+        transfer.expires_at = now + state.timing.hand_over_s
+        transfer.to_any_at = now + self.promise_s(now)
+        transfer.release_at = now if state.host_term is None else self.lease.until(self.membership)
+        self.has_hosted = True  # even if it never began, this term will have no host
+        state.stop_hosting(StopReason.HANDED_OVER, transfer.release_at, now)
+
+    def _release_for_transfer(self, transfer: Transfer, now: float) -> None:
+        state = self._state
+        if now >= transfer.to_any_at:
+            transfer.to_any_at, transfer.to_any = math.inf, True
+        if not state.host_is_stopped and now < transfer.release_at:
+            return
+        transfer.release_at = math.inf
+        if transfer.to_any and not self._has_whole_log(transfer.target):
+            ready = [member for member in self.policy.successors(now) if self._has_whole_log(member)]
+            transfer.target = self.policy.best(ready, now) or transfer.target
+        if self._has_whole_log(transfer.target):
+            self.reads.refuse_all()
+            transfer.released, transfer.to_any_at, transfer.retransmit_at = True, math.inf, now
+            transfer.expires_at = now + 2 * state.timing.promise_s
+
+    def _has_whole_log(self, member: MemberId) -> bool:
+        return self.replication.match_index(member) == self._state.log.last_index

@@ -65,8 +65,8 @@ class Promise:
         """When the last promise ends."""
         return self._until
 
-    def bars_until(self) -> float:
-        """Until when this member may help nobody, itself included."""
+    def withheld_until(self) -> float:
+        """Return until when this member may not vote, not even for itself."""
         return max(self.until(), self.unwinding_until)
 
     def raise_ceiling(self, asked_s: float, max_s: float) -> bool:
@@ -77,8 +77,8 @@ class Promise:
         self.ceiling_written_s = min(CEILING_HEADROOM * asked_s, max_s)
         return True
 
-    def ceiling_is_durable(self) -> None:
-        """The ceiling that was written may be used."""
+    def on_ceiling_stored(self) -> None:
+        """Begin to use the ceiling that has become durable."""
         self.ceiling_s = self.ceiling_written_s
 
 
@@ -108,7 +108,7 @@ class Lease:
         self._asked.pop(self.round - ROUNDS_KEPT, None)
         return self.round
 
-    def answered(self, member: MemberId, round_: int, granted_s: float) -> float | None:
+    def record_promise(self, member: MemberId, round_: int, granted_s: float) -> float | None:
         """Count a granted promise; returns when its heartbeat was sent, None if it is too old to count.
 
         The lease is counted from the sending, never from the answer: the promise began somewhere in between.
@@ -127,18 +127,16 @@ class Lease:
         ends its tenure in the same step.
         """
         if self._known is None or self._known[0] is not membership:
-            self._known = (membership, membership.agreed(self._backing))
+            self._known = (membership, membership.quorum_value(self._backing))
         return self._known[1]
 
     def usable_until(self, membership: Membership) -> float:
         """When the host must have stopped: a margin before the lease ends."""
         return self.until(membership) - self._margin_s
 
-    def lost_at(self, membership: Membership, now: float) -> float:
-        """When this leader must step down unless promises come in. Asked at every input, so not in small steps."""
-        known = self._known
-        until = known[1] if known is not None and known[0] is membership else self.until(membership)
-        usable = until - self._margin_s
+    def expires_at(self, membership: Membership, now: float) -> float:
+        """Return when this leader must step down unless it receives more promises."""
+        usable = self.until(membership) - self._margin_s
         if self._held:
             return usable
         self._held = usable > now

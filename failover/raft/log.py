@@ -1,15 +1,18 @@
-"""The log in memory: the entries since the last compaction, and the membership that each index set.
+"""The log in memory: the entries since the last compaction, and the memberships that they set.
 
     base_index <= snapshot_index <= applied_index <= commit_index <= last_index, and durable_index <= last_index
 
-`base_index` is the entry just before the first one held: compacted away, but its term is still known. No method
-works in proportion to the length of the log, but for compaction, which pays for what it deletes.
+`base_index` is the entry just before the first one in memory. It has been compacted, but its term is still known.
+No method takes time in proportion to the length of the log, except that compaction pays for what it deletes.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from itertools import accumulate
+from typing import Protocol
 
 from failover.errors import require
 from failover.ids import LogIndex, Term
@@ -18,16 +21,15 @@ from failover.raft.membership import Membership
 from failover.raft.messages import Entry
 
 ENTRY_OVERHEAD = 64
-"""Bytes charged to an entry beside its command, so that empty commands are bounded too."""
-
-
-def entry_size(entry: Entry) -> int:
-    """What an entry counts against windows and bounds, in bytes."""
-    return len(entry.command) + ENTRY_OVERHEAD
-
+"""Bytes that are added to each entry's size, so that limits also apply to empty commands."""
 
 _COMPACTED = Entry(LogIndex(0), Term(0))
-"""Stands where an entry was, until the front of the list is cut off."""
+"""Takes the place of a compacted entry until the front of the list is cut off."""
+
+
+def total_size(entries: Sequence[Entry]) -> int:
+    """Return how many bytes these entries count against windows and limits."""
+    return sum([len(entry.command) for entry in entries]) + ENTRY_OVERHEAD * len(entries)
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,34 +40,57 @@ class MembershipAt:
     membership: Membership
 
 
+class LogReader(Protocol):
+    """The part of `Log` that the policy and code outside this package may use."""
+
+    # ruff: noqa: D102  # documented in `Log`
+    @property
+    def base_index(self) -> LogIndex: ...
+    @property
+    def last_index(self) -> LogIndex: ...
+    @property
+    def last_term(self) -> Term: ...
+    @property
+    def snapshot_index(self) -> LogIndex: ...
+    @property
+    def membership(self) -> Membership | None: ...
+    def membership_at(self, index: LogIndex) -> MembershipAt | None: ...
+    def term_at(self, index: LogIndex) -> Term | None: ...
+    def between(self, after: LogIndex, upto: LogIndex) -> Sequence[Entry]: ...
+    def last_terms(self, count: int) -> list[tuple[LogIndex, Term]]: ...
+
+
 class Log:
-    """Entries `base_index + 1` to `last_index`, in memory."""
+    """The entries from `base_index + 1` to `last_index`."""
 
     def __init__(self, snapshot: SnapshotMeta | None, entries: Iterable[Entry]) -> None:
+        stored = list(entries)
         self.snapshot = snapshot
-        """Where the stored snapshot stands."""
-        self._memberships: list[MembershipAt] = []
-        self.base_index, self.base_term = LogIndex(0), Term(0)
-        held = list(entries)
-        if snapshot is not None:
-            self._memberships.append(MembershipAt(snapshot.membership_index, snapshot.membership))
-            self.base_index, self.base_term = snapshot.last_index, snapshot.last_term
-        if held and snapshot is not None and held[0].index <= snapshot.last_index:
-            # A tail was kept behind the snapshot. The term before its first entry is not stored: give that one up.
-            self.base_index, self.base_term = held[0].index, held[0].term
-            held = held[1:]
+        """The position of the stored snapshot."""
+        self._memberships = [MembershipAt(snapshot.membership_index, snapshot.membership)] if snapshot else []
+        if stored and snapshot is not None and stored[0].index <= snapshot.last_index:
+            # Entries were kept behind the snapshot. The term before the first one is unknown, so it is the base.
+            self._reset(stored[0].index, stored.pop(0).term)
+        else:
+            self._reset(self.snapshot_index, snapshot.last_term if snapshot else Term(0))
+        is_consecutive = all(entry.index == index for index, entry in enumerate(stored, self.base_index + 1))
+        require(is_consecutive, "a gap in the stored log")
+        self.extend(stored)
+
+    def _reset(self, base_index: LogIndex, base_term: Term) -> None:
+        self.base_index = self.last_index = self._origin = base_index
+        """`_origin` is the index before `_entries[0]`. It lags behind `base_index` until the list is cut."""
+        self.base_term = base_term
         self._entries: list[Entry] = []
-        self._origin = self.base_index
-        """The index before that of `_entries[0]`; those up to `base_index` are compacted already."""
-        self.last_index = self.base_index
-        """The index of the last entry, in memory, durable or not."""
-        known = snapshot.membership_index if snapshot else LogIndex(0)
-        for entry in held:
-            require(entry.index == self.last_index + 1, "a gap in the stored log")
-            self._entries.append(entry)
-            self.last_index = entry.index
-            if entry.membership is not None and entry.index > known:
-                self._memberships.append(MembershipAt(entry.index, entry.membership))
+        self._offsets = [0]
+        """Running totals of the entries' sizes, where item n ends at index `_origin + n`."""
+        self._on_memberships_changed()
+
+    def _on_memberships_changed(self) -> None:
+        latest = self._memberships[-1] if self._memberships else None
+        self.membership = latest.membership if latest else None
+        """The membership in force, which is the last one appended."""
+        self.membership_index = latest.index if latest else LogIndex(0)
 
     @property
     def last_term(self) -> Term:
@@ -77,24 +102,14 @@ class Log:
         """The last index that the stored snapshot covers."""
         return self.snapshot.last_index if self.snapshot else LogIndex(0)
 
-    @property
-    def membership(self) -> Membership | None:
-        """The membership in force: the newest one appended. None before the first."""
-        return self._memberships[-1].membership if self._memberships else None
-
-    @property
-    def membership_index(self) -> LogIndex:
-        """The index that set the membership in force."""
-        return self._memberships[-1].index if self._memberships else LogIndex(0)
-
     def membership_at(self, index: LogIndex) -> MembershipAt | None:
-        """The membership that was in force once everything up to `index` was appended."""
+        """Return the membership that was in force once the entry at `index` had been appended."""
         return next((at for at in reversed(self._memberships) if at.index <= index), None)
 
     def membership_in_doubt(self, commit_index: LogIndex) -> Membership | None:
-        """The membership before the one in force, as long as it is not known that the change is committed.
+        """Return the previous membership, unless the change from it is known to be committed.
 
-        No more than one membership of a log is not committed; after a restart, nobody knows whether the last is.
+        A log holds at most one uncommitted membership. After a restart it is unknown whether the last one is.
         """
         if self.membership_index <= commit_index:
             return None
@@ -102,97 +117,108 @@ class Log:
         return before.membership if before is not None else None
 
     def possible_memberships(self, commit_index: LogIndex) -> tuple[Membership, ...]:
-        """The membership in force, and as long as that one may still be dropped, the one before."""
+        """Return the membership in force, and the previous one while the change may still be truncated."""
         both = (self.membership, self.membership_in_doubt(commit_index))
         return tuple(each for each in both if each is not None)
 
     def term_at(self, index: LogIndex) -> Term | None:
-        """The term of the entry at `index`; None if it was compacted or is not there."""
+        """Return the term of the entry at `index`, or None if it is compacted or beyond the end."""
         if self.base_index < index <= self.last_index:
             return self._entries[index - self._origin - 1].term
         return self.base_term if index == self.base_index else None
 
     def is_up_to_date(self, last_index: LogIndex, last_term: Term) -> bool:
-        """Whether a log ending so is at least as up to date as this one (Raft, 5.4.1): compared as a pair."""
+        """Return whether a log with this last entry is at least as up to date as this one (Raft, 5.4.1)."""
         return (last_term, last_index) >= (self.last_term, self.last_index)
 
-    def from_index(self, index: LogIndex, size_max: int) -> tuple[Entry, ...]:
-        """Entries from `index` on, up to `size_max` bytes but at least one if there is any."""
-        assert index > self.base_index, "compacted entries are asked for"
-        offset = index - self._origin - 1
-        total = 0
-        for end in range(offset, len(self._entries)):
-            total += entry_size(self._entries[end])
-            if total > size_max and end > offset:
-                return tuple(self._entries[offset:end])
-        return tuple(self._entries[offset:])
-
     def between(self, after: LogIndex, upto: LogIndex) -> Sequence[Entry]:
-        """Entries `after + 1` to `upto`."""
+        """Return the entries from `after + 1` to `upto`."""
         assert self.base_index <= after <= upto <= self.last_index
         return self._entries[after - self._origin : upto - self._origin]
 
+    def size_between(self, after: LogIndex, upto: LogIndex) -> int:
+        """Return the `total_size` of the entries from `after + 1` to `upto`."""
+        return self._offsets[upto - self._origin] - self._offsets[after - self._origin]
+
+    def from_index(self, index: LogIndex, size_max: int) -> tuple[Entry, ...]:
+        """Return the entries from `index` on that fit into `size_max` bytes, but at least one if there is any."""
+        assert index > self.base_index, "the entries have been compacted"
+        start = index - self._origin - 1
+        end = bisect_right(self._offsets, self._offsets[start] + size_max, start) - 1
+        return tuple(self._entries[start : max(end, start + 1)])
+
     def append(self, entry: Entry) -> None:
-        """Put one entry behind the last."""
-        is_next = entry.index == self.last_index + 1 and entry.term >= self.last_term
-        assert is_next, "an entry out of its place"
+        """Append one entry."""
+        assert entry.index == self.last_index + 1 and entry.term >= self.last_term, "an entry is out of place"
         self._entries.append(entry)
+        self._offsets.append(self._offsets[-1] + len(entry.command) + ENTRY_OVERHEAD)
         self.last_index = entry.index
         if entry.membership is not None:
-            self._memberships.append(MembershipAt(entry.index, entry.membership))
+            self._add_membership(entry.index, entry.membership)
+
+    def extend(self, entries: Sequence[Entry]) -> None:
+        """Append entries whose indexes the caller has checked to be consecutive."""
+        assert not entries or entries[0].index == self.last_index + 1, "an entry is out of place"
+        self._entries += entries
+        sizes = [len(entry.command) + ENTRY_OVERHEAD for entry in entries]
+        self._offsets += accumulate(sizes, initial=self._offsets.pop())
+        self.last_index = LogIndex(self.last_index + len(entries))
+        for entry in entries:
+            if entry.membership is not None:
+                self._add_membership(entry.index, entry.membership)
+
+    def _add_membership(self, index: LogIndex, membership: Membership) -> None:
+        if index > self.membership_index:  # entries that were kept behind a snapshot may repeat older ones
+            self._memberships.append(MembershipAt(index, membership))
+            self._on_memberships_changed()
 
     def truncate_from(self, index: LogIndex) -> None:
         """Drop the entries from `index` on, and the memberships that they set."""
         assert index > self.base_index
-        del self._entries[index - self._origin - 1 :]
+        del self._entries[index - self._origin - 1 :], self._offsets[index - self._origin :]
         self.last_index = LogIndex(index - 1)
         while self._memberships and self._memberships[-1].index >= index:
             self._memberships.pop()
+        self._on_memberships_changed()
 
     def compact_to(self, index: LogIndex) -> None:
-        """Forget entries up to `index`; the snapshot covers them."""
-        assert self.base_index <= index <= self.snapshot_index
-        term = self.term_at(index)
-        assert term is not None
-        self._forget_to(index)
+        """Drop the entries up to `index`, which the snapshot covers."""
+        term, count = self.term_at(index), index - self._origin
+        assert self.base_index <= index <= self.snapshot_index and term is not None
+        # Cutting the list would move all remaining entries each time, so it waits until half of it is unused.
+        self._entries[self.base_index - self._origin : count] = [_COMPACTED] * (index - self.base_index)
+        if 2 * count >= len(self._entries):
+            del self._entries[:count], self._offsets[:count]
+            self._origin = index
         self.base_index, self.base_term = index, term
         while len(self._memberships) > 1 and self._memberships[1].index <= index:
             self._memberships.pop(0)
 
-    def _forget_to(self, index: LogIndex) -> None:
-        """Let go of the entries up to `index`. Cutting them off the list would move all that stay, each time."""
-        places = slice(self.base_index - self._origin, index - self._origin)
-        self._entries[places] = [_COMPACTED] * (index - self.base_index)
-        if 2 * (index - self._origin) >= len(self._entries):
-            del self._entries[: index - self._origin]
-            self._origin = index
-
     def restore(self, snapshot: SnapshotMeta) -> None:
-        """Take over a snapshot from the leader. A suffix that agrees with it stays (Raft, figure 13, 6)."""
-        if self.term_at(snapshot.last_index) == snapshot.last_term:
-            self.snapshot = snapshot
-            self.compact_to(snapshot.last_index)
-            return
-        self._entries.clear()
+        """Adopt a snapshot from the leader. Later entries stay if the log matches it (Raft, figure 13, step 6)."""
         self.snapshot = snapshot
-        self.base_index, self.base_term = snapshot.last_index, snapshot.last_term
-        self._origin = self.last_index = self.base_index
-        self._memberships = [MembershipAt(snapshot.membership_index, snapshot.membership)]
+        if self.term_at(snapshot.last_index) == snapshot.last_term:
+            self.compact_to(snapshot.last_index)
+        else:
+            self._memberships = [MembershipAt(snapshot.membership_index, snapshot.membership)]
+            self._reset(snapshot.last_index, snapshot.last_term)
 
-    def back_up(self, index: LogIndex, term: Term) -> tuple[LogIndex, Term]:
-        """The largest place at or before `index` whose term is at most `term`, and its term.
+    def find_conflict(self, index: LogIndex, term: Term) -> tuple[LogIndex, Term]:
+        """Return the index and term of the last entry at or before `index` whose term is at most `term`.
 
-        Both sides of a mismatch step over whole conflicting terms with it, so that probing takes as many
-        round trips as there are differing terms, not entries (Raft, end of 5.3).
+        Both sides of a mismatch use this to skip whole terms, so that probing takes one round trip per conflicting
+        term rather than per entry (Raft, end of 5.3).
         """
-        low, high = self.base_index, min(index, self.last_index)
-        if high <= low:
-            return low, self.base_term
-        while low < high:  # terms never fall along the log, so bisect
-            middle = (low + high + 1) // 2
-            found = self.term_at(LogIndex(middle))
-            assert found is not None
-            low, high = (LogIndex(middle), high) if found <= term else (low, LogIndex(middle - 1))
-        at = self.term_at(low)
-        assert at is not None
-        return low, at
+        low = self.base_index - self._origin
+        high = max(low, min(index, self.last_index) - self._origin)
+        count = bisect_right(self._entries, term, low, high, key=lambda entry: entry.term)
+        return LogIndex(self._origin + count), self._entries[count - 1].term if count > low else self.base_term
+
+    def last_terms(self, count: int) -> list[tuple[LogIndex, Term]]:
+        """Return the last index of each of the latest `count` terms, with that term, starting from the end."""
+        index, term = self.last_index, self.last_term
+        found = [(index, term)]
+        while len(found) < count and index > self.base_index and term > 0:
+            index, term = self.find_conflict(index, Term(term - 1))
+            found.append((index, term))
+        return found

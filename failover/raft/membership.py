@@ -12,13 +12,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
+from functools import cached_property
 
 from failover.errors import require
 from failover.ids import MemberId
 from failover.raft import quorum
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Membership:
     """Which members are voters, learners and witnesses. Immutable."""
 
@@ -40,46 +41,46 @@ class Membership:
         require(self.witnesses <= self.members)
         require(self.voters - self.witnesses, "a voter that may host")
 
-    @property
+    @cached_property
     def is_joint(self) -> bool:
         """Whether a change of voters is in progress."""
         return bool(self.outgoing)
 
-    @property
+    @cached_property
     def all_voters(self) -> frozenset[MemberId]:
         """Everybody whose vote counts in either half."""
         return self.voters | self.outgoing
 
-    @property
+    @cached_property
     def members(self) -> frozenset[MemberId]:
         """Everybody who receives the log."""
         return self.voters | self.outgoing | self.learners
 
-    @property
+    @cached_property
     def voters_that_may_host(self) -> frozenset[MemberId]:
         """The voters that run the application."""
         return self.voters - self.witnesses
 
-    def halves(self) -> tuple[frozenset[MemberId], ...]:
+    def voter_sets(self) -> tuple[frozenset[MemberId], ...]:
         """The sets of which each must agree by majority: one, or two while joint."""
         return (self.voters, self.outgoing) if self.outgoing else (self.voters,)
 
     def has_quorum(self, agreeing: Collection[MemberId]) -> bool:
         """Whether the members in `agreeing` are a majority of every half."""
-        return all(quorum.is_majority(half, agreeing) for half in self.halves())
+        return all(quorum.is_majority(voters, agreeing) for voters in self.voter_sets())
 
     def can_reach_quorum(self, refusing: Collection[MemberId]) -> bool:
         """Whether a quorum remains possible once all in `refusing` have said no."""
-        return all(quorum.is_majority(half, half - set(refusing)) for half in self.halves())
+        return all(quorum.is_majority(voters, voters - set(refusing)) for voters in self.voter_sets())
 
     def survivable(self, here: Collection[MemberId]) -> int:
         """How many more failures a quorum survives, if those that are `here` are all that there are."""
-        return min(quorum.survivable(half, here) for half in self.halves())
+        return min(quorum.survivable(voters, here) for voters in self.voter_sets())
 
-    def agreed(self, value_of: Callable[[MemberId], float]) -> float:
-        """The largest value that a quorum has reached: the minimum over the halves."""
-        agreed = quorum.majority_value(map(value_of, self.voters))
-        return min(agreed, quorum.majority_value(map(value_of, self.outgoing))) if self.outgoing else agreed
+    def quorum_value(self, value_of: Callable[[MemberId], quorum.Value]) -> quorum.Value:
+        """Return the largest value that a majority of each voter set has reached."""
+        value = quorum.majority_value(map(value_of, self.voters))
+        return min(value, quorum.majority_value(map(value_of, self.outgoing))) if self.outgoing else value
 
     def with_learners(
         self, learners: Collection[MemberId], new_witnesses: Collection[MemberId] = frozenset()
@@ -95,7 +96,7 @@ class Membership:
         witnesses = self._witnesses_among(self.voters | new_learners, new_witnesses)
         return Membership(voters=self.voters, learners=new_learners, witnesses=witnesses)
 
-    def entering(
+    def enter_joint(
         self,
         voters: Collection[MemberId],
         learners: Collection[MemberId],
@@ -112,7 +113,7 @@ class Membership:
             witnesses=self._witnesses_among(new_voters | new_learners | self.voters, new_witnesses),
         )
 
-    def leaving(self) -> Membership:
+    def leave_joint(self) -> Membership:
         """The membership that ends a joint one."""
         assert self.is_joint
         learners = self.learners | self.learners_next

@@ -1,25 +1,23 @@
-"""What members of the core say to each other: one frozen class per kind, and the entries of the log.
+"""Log entries, and the messages that the members' cores exchange.
 
-Every message carries the sender's `term`. The sender itself is not in the message: the encrypted channel
-on which it came says who sent it. Durations are seconds (float). Bounds and encoding are the net's work.
+Every message carries the sender's term. The sender's identity comes from the encrypted channel. The field order is
+the wire format, and the codec enforces the bounds of each type.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from failover.errors import require
-from failover.ids import LogIndex, MemberId, Term
+from failover.ids import LogIndex, MemberId, Term, immutable
 from failover.raft.membership import Membership
 
 DIGEST_SIZE = 32
 HINT_MAX = 255
 UNKNOWN_HINT = 0
 RANK_MAX = 63
-"""A membership has at most 64 voters (failover/net/bounds.py)."""
+"""The codec allows at most 64 voters (`FROZENSET_ITEMS_MAX` in failover/encoding/bounds.py)."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Entry:
     """One place in the log. A no-op has an empty command and no membership."""
 
@@ -31,7 +29,7 @@ class Entry:
     """Set in entries that change the membership; in force from the moment of appending."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Release:
     """States that `leader` has stopped hosting `term` for good, which voids promises up to that term."""
 
@@ -39,7 +37,7 @@ class Release:
     term: Term
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class PreVoteRequest:
     """ "Would you vote for me in `term`?" Nobody's state changes by it (Raft dissertation, 9.6)."""
 
@@ -49,7 +47,7 @@ class PreVoteRequest:
     last_log_term: Term
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class VoteRequest:
     """ "Vote for me in `term`" (Raft, 5.2)."""
 
@@ -60,7 +58,7 @@ class VoteRequest:
     """Set when the leader of `release.term` has handed over, resigned or provably crashed."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class PreVoteResponse:
     """The answer to a `PreVoteRequest`; a grant is no promise to vote."""
 
@@ -73,7 +71,7 @@ class PreVoteResponse:
     """Set in a refusal because of a promise, or of a disk that hangs: ask again after this long."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class VoteResponse:
     """The answer to a `VoteRequest`; fields as in `PreVoteResponse`."""
 
@@ -83,7 +81,7 @@ class VoteResponse:
     retry_after_s: float = 0.0
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Heartbeat:
     """The leader asks for a promise (`lease.py`)."""
 
@@ -101,7 +99,7 @@ class Heartbeat:
         require(self.rank is None or 0 <= self.rank <= RANK_MAX)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class HeartbeatResponse:
     """The promise, as far as it was granted."""
 
@@ -122,7 +120,7 @@ class HeartbeatResponse:
         require(0 <= self.hint <= HINT_MAX)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class AppendEntries:
     """Entries that follow (`prev_log_index`, `prev_log_term`) (Raft, 5.3). Empty = a probe."""
 
@@ -133,8 +131,13 @@ class AppendEntries:
     commit_index: LogIndex
 
     @property
-    def is_a_piece_of_a_log(self) -> bool:
-        """Whether the entries follow each other, in terms that never fall, none above the sender's."""
+    def last_index(self) -> LogIndex:
+        """The index of the last entry, or `prev_log_index` in a probe."""
+        return LogIndex(self.prev_log_index + len(self.entries))
+
+    @property
+    def is_well_formed(self) -> bool:
+        """Whether the entries are consecutive, and their terms never decrease or exceed the sender's."""
         index, term = self.prev_log_index, self.prev_log_term
         for entry in self.entries:
             if entry.index != index + 1 or entry.term < term:
@@ -143,21 +146,30 @@ class AppendEntries:
         return term <= self.term
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class AppendResponse:
-    """Sent when what it speaks of is durable."""
+    """The response to `AppendEntries` or `InstallSnapshot`. It is sent once the entries are durable."""
 
     term: Term
     success: bool
     index: LogIndex
-    """Success: the log matches the leader's up to here. Refusal: the `prev_log_index` that did not match."""
+    """On success, the log matches the leader's up to here. Otherwise the `prev_log_index` that was rejected."""
     hint_index: LogIndex = LogIndex(0)
-    """Refusal: the leader may try here next. Success: how far a witness's snapshot covers its log; else 0."""
     hint_term: Term = Term(0)
-    """Refusal: the term of the entry at `hint_index`, 0 if there is none."""
+    """In a rejection, the last entry that might match, as `Log.find_conflict` returns it."""
+
+    @classmethod
+    def acknowledgement(cls, term: Term, index: LogIndex, witness_snapshot_index: LogIndex) -> AppendResponse:
+        """Create a successful response. The wire format stores the last argument in the unused hint."""
+        return cls(term, True, index, witness_snapshot_index)
+
+    @property
+    def witness_snapshot_index(self) -> LogIndex:
+        """In a witness's successful response, the last index that its snapshot covers. Otherwise 0."""
+        return self.hint_index if self.success else LogIndex(0)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class CommitNotice:
     """The commit index moved and no entries are on their way that would say so."""
 
@@ -166,7 +178,7 @@ class CommitNotice:
     """Never beyond what the leader knows the receiver's log to match."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class InstallSnapshot:
     """Announces a snapshot; its bytes come with it as a transfer (Raft, 7)."""
 
@@ -180,7 +192,7 @@ class InstallSnapshot:
     """Bytes of the snapshot, header included."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class HandOver:
     """The leader has stopped hosting and asks the receiver to stand at once (dissertation, 3.10)."""
 
@@ -188,7 +200,7 @@ class HandOver:
     release: Release
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Ranked:
     """A member's place in the leader's order is its place in the list; this is what it is fit for."""
 
@@ -200,7 +212,7 @@ class Ranked:
         require(0 <= self.hint <= HINT_MAX)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class RankingNotice:
     """The leader's whole order, for people to look at: sent when it changes, and now and then again."""
 
@@ -212,7 +224,7 @@ class RankingNotice:
         require(len(self.members) <= 2 * (RANK_MAX + 1))
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ExitCommitment:
     """The SHA-256 hash of the secret that the leader's watchdog reveals if the leader's process dies."""
 
@@ -223,7 +235,7 @@ class ExitCommitment:
         require(len(self.digest) <= DIGEST_SIZE)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ReleaseNotice:
     """The leader of `term` has stopped for good and named no successor. Each member forwards this once."""
 

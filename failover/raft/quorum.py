@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
+from typing import TypeVar
 
 from failover.ids import MemberId
+
+Value = TypeVar("Value", bound=float)
 
 
 def majority(size: int) -> int:
@@ -22,11 +25,11 @@ def survivable(voters: Collection[MemberId], here: Collection[MemberId]) -> int:
     return sum(voter in here for voter in voters) - majority(len(voters))
 
 
-def majority_value(values: Iterable[float]) -> float:
+def majority_value(values: Iterable[Value]) -> Value:
     """The largest value that a majority has reached (equals or exceeds).
 
     Used for indexes (committed up to here) and for times (the lease lasts until then).
     Works on exactly one value for each voter, so the order of `values` means nothing.
     """
     descending = sorted(values, reverse=True)
-    return descending[majority(len(descending)) - 1]
+    return descending[len(descending) // 2]

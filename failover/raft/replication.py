@@ -1,195 +1,192 @@
-"""The leader's side of the log: what followers have, what to send next, what is committed (Raft, 5.3, 5.4.2)."""
+"""The leader's side of log replication: what to send, and what is committed (Raft, 5.3, 5.4.2)."""
 
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING
 
 from failover.ids import LogIndex, MemberId
+from failover.raft.member_state import MemberState
 from failover.raft.membership import Membership
 from failover.raft.messages import AppendEntries, AppendResponse, CommitNotice, Entry
-from failover.raft.progress import Progress, Sending
-
-if TYPE_CHECKING:
-    from failover.raft.member_state import MemberState
+from failover.raft.progress import PROBE, REPLICATE, SNAPSHOT, Progress
 
 
 class Replication:
-    """Everybody's progress. Dies with the leader's role, and so do all its flags and counters."""
+    """Replicates the log during one term as leader."""
 
     def __init__(self, state: MemberState) -> None:
         self._state = state
         self.progress: dict[MemberId, Progress] = {}
         self._witnesses: frozenset[MemberId] = frozenset()
         self.notice_at = math.inf
-        """When the commit index is told to followers that have not heard it with entries."""
-        self.adopt(state.log.membership)
+        """When to send the commit index to the followers that have not received it with entries."""
+        assert state.log.membership is not None
+        self.set_membership(state.log.membership)
 
-    def adopt(self, membership: Membership | None) -> None:
-        """Follow a new membership: progress of those who stay is kept as it is."""
-        self._witnesses = membership.witnesses if membership else frozenset()
-        wanted = membership.members - {self._state.me} if membership else frozenset()
-        for member in self.progress.keys() - wanted:
+    def set_membership(self, membership: Membership) -> None:
+        """Add and remove followers. The progress of the others is kept."""
+        self._witnesses = membership.witnesses
+        followers = membership.members - {self._state.me}
+        for member in self.progress.keys() - followers:
             del self.progress[member]
-        for member in sorted(wanted.difference(self.progress)):
+        for member in sorted(followers.difference(self.progress)):
             self.progress[member] = Progress(self._state.timing, self._state.log.last_index)
 
-    @property
-    def deadline(self) -> float:
-        """When something unanswered is due again, or a commit is to be told."""
-        return min(self.notice_at, math.inf, *[each.repeat_at for each in self.progress.values()])
-
     def match_index(self, member: MemberId) -> LogIndex:
-        """How far a voter's log is known to hold durably what this leader's holds; its own included."""
-        if member == self._state.me:
-            return self._state.durable_index
+        """Return up to where a member, possibly this one, is known to have the leader's log on disk."""
         progress = self.progress.get(member)
-        return progress.match_index if progress else LogIndex(0)
+        if progress is not None:
+            return progress.match_index
+        return self._state.disk_progress.durable_index if member == self._state.me else LogIndex(0)
 
-    def answered(self, sender: MemberId, message: AppendResponse, now: float) -> None:
-        """Take in how an append went."""
-        progress = self.progress.get(sender)
-        if progress is None:
-            return  # no longer a member; its answer was under way
-        progress.is_alive_again(now)
+    # --- responses ---
+
+    def on_response(self, sender: MemberId, progress: Progress, message: AppendResponse, now: float) -> None:
+        """Handle a follower's response to an append."""
+        progress.record_contact(now)
+        if not message.success:
+            self._on_rejection(sender, progress, message, now)
+            return
         log = self._state.log
-        if message.success:
-            index = min(message.index, log.last_index)
-            if index < log.base_index and progress.is_from_before_snapshot(index):
-                if index > progress.match_index:
-                    progress.snapshot_failed(log.last_index)  # it took an older one, and had no use for this
-                return
-            if progress.matched(index, now):
-                if index > self._state.commit_index:
-                    self.advance_commit(now)
-                elif index > progress.commit_sent:  # it answers late, and was left out when the others were told
-                    self._tell_commit_soon(now)
-            if sender in self._witnesses:
-                self._supply(sender, progress, message.hint_index, now)
-        else:
-            self._refused(sender, progress, message, now)
+        index = min(message.index, log.last_index)
+        if index < log.base_index and progress.predates_snapshot(index):
+            if index > progress.match_index:
+                progress.end_snapshot(log.last_index)  # it installed an older snapshot, and ignored this one
+            return
+        if progress.record_match(index, now):
+            if index > self._state.commit_index:
+                self.advance_commit(now)
+            elif index > progress.commit_sent:  # it was too late for the notice that the others received
+                self._schedule_notice(now)
+        if sender in self._witnesses:
+            self._update_witness(sender, progress, message.witness_snapshot_index, now)
 
-    def _refused(self, sender: MemberId, progress: Progress, message: AppendResponse, now: float) -> None:
+    def _on_rejection(self, sender: MemberId, progress: Progress, message: AppendResponse, now: float) -> None:
         log = self._state.log
         if progress.has_snapshot(message.hint_index, message.hint_term):
-            progress.snapshot_failed(log.last_index)  # it came, and more was compacted meanwhile: look again
+            progress.end_snapshot(log.last_index)  # it arrived, but more has been compacted since
             return
-        if progress.must_have_snapshot:  # and says that it has not
-            progress.transfer_failed(log.last_index, now)
+        if progress.should_have_snapshot:
+            progress.on_snapshot_failed(log.last_index, now)
             return
         hint_index = min(message.hint_index, log.last_index)
-        found_index, found_term = log.back_up(hint_index, message.hint_term)
-        if progress.sending is Sending.REPLICATE and progress.match_index:
+        found_index, found_term = log.find_conflict(hint_index, message.hint_term)
+        if progress.sending is REPLICATE and progress.match_index:
             if message.hint_index < progress.match_index:
-                return  # answered long ago
+                return  # a stale response
             if message.index > hint_index and (found_index, found_term) == (hint_index, message.hint_term):
-                self._repair(sender, progress, hint_index, message.index, now)
+                self._fill_gap(sender, progress, hint_index, message.index, now)
                 return
         needs_snapshot = hint_index < log.base_index or found_term > message.hint_term
         if found_index >= message.index and not needs_snapshot:
-            return  # nothing earlier would match either: it is asked again when its time is over, and not at once
-        if progress.refused(message.index, LogIndex(found_index + 1)) and needs_snapshot:
-            self._start_snapshot(sender, progress, now)
+            return  # no earlier entry would match either, so wait for the timer instead of probing again now
+        if progress.record_rejection(message.index, LogIndex(found_index + 1)) and needs_snapshot:
+            self._begin_snapshot(sender, progress, now)
 
-    def _repair(self, member: MemberId, progress: Progress, after: LogIndex, came: LogIndex, now: float) -> None:
-        """An append came, and what precedes it has not: the follower keeps what came, and lacks those entries.
-
-        They were lost, or come late. Sending them again costs less than to wait for the timer.
-        """
+    def _fill_gap(self, member: MemberId, progress: Progress, after: LogIndex, end: LogIndex, now: float) -> None:
+        """Retransmit early, because the follower has buffered an append but lacks the entries before it."""
         log = self._state.log
-        upto = progress.repair(after, came, now) if after >= log.base_index else None
+        upto = progress.fast_retransmit(after, end, now) if after >= log.base_index else None
         if upto is not None:
-            self._state.send_now(member, self._append_of(after, tuple(log.between(after, upto))))
+            self._state.send_now(member, self._append_after(after, tuple(log.between(after, upto))))
 
-    def _start_snapshot(self, member: MemberId, progress: Progress, now: float) -> None:
+    # --- snapshots ---
+
+    def _begin_snapshot(self, member: MemberId, progress: Progress, now: float) -> None:
         snapshot = self._state.log.snapshot
-        assert snapshot is not None, "nothing is compacted that no snapshot covers"
-        if progress.must_wait_for_snapshot(now):
-            return
-        progress.needs_snapshot(snapshot.last_index, snapshot.last_term, now)
-        self._state.out.send_snapshot.append(member)
+        assert snapshot is not None, "entries were compacted without a snapshot"
+        if progress.begin_snapshot(snapshot.last_index, snapshot.last_term, now):
+            self._state.out.send_snapshot.append(member)
 
-    def _supply(self, witness: MemberId, progress: Progress, held_index: LogIndex, now: float) -> None:
-        """A witness takes no snapshots, and its log would grow for ever: send it each newer one of this member."""
+    def _update_witness(self, witness: MemberId, progress: Progress, held_index: LogIndex, now: float) -> None:
+        """Send each new snapshot to a witness, which takes none itself and could not compact its log."""
         snapshot = self._state.log.snapshot
-        if snapshot is None or not progress.lacks_snapshot(held_index, snapshot.last_index, now):
-            return
-        progress.supplied_index = snapshot.last_index
-        self._state.out.send_snapshot.append(witness)
+        if snapshot is not None and progress.offer_snapshot(held_index, snapshot.last_index, now):
+            self._state.out.send_snapshot.append(witness)
 
-    def transfer_ended(self, member: MemberId, now: float, *, arrived: bool) -> None:
-        """The transfer of a snapshot to `member` has ended."""
+    def on_snapshot_sent(self, member: MemberId, now: float, *, arrived: bool) -> None:
+        """Record the end of a snapshot transfer."""
         progress = self.progress.get(member)
         if progress is not None and arrived:
-            progress.transfer_arrived()
+            progress.on_snapshot_arrived()
         elif progress is not None:
-            progress.transfer_failed(self._state.log.last_index, now)
+            progress.on_snapshot_failed(self._state.log.last_index, now)
+
+    # --- committing ---
 
     def advance_commit(self, now: float) -> None:
-        """Commit what a quorum holds, by counting in the own term only (Raft, figure 8).
+        """Commit what a quorum holds, counting replicas only for entries of this term (Raft, figure 8).
 
-        Not while the application is busy: others would apply it and answer, and the server function, when it goes
-        on, would see a state that is older than those answers.
+        Nothing is committed while the application is busy. The others would apply the entries and reply to
+        requests, and the server function would then continue with a state that is older than those replies.
         """
-        state = self._state
-        if state.application_busy_since < math.inf:
+        state, membership = self._state, self._state.log.membership
+        if state.is_application_busy:
             return
-        membership = state.log.membership
         assert membership is not None
-        index = LogIndex(int(membership.agreed(self.match_index)))
+        index = membership.quorum_value(self.match_index)
         if index > state.commit_index and state.log.term_at(index) == state.term:
             state.commit(index)
-            self._tell_commit_soon(now)
+            self._schedule_notice(now)
 
-    def _tell_commit_soon(self, now: float) -> None:
+    def _schedule_notice(self, now: float) -> None:
         if self.notice_at == math.inf:
             self.notice_at = now + self._state.timing.notice_s
 
+    # --- sending ---
+
     def tick(self, now: float) -> None:
-        """Take late answers for lost, and tell the commit index where no entries will."""
+        """Handle retransmission timeouts, and send the commit index if no entries have carried it."""
+        state, log = self._state, self._state.log
         for member, progress in self.progress.items():
-            if progress.repeat_at > now:
+            if progress.retransmit_at > now:
                 continue
-            if progress.sending is Sending.SNAPSHOT:
-                state, log = self._state, self._state.log
-                probe = AppendEntries(state.term, log.base_index, log.base_term, (), state.commit_index)
-                self._state.send_now(member, probe)
-                progress.asked_for_snapshot(now)
+            if progress.sending is SNAPSHOT:
+                state.send_now(member, self._append_after(log.base_index, ()))
+                progress.record_snapshot_probe(now)
             else:
-                progress.took_too_long(self._state.log.base_index)
+                progress.on_timeout(log.base_index)
         if now >= self.notice_at:
             self.notice_at = math.inf
+            notice = CommitNotice(state.term, state.commit_index)  # shared, so that it is encoded once
             for member, progress in self.progress.items():
-                index = min(self._state.commit_index, progress.match_index)
+                index = min(state.commit_index, progress.match_index)
                 if index > progress.commit_sent:
                     progress.commit_sent = index
-                    self._state.send_now(member, CommitNotice(self._state.term, index))
+                    state.send_now(
+                        member, notice if index == state.commit_index else CommitNotice(state.term, index)
+                    )
+
+    def is_idle(self) -> bool:
+        """Return True only if `flush` would send nothing."""
+        last_index = self._state.log.last_index
+        for progress in self.progress.values():
+            if progress.next_index <= last_index or progress.sending is PROBE:
+                return False
+        return True
 
     def flush(self, now: float) -> None:
-        """Send every follower what fits into its window: proposals of one round travel as one batch."""
-        same: dict[LogIndex, AppendEntries] = {}
-        last_index = self._state.log.last_index
+        """Fill each follower's window. All entries that were proposed since the last call travel together."""
+        state, log = self._state, self._state.log
+        shared: dict[LogIndex, AppendEntries] = {}
         for member, progress in self.progress.items():
-            # A probe is sent even when there are no entries: its answer says where the logs agree.
-            while (progress.next_index <= last_index or progress.sending is Sending.PROBE) and progress.may_send():
-                if progress.next_index <= self._state.log.base_index:
-                    self._start_snapshot(member, progress, now)
+            # A probe is sent even without entries, because its response shows where the logs match.
+            while (progress.next_index <= log.last_index or progress.sending is PROBE) and progress.may_send():
+                after = LogIndex(progress.next_index - 1)
+                if after < log.base_index:
+                    self._begin_snapshot(member, progress, now)
                     break
-                if progress.is_silent:  # it is asked whether it is there; its backlog would be sent in vain
-                    message = self._append_at(progress.next_index, with_entries=False)
-                elif (known := same.get(progress.next_index)) is not None:
-                    message = known
+                if progress.is_unresponsive:  # find out whether it is back before sending its backlog
+                    message = self._append_after(after, ())
+                elif after in shared:
+                    message = shared[after]
                 else:
-                    message = same[progress.next_index] = self._append_at(progress.next_index)
-                self._state.send_now(member, message)
-                progress.sent(message, now)
+                    entries = log.from_index(progress.next_index, state.timing.batch_bytes)
+                    message = shared[after] = self._append_after(after, entries)
+                state.send_now(member, message)
+                progress.record_sent(message, now)
 
-    def _append_at(self, next_index: LogIndex, *, with_entries: bool = True) -> AppendEntries:
-        log = self._state.log
-        entries = log.from_index(next_index, self._state.timing.batch_bytes) if with_entries else ()
-        return self._append_of(LogIndex(next_index - 1), entries)
-
-    def _append_of(self, prev_index: LogIndex, entries: tuple[Entry, ...]) -> AppendEntries:
+    def _append_after(self, prev_index: LogIndex, entries: tuple[Entry, ...]) -> AppendEntries:
         prev_term = self._state.log.term_at(prev_index)
         assert prev_term is not None
         return AppendEntries(self._state.term, prev_index, prev_term, entries, self._state.commit_index)

@@ -14,7 +14,7 @@ from typing import Annotated
 from failover.encoding.bounds import MaxSize, Range
 from failover.encoding.codec import Codec
 from failover.encoding.displayed_text import displayed_name
-from failover.ids import ClusterId, Generation, LogIndex, MemberId, Term
+from failover.ids import ClusterId, Generation, LogIndex, MemberId, Term, immutable
 from failover.net import host_names as names
 from failover.net.addresses import ADDRESSES_MAX, Address
 from failover.net.secrets import Secrets
@@ -122,7 +122,7 @@ class NewGeneration:
     parent: Ancestor
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Caller:
     """Whose request a record answers: the same three numbers are never carried out twice."""
 
@@ -135,7 +135,7 @@ class Caller:
     """The caller has the answers to all requests with smaller numbers: they need not be kept."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class AppCommand:
     """A command of the application."""
 
@@ -146,7 +146,7 @@ class AppCommand:
     body: Command
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Mark:
     """By what a request is known again after its sender has restarted."""
 
@@ -156,7 +156,7 @@ class Mark:
     """A digest of the request's body: another body under the same key is another request."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class KeyedCommand:
     """A command of the application, in answer to a request that carries a key."""
 

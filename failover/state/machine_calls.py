@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import contextmanager
 from types import TracebackType
 
 from failover.errors import FailoverError, MachineFailed, MalformedBytes
@@ -24,37 +24,30 @@ ONCE_S = 0.05
 """A single piece that takes this long costs most of a lease."""
 
 
-Outside = AbstractContextManager[None]
-"""In it, code of the application runs, which may take its time."""
-IN_ONE_THREAD: Outside = nullcontext()
-
-
 class blaming:  # noqa: N801  # used like a function
-    """Around each call of the machine: what it raises says where it came from, and others may work meanwhile."""
+    """Around each call of the machine: turns its exceptions into `MachineFailed`."""
 
-    __slots__ = ("_index", "_method", "_outside")
+    __slots__ = ("_index", "_method")
 
-    def __init__(self, method: str, index: LogIndex, outside: Outside = IN_ONE_THREAD) -> None:
-        self._method, self._index, self._outside = method, index, outside
+    def __init__(self, method: str, index: LogIndex) -> None:
+        self._method, self._index = method, index
 
     def __enter__(self) -> None:
-        """Entered once for every command, and so no generator."""
-        self._outside.__enter__()
+        pass
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        self._outside.__exit__(None, None, None)
         # An error of ours is not the machine's: a storage that cannot be read. But what reads its bytes is.
         is_ours = isinstance(error, FailoverError) and not isinstance(error, MalformedBytes)
         if isinstance(error, Exception) and not is_ours:
             raise MachineFailed(self._method, self._index, f"{type(error).__name__}: {error}") from error
 
 
-def blamed(pieces: Iterator[bytes], index: LogIndex, outside: Outside = IN_ONE_THREAD) -> Iterator[bytes]:
+def blamed(pieces: Iterator[bytes], index: LogIndex) -> Iterator[bytes]:
     """The pieces of a machine's snapshot at `index`, as long as they are some."""
     while True:
-        with blaming("snapshot", index, outside):
+        with blaming("snapshot", index):
             piece = next(pieces, None)
             if piece is not None and not isinstance(piece, bytes | bytearray | memoryview):
                 raise TypeError(f"it yielded {type(piece).__name__}, not bytes")

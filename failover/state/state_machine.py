@@ -6,10 +6,10 @@ Every member applies the same commands in the same order, so equal code gives eq
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
-from failover.ids import Epoch, LogIndex, MemberId
+from failover.ids import Epoch, LogIndex, MemberId, immutable
 from failover.state.chance import Chance
 from failover.state.log_records import VERSION_MAX
 
@@ -22,7 +22,7 @@ else:
 """What `view` returns, and so what `Member.state` is; `Member` alone means `Member[object]`."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Context:
     """What `apply` may know besides the command; the same on every member."""
 
@@ -36,12 +36,14 @@ class Context:
     """Cluster seconds: stamped by the host, never backwards, standing still while there is no host."""
     version: int = 1
     """Of the rules: by this one the command is to be applied, today and whenever the log is read again."""
-    random: Chance = field(init=False, repr=False, compare=False)
-    """Dice for `apply`, the same on every member: `context.random.randint(1, 6)`."""
+    _random: list[Chance] = field(default_factory=list, init=False, repr=False, compare=False)
 
-    def __post_init__(self) -> None:
-        """Chance follows from the place and the time."""
-        object.__setattr__(self, "random", Chance(self.epoch, self.index, self.time))
+    @property
+    def random(self) -> Chance:
+        """Random numbers that are the same on every member: `context.random.randint(1, 6)`."""
+        if not self._random:  # created on first use, because most commands need none
+            self._random.append(Chance(self.epoch, self.index, self.time))
+        return self._random[0]
 
 
 class StateMachine(Protocol[View]):

@@ -6,10 +6,12 @@ module judges; it raises nothing and appends nothing.
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
 from functools import lru_cache
 
 from failover.encoding.codec import Codec, UnknownKind
 from failover.errors import UsageError, WrongVersion
+from failover.raft.messages import Entry
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import (
     ACTIONS,
@@ -85,6 +87,13 @@ class Kinds:
         """The record in a log's entry. Raises WrongVersion for one that only newer libraries know."""
         return _known(self.records, data)
 
+    def records_of(self, entries: Sequence[Entry]) -> Iterator[object]:
+        """Yield the record in each entry, or None for an entry without a command. Raises as `record` does."""
+        try:
+            yield from self.records.decode_all_untrusted([entry.command for entry in entries])
+        except UnknownKind as error:
+            raise _too_new(error) from None
+
     def action(self, data: bytes) -> SystemAction:
         """The action in a `SystemCommand`. Raises WrongVersion for one that only newer libraries know."""
         action = _known(self.actions, data)
@@ -107,6 +116,10 @@ def _known(codec: Codec, data: bytes) -> object:
     try:
         return codec.decode_untrusted(data)
     except UnknownKind as error:
-        raise WrongVersion(
-            f"the log holds what this program does not know ({error}): update the game; the storage stays as it is"
-        ) from None
+        raise _too_new(error) from None
+
+
+def _too_new(error: UnknownKind) -> WrongVersion:
+    return WrongVersion(
+        f"the log holds what this program does not know ({error}): update the game; the storage stays as it is"
+    )

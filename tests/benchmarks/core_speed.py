@@ -42,9 +42,9 @@ class Trio:
         self.received = 0
         self._queue: deque[tuple[MemberId, MemberId, Message]] = deque()
         self.cores = {me: self._start(me, stored, timing) for me in MEMBERS}
-        while not any(core.tenure for core in self.cores.values()):
+        while not any(core.host_term for core in self.cores.values()):
             self.wait(0.001)
-        self.leader = next(core for core in self.cores.values() if core.tenure)
+        self.leader = next(core for core in self.cores.values() if core.host_term)
 
     def _start(self, me: MemberId, stored: list[Entry], timing: Timing) -> Core:
         hard_state = HardState(stored[-1].term, None, timing.promise_ceiling_first_s)
@@ -54,7 +54,7 @@ class Trio:
             hard_state=hard_state,
             snapshot=None,
             entries=stored,
-            dice=lambda: 0.5,
+            rng=lambda: 0.5,
             now=self.now,
         )
 
@@ -73,11 +73,11 @@ class Trio:
             goes_on = False
             effects = core.take_effects(self.now)
             for to, message in (*effects.messages_now, *effects.messages_after_store):
-                self._queue.append((core.me, to, message))
+                self._queue.append((core._state.me, to, message))
             if effects.write is not None:
-                goes_on |= core.stored(effects.write.number, self.now)
+                goes_on |= core.on_stored(effects.write.number, self.now)
             if effects.apply:
-                goes_on |= core.applied(effects.apply[-1].index, self.now)
+                goes_on |= core.on_applied(effects.apply[-1].index, self.now)
 
     def deliver(self) -> None:
         """Let all messages arrive, and those that they lead to."""

@@ -32,8 +32,8 @@ class DiskJob(NamedTuple):
 
 
 def take_effects(core: Core, now: float) -> Effects:
-    """Take the core's effects. Raises Violation if `Core.rest` had claimed that there would be none."""
-    deadline = core.rest(now)
+    """Take the core's effects. Raises Violation if `Core.idle_deadline` had claimed that there would be none."""
+    deadline = core.idle_deadline(now)
     effects = core.take_effects(now)
     if deadline is not None and effects != Effects(deadline=deadline):
         raise Violation(f"the core claimed to be idle, but had these effects: {effects}")
@@ -64,7 +64,7 @@ class Driver(ABC):
             hard_state=self.disk.hard_state,
             snapshot=self.disk.snapshot,
             entries=list(self.disk.entries.values()),
-            dice=dice,
+            rng=dice,
             now=self.clock(),
         )
 
@@ -73,8 +73,8 @@ class Driver(ABC):
         membership = self.core.log.membership
         if membership is not None and self.me in membership.all_voters:
             order = sorted(membership.all_voters, key=lambda voter: (voter in membership.witnesses, voter))
-            self.core.fitness.rank = order.index(self.me)
-            self.core.candidate_role.wait(self.clock())
+            self.core._state.policy.fitness.rank = order.index(self.me)
+            self.core._candidate_role.reset_timer(self.clock())
 
     # --- inputs, each followed by a round ---
 
@@ -96,7 +96,7 @@ class Driver(ABC):
         self.round()
 
     def transfer_ended(self, to: MemberId, *, arrived: bool) -> None:
-        self.core.transfer_ended(to, self.clock(), arrived=arrived)
+        self.core.on_snapshot_sent(to, self.clock(), arrived=arrived)
         self.round()
 
     # --- effects ---
@@ -158,18 +158,18 @@ class Driver(ABC):
         """Report a finished disk job to the core, and return whether a round is needed."""
         if isinstance(job.content, Write):
             self._last_stored = job.content.number
-            needs_round = self.core.stored(self._last_stored, self.clock())
+            needs_round = self.core.on_stored(self._last_stored, self.clock())
             while self._awaiting_store and self._awaiting_store[0][0] <= self._last_stored:
                 self.send(self._awaiting_store.popleft()[1])
             return needs_round
         if job.replaces_log:
-            self.core.snapshot_installed(self.clock())
+            self.core.on_snapshot_installed(self.clock())
         else:
-            self.core.snapshot_stored(job.content, self.clock())
+            self.core.on_snapshot_stored(job.content, self.clock())
         return True
 
     def report_host_stopped(self) -> None:
-        self.core.host_stopped(self.clock())
+        self.core.on_host_stopped(self.clock())
 
     # --- the environment; methods that return a bool return True if they gave the core new input ---
 
@@ -200,7 +200,7 @@ class Driver(ABC):
         return True
 
     def apply(self, entries: Sequence[Entry]) -> bool:
-        return self.core.applied(entries[-1].index, self.clock())
+        return self.core.on_applied(entries[-1].index, self.clock())
 
     def stop_host(self) -> bool:
         if not self.host_is_slow:

@@ -137,9 +137,9 @@ class CoreWorld(VirtualTime, Generic[P]):
     def observe(self, member: P, effects: Effects) -> None:
         """Show the checkers what a member has just decided, before it is executed."""
         core, log = member.core, member.core.log
-        if core.tenure is not None:
+        if core.host_term is not None:
             self._observe_host(member, effects)
-        if core.leader_role is not None:
+        if core._leader_role is not None:
             self._observe_leader(member)
         self.one_history.applies(member.me, effects.apply)
         if effects.become_host is not None:
@@ -150,8 +150,8 @@ class CoreWorld(VirtualTime, Generic[P]):
             or (log.base_index == 0 and log.snapshot is None)
         ):
             raise Violation(f"indexes out of order: {self.picture()}")
-        if not core.durable_index <= log.last_index:
-            raise Violation(f"{member.me!r} has durable index {core.durable_index} in a log of {log.last_index}")
+        if not core._state.disk_progress.durable_index <= log.last_index:
+            raise Violation(f"{member.me!r} has a durable index beyond the end of its log, {log.last_index}")
 
     def _observe_host(self, member: P, effects: Effects) -> None:
         until = member.core.lease_until
@@ -187,6 +187,6 @@ class CoreWorld(VirtualTime, Generic[P]):
         return "; ".join(
             f"{m.me!r} {'up' if m.alive else 'down'} {m.core.role.value} term {m.core.term} "
             f"log {m.core.log.base_index}..{m.core.log.last_index} commit {m.core.commit_index} "
-            f"tenure {m.core.tenure}"
+            f"tenure {m.core.host_term}"
             for m in self.members.values()
         )

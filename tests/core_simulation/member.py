@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from failover.ids import MemberId, Term
 from failover.raft.effects import Effects
 from failover.raft.messages import UNKNOWN_HINT, InstallSnapshot, Message
+from failover.raft.status import Role
 from failover.testing.simulation.simulated_disk import DurableState
 from failover.testing.simulation.virtual_time import Action
 from tests.core_driver.driver import DiskJob, Messages
@@ -51,7 +52,7 @@ class SimulatedMember(Process):
         self.clock_origin = random.uniform(0, CLOCK_ORIGIN_MAX)
         self._tick_at, self._disk_batch, self._disk_queue = math.inf, [], []
         self.load(random.random)
-        self.core.fitness.set_hint(self.hint)
+        self.core.set_fitness(self.hint)
         self._led_term = Term(0)
         self._exit_secret = None
         if self.world.faults.watchdogs and random.random() < self.world.faults.watchdogs:
@@ -69,13 +70,13 @@ class SimulatedMember(Process):
             self.send([(other, ExitNotice(self._exit_secret)) for other in self.world.members])
 
     def observe(self, effects: Effects) -> None:
-        if self.core.is_leader:
+        if self.core.role is Role.LEADER:
             self._led_term = self.core.term
         super().observe(effects)
 
     def change_fitness(self, hint: int) -> None:
         self.hint = hint
-        self.core.fitness.set_hint(hint)
+        self.core.set_fitness(hint)
 
     def pause(self, seconds: float) -> None:
         """Suspend the process, as SIGSTOP or a closed lid does."""

@@ -112,7 +112,7 @@ class Sizes:
         self._bounds = {
             "Lease._sent": 256,
             "Lease._asked": 256,
-            "FollowerRole._early": 64,
+            "FollowerRole._buffered": 64,
             "Progress._in_flight": timing.window_messages,
             "DiskProgress._pending": WRITES_MAX,
             "Log._memberships": timing.snapshot_entries,
@@ -141,7 +141,7 @@ class Sizes:
     ) -> None:
         size = len(collection)
         self.largest[name] = max(size, self.largest.get(name, 0))
-        if name in ("Log._entries", "DiskProgress._entries"):
+        if name in ("Log._entries", "Log._offsets"):
             return  # the log itself: bounded by snapshots and by what may be uncommitted
         if size > self._bounds.get(name, self._each_member):
             raise Violation(f"{member!r} keeps {size} in {name}")

@@ -72,10 +72,10 @@ class CoreRules:
         if effects.take_snapshot:
             self._takes_snapshot(member)
         core = member.core
-        if core.leader_role is not None:
+        if core._leader_role is not None:
             at = core.log.term_at(core.commit_index)
             self.own_term.leads(member.me, member.life, core.term, core.commit_index, at)
-            if core.tenure is not None:
+            if core.host_term is not None:
                 self._lease(member)
         self._rounds += 1
         if self._rounds % LOOK_AT_SIZES_EVERY == 0:
@@ -91,7 +91,7 @@ class CoreRules:
     def _matches(self, member: SimulatedMember, leader: SimulatedMember, message: AppendResponse) -> None:
         """What a follower says to hold of its leader's log is on its disk (Raft, figure 3: log matching)."""
         core = leader.core
-        if not leader.alive or core.leader_role is None or core.term != message.term:
+        if not leader.alive or core._leader_role is None or core.term != message.term:
             return
         term = core.log.term_at(message.index)
         if term is not None and not member.disk.holds(message.index, term):

@@ -69,7 +69,7 @@ class Schedule:
 
     def _read(self) -> None:
         for member in self._simulation.members.values():
-            if member.alive and member.core.leader_role is not None:
+            if member.alive and member.core._leader_role is not None:
                 self._simulation.read(member)
         self._plan_next(self._read, self._plan.read_s)
 

@@ -179,12 +179,12 @@ class CoreSimulation(CoreWorld[SimulatedMember]):
 
     def host(self) -> SimulatedMember | None:
         """The member whose tenure runs, as far as itself knows; a paused or dead one does not count."""
-        hosts = [m for m in self.members.values() if m.is_running and m.core.tenure is not None]
+        hosts = [m for m in self.members.values() if m.is_running and m.core.host_term is not None]
         return max(hosts, key=lambda m: m.core.term, default=None)
 
     def leader(self) -> SimulatedMember | None:
         """The running member that leads the highest term."""
-        leaders = [m for m in self.members.values() if m.is_running and m.core.leader_role is not None]
+        leaders = [m for m in self.members.values() if m.is_running and m.core._leader_role is not None]
         return max(leaders, key=lambda m: m.core.term, default=None)
 
     def observe(self, member: SimulatedMember, effects: Effects) -> None:
@@ -210,7 +210,11 @@ class CoreSimulation(CoreWorld[SimulatedMember]):
             self.happened["snapshot kept"] += 1
         if effects.install_snapshot is not None:
             self.happened["snapshot installed"] += 1
-        if core.leader_role is not None and core.is_witness and (member.me, core.term) not in self.leaderships:
+        if (
+            core._leader_role is not None
+            and core._state.is_witness
+            and (member.me, core.term) not in self.leaderships
+        ):
             self.happened["witness led"] += 1
 
     def read(self, member: SimulatedMember) -> None:

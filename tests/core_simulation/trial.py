@@ -193,5 +193,5 @@ class Trial:
 
 def has_settled(core: Core) -> bool:
     """Whether nothing is under way here that ends a tenure, or lets none begin."""
-    is_handing_over = core.leader_role is not None and core.leader_role.pending_hand_over is not None
-    return not is_handing_over and (core.host_is_stopped or core.tenure is not None)
+    is_handing_over = core._leader_role is not None and core._leader_role.transfer is not None
+    return not is_handing_over and (core._state.host_is_stopped or core.host_term is not None)

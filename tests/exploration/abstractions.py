@@ -13,7 +13,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from unittest.mock import patch
 
-from failover.raft import candidate, election, leader, member_state, progress, promise_length, voter_care
+from failover.raft import candidate, election, leader, member_state, progress
+from failover.raft.policy import leader_policy, promise_length
 
 UNMEASURED = property(lambda self: 0.0, lambda self, value: None)
 
@@ -44,7 +45,7 @@ class NeverRepeated:
     def add(self, sample_s: float) -> None:
         """Measure nothing."""
 
-    def patience_s(self, least_s: float) -> float:
+    def timeout_s(self, least_s: float) -> float:
         """Wait for ever."""
         return math.inf
 
@@ -59,11 +60,11 @@ def abstracted() -> Iterator[None]:
         patch.object(promise_length.PromiseLength, "on_lease_lost", lambda self, now: None),
         patch.object(leader, "COMMITMENT_ACKS", 1),
         patch.object(progress, "RoundTrip", NeverRepeated),
-        patch.object(progress, "PATIENCE_MAX_S", math.inf),
-        patch.object(election, "REPEAT_FIRST_S", math.inf),
-        patch.object(candidate, "VOTE_PATIENCE_S", 0.0),
-        patch.object(progress, "ALIVE_S", math.inf),
-        patch.object(voter_care, "ALIVE_S", math.inf),
-        patch.object(voter_care.VoterCare, "look", lambda self, now: None),
+        patch.object(progress, "RETRANSMIT_MAX_S", math.inf),
+        patch.object(election, "RETRANSMIT_FIRST_S", math.inf),
+        patch.object(candidate, "VOTE_TIMEOUT_S", 0.0),
+        patch.object(progress, "REACHABLE_S", math.inf),
+        patch.object(leader_policy, "REACHABLE_S", math.inf),
+        patch.object(leader_policy.LeaderPolicy, "review", lambda self, now, **_: leader_policy.Advice()),
     ):
         yield

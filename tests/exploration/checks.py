@@ -11,7 +11,7 @@ from failover.raft.messages import Entry
 from tests.exploration.member import NOW, Member
 
 if TYPE_CHECKING:
-    from tests.exploration.cluster import Cluster, Parts
+    from tests.exploration.cluster import Cluster, Components
 
 
 class History(NamedTuple):
@@ -34,7 +34,7 @@ class History(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
+class MemberHealth:
     """One member's state, as the checks and the choice of actions see it."""
 
     term: Term
@@ -53,33 +53,33 @@ class Seen:
     """What it can do by itself."""
 
     @classmethod
-    def of(cls, member: Member) -> Seen:
+    def of(cls, member: Member) -> MemberHealth:
         """Look at a member."""
         core = member.core
         own = []
-        if core.deadline <= NOW:
+        if core._state.deadline <= NOW:
             own.append("tick")
         if member.pending:
             own.append("write")
-        if not core.host_is_stopped and core.tenure is None:
+        if not core._state.host_is_stopped and core.host_term is None:
             own.append("unwind")
         return cls(
             term=core.term,
             durable_term=member.hard_state.term,
-            leads=core.term if core.leader_role is not None else None,
-            is_host=core.tenure is not None,
+            leads=core.term if core._leader_role is not None else None,
+            is_host=core.host_term is not None,
             is_acting=member.function_until > NOW,
             log=tuple(core.log.between(core.log.base_index, core.log.last_index)),
             disk=member.entries,
             commit_index=core.commit_index,
-            rounds=core.leader_role.lease.round if core.leader_role is not None else 0,
+            rounds=core._leader_role.lease.round if core._leader_role is not None else 0,
             membership=core.log.membership,
             own=tuple(own),
         )
 
 
 def check(
-    cluster: Cluster, parts: Parts, place: int, was: Seen, began: Term | None, history: History
+    cluster: Cluster, parts: Components, place: int, was: MemberHealth, began: Term | None, history: History
 ) -> tuple[History, str | None]:
     """Look at the state after `place` acted; returns the history from now on, and what is broken."""
     now = cluster.seen[parts[2 * place]]
@@ -106,7 +106,7 @@ def check(
     return history, broken
 
 
-def _logs_match(everybody: list[Seen], place: int, name: list[str]) -> str | None:
+def _logs_match(everybody: list[MemberHealth], place: int, name: list[str]) -> str | None:
     """Log matching (Raft, figure 3): the same index and term, the same entries up to there."""
     mine = everybody[place].log
     for other, seen in enumerate(everybody):
@@ -120,7 +120,7 @@ def _logs_match(everybody: list[Seen], place: int, name: list[str]) -> str | Non
     return None
 
 
-def _leads(history: History, now: Seen, place: int, name: list[str]) -> tuple[History, str | None]:
+def _leads(history: History, now: MemberHealth, place: int, name: list[str]) -> tuple[History, str | None]:
     """Election safety and leader completeness (Raft, figure 3)."""
     assert now.leads is not None
     known = dict(history.leaders)
@@ -137,7 +137,9 @@ def _leads(history: History, now: Seen, place: int, name: list[str]) -> tuple[Hi
     return history._replace(leaders=tuple(sorted([*history.leaders, (now.leads, place)]))), None
 
 
-def _commits(history: History, everybody: list[Seen], place: int, cluster: Cluster) -> tuple[History, str | None]:
+def _commits(
+    history: History, everybody: list[MemberHealth], place: int, cluster: Cluster
+) -> tuple[History, str | None]:
     """Committed stays committed, everywhere the same, and is on the disks of a quorum from the first."""
     now, name = everybody[place], cluster.names[place].decode()
     known = history.committed
@@ -160,7 +162,7 @@ def _commits(history: History, everybody: list[Seen], place: int, cluster: Clust
     return history._replace(committed=known + news), None
 
 
-def _begins(history: History, now: Seen, term: Term, me: MemberId) -> str | None:
+def _begins(history: History, now: MemberHealth, term: Term, me: MemberId) -> str | None:
     """A term has at most one tenure; it begins where an application is, with all that earlier hosts accepted."""
     name = me.decode()
     if now.membership is not None and me in now.membership.witnesses:

@@ -18,7 +18,7 @@ from failover.ids import MemberId, Term
 from failover.raft.effects import HardState
 from failover.raft.membership import Membership
 from failover.raft.messages import AppendResponse, Entry, HeartbeatResponse, Message, PreVoteResponse, VoteResponse
-from tests.exploration.checks import History, Seen, check
+from tests.exploration.checks import History, MemberHealth, check
 from tests.exploration.freezing import Freezer
 from tests.exploration.member import Do, ExitNotice, Member, Receive, Sent
 from tests.exploration.model import TICK_S, Model
@@ -27,7 +27,7 @@ WIDTH = 24
 """Bits for each part of a state's number."""
 MASK = (1 << WIDTH) - 1
 
-Parts = list[int]
+Components = list[int]
 """Per member its state and its inbox, last the history: [member 0, inbox 0, member 1, ..., history]."""
 
 ANSWERS = (HeartbeatResponse, AppendResponse)
@@ -51,7 +51,7 @@ class Cluster:
         self.model = model
         self.names = model.members
         self.freezer = Freezer()
-        self.seen: list[Seen] = []
+        self.seen: list[MemberHealth] = []
         """What the checks look at, for each member state."""
         self._states: list[bytes] = []
         self._state_numbers: dict[bytes, int] = {}
@@ -77,7 +77,7 @@ class Cluster:
         voters = frozenset(self.model.voters)
         founding = Entry(1, Term(1), b"", Membership(voters=voters, witnesses=frozenset(self.model.witnesses)))  # type: ignore[arg-type]
         hard_state = HardState(Term(1), None, self.model.timing.promise_ceiling_first_s)
-        parts: Parts = []
+        parts: Components = []
         for me, rate in zip(self.names, rates, strict=True):
             member = Member(me, rate * TICK_S, hard_state, (founding,))
             member.start(self.model)
@@ -88,14 +88,14 @@ class Cluster:
         budget = tuple(self.model.budget.values())
         return self.together([*parts, self.history(History((), (), ((founding, Term(1)),), budget, 0))])
 
-    def together(self, parts: Parts) -> int:
+    def together(self, parts: Components) -> int:
         """Make one number of the parts."""
         number = 0
         for part in reversed(parts):
             number = number << WIDTH | part
         return number
 
-    def apart(self, state: int) -> Parts:
+    def apart(self, state: int) -> Components:
         """Take a state's number apart."""
         return [state >> WIDTH * place & MASK for place in range(2 * len(self.names) + 1)]
 
@@ -129,7 +129,7 @@ class Cluster:
         if number == len(self._states):
             self._states.append(frozen)
             self._steps.append({})
-            self.seen.append(Seen.of(member))
+            self.seen.append(MemberHealth.of(member))
             assert number < MASK
         return number
 
@@ -150,7 +150,7 @@ class Cluster:
 
     # --- what can happen, and what it leads to ---
 
-    def possible(self, parts: Parts) -> list[tuple[int, int]]:
+    def possible(self, parts: Components) -> list[tuple[int, int]]:
         """All that may happen next: (member, action); member -1 for time."""
         found = [(-1, self._time)]
         budget = self.histories[parts[-1]].budget
@@ -166,14 +166,14 @@ class Cluster:
                     found += [(place, action) for action in self._rationed[kind]]
         return found
 
-    def _may(self, kind: str, seen: Seen, name: MemberId) -> bool:
+    def _may(self, kind: str, seen: MemberHealth, name: MemberId) -> bool:
         if kind == "crash":
             return name in self.model.crashing
         if kind == "forge":
             return True
         return seen.is_host if kind == "propose" else seen.leads is not None
 
-    def after(self, parts: Parts, place: int, action: int) -> tuple[Parts, str | None] | None:
+    def after(self, parts: Components, place: int, action: int) -> tuple[Components, str | None] | None:
         """The parts of the next state and the guarantee broken on the way there, if one is.
 
         None if nothing changes, or what comes is out of the model's bounds.
@@ -238,7 +238,7 @@ class Cluster:
             for datagram in ([messages] if self.model.bundled else dict.fromkeys((each,) for each in messages))
         )
 
-    def _time_passes(self, parts: Parts) -> tuple[Parts, str | None] | None:
+    def _time_passes(self, parts: Components) -> tuple[Components, str | None] | None:
         history = self.histories[parts[-1]]
         if self.model.ticks_max is not None and history.ticks >= self.model.ticks_max:
             return None
@@ -258,7 +258,7 @@ class Cluster:
             result[-1] = self.history(history._replace(ticks=history.ticks + 1))
         return result, None
 
-    def _forget_messages(self, parts: Parts) -> None:
+    def _forget_messages(self, parts: Components) -> None:
         terms = tuple(self.seen[parts[2 * place]].durable_term for place in range(len(self.names)))
         for place in range(len(self.names)):
             key = (parts[2 * place + 1], place, terms)

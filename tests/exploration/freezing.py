@@ -19,26 +19,25 @@ from types import FunctionType
 from typing import Any
 
 TIMES = {
-    "Core": ("leader_heard_at", "last_until", "application_busy_since", "_now", "deadline"),
+    "MemberState": ("leader_heard_at", "deadline"),
+    "PolicyState": ("deprioritized_until",),
     "Promise": ("unwinding_until", "_until"),
     "PromiseLength": ("_lease_lost_at",),
     "Lease": ("_sent", "_backed_until", "_first_due", "_known"),
-    "CandidateRole": ("_due", "_stood_at"),
-    "Election": ("_ask_at", "_asked_at", "_expires"),
+    "CandidateRole": ("_due", "_pre_vote_began_at"),
+    "Election": ("_send_at", "_first_sent_at", "expires_at"),
     "LeaderRole": ("_next_round",),
-    "PendingHandOver": ("give_up_at", "release_at", "other_target_at", "repeat_at"),
-    "Succession": ("_led_since",),
-    "VainAttempts": ("_until",),
-    "DiskPatience": ("_made_way_at",),
-    "StuckCheck": ("_moved_at",),
-    "VoterCare": ("_began", "_due", "_told_at", "_makes_way_from"),
-    "Dwell": ("_since",),
+    "Transfer": ("expires_at", "release_at", "to_any_at", "retransmit_at"),
+    "FailedTransfers": ("_until",),
+    "DiskTimeout": ("_backed_off_at",),
+    "LeaderPolicy": ("elected_at", "review_at", "_announced_at", "_rests_until", "_committed_at"),
+    "Debounce": ("_since",),
     "Replication": ("notice_at",),
     "Progress": (
         "heard_at",
         "heartbeat_due",
         "_waiting_since",
-        "repeat_at",
+        "retransmit_at",
         "_caught_up_at",
         "_ready_since",
         "_snapshot_due",
@@ -49,19 +48,22 @@ TIMES = {
 }
 """Fields that hold a moment on the member's clock, alone or as the values of a dictionary."""
 DURATIONS = {
-    "Core": ("fitter_rest_s",),
+    "PolicyState": ("fitter_rest_s", "commit_timeout_s"),
     "Promise": ("ceiling_s", "ceiling_written_s", "granted_s"),
     "Lease": ("_margin_s", "_asked"),
-    "Election": ("_repeat_s", "_yield_s"),
-    "CandidateRole": ("_vote_patience_s", "_round_s"),
-    "CommitPatience": ("seconds",),
-    "DiskPatience": ("_first_s", "_seconds"),
-    "Progress": ("_snapshot_pause_s",),
+    "Election": ("_retransmit_s", "_yield_s"),
+    "CandidateRole": ("_vote_timeout_s", "_pre_vote_timeout_s"),
+    "DiskTimeout": ("_first_s", "_seconds"),
+    "Progress": ("_snapshot_backoff_s",),
     "Member": ("tick_s",),
     "Chosen": ("value_s",),
 }
 JUST_PASSED = -0.001
-REMEMBERED_S = {("Progress", "heard_at"): -1.001, ("Lease", "_sent"): -1.001, ("Succession", "_led_since"): -0.301}
+REMEMBERED_S = {
+    ("Progress", "heard_at"): -1.001,
+    ("Lease", "_sent"): -1.001,
+    ("LeaderPolicy", "elected_at"): -0.301,
+}
 """Fields from which the core counts on: how long ago they matter."""
 
 OBJECT, AGAIN, VALUE, LIST, DEQUE, DICT, SET, TUPLE = range(8)
@@ -116,10 +118,13 @@ class Freezer:
                 return (tag, *[self._frozen(item, seen, floor) for item in thing])
             case set():
                 return (SET, *sorted(thing))
+            case dict() if id(thing) in seen:  # the leader's policy shares the table of its followers
+                return (AGAIN, seen[id(thing)])
             case dict():
-                items = [(self._frozen(key, seen, None), self._frozen(thing[key], seen, floor)) for key in thing]
-                return (DICT, *sorted(items, key=repr))
-        if is_dataclass(thing) and type(thing).__dataclass_params__.frozen:  # type: ignore[attr-defined]
+                seen[id(thing)] = len(seen)
+                keys = sorted(((self._frozen(key, seen, None), key) for key in thing), key=repr)
+                return (DICT, *[(frozen, self._frozen(thing[key], seen, floor)) for frozen, key in keys])
+        if is_dataclass(thing) and isinstance(thing, Hashable):
             return (VALUE, self.number(thing))
         return self._frozen_object(thing, seen)
 
@@ -166,7 +171,10 @@ class Freezer:
                 setattr(thing, name, self._thawed(value, made, timed))
             return thing
         if tag == DICT:
-            return {self._thawed(key, made, False): self._thawed(value, made, is_time) for key, value in state[1:]}
+            made.append(table := {})
+            for key, value in state[1:]:
+                table[self._thawed(key, made, False)] = self._thawed(value, made, is_time)
+            return table
         return MAKERS[tag]([self._thawed(item, made, is_time) for item in state[1:]])
 
 

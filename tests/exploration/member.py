@@ -25,6 +25,7 @@ from failover.raft.messages import (
     ReleaseNotice,
     VoteRequest,
 )
+from failover.raft.status import Role
 from tests.core_driver.driver import take_effects
 from tests.exploration.model import Model
 
@@ -104,7 +105,7 @@ class Member:
             hard_state=self.hard_state,
             snapshot=None,
             entries=self.entries,
-            dice=earliest,
+            rng=earliest,
             now=NOW,
         )
         if self.me in model.watchdogs:
@@ -124,7 +125,7 @@ class Member:
         else:
             self._do(action, model, outcome)
         self._carry_out(model, outcome)
-        if self.core.is_leader and self.me in model.watchdogs:
+        if self.core.role is Role.LEADER and self.me in model.watchdogs:
             self.led_term = self.core.term
         self._watch_promises(before, action, outcome)
         self.forget()
@@ -154,7 +155,7 @@ class Member:
             case "change":
                 self.core.change_membership(*action.arguments, b"", NOW)  # type: ignore[call-arg,arg-type]
             case "ask":
-                self.core.promise_length._backoff.value_s = action.arguments[0]  # type: ignore[attr-defined]
+                self.core._state.policy.promise_length._backoff.value_s = action.arguments[0]  # type: ignore[attr-defined]
             case _:
                 raise ValueError(action.what)
 
@@ -167,12 +168,12 @@ class Member:
             if self.me not in model.slow_disks and self.pending:
                 self._complete_write(outcome)
                 again = True
-            if not model.slow_function and not self.core.host_is_stopped and self.core.tenure is None:
+            if not model.slow_function and not self.core._state.host_is_stopped and self.core.host_term is None:
                 self._unwind()
                 again = True
             if not again:
                 break
-        if self.core.tenure is not None:
+        if self.core.host_term is not None:
             self.function_until = self.core.lease_until
 
     def _carry_out_once(self, effects: Effects, model: Model, outcome: Outcome) -> bool:
@@ -187,7 +188,7 @@ class Member:
         else:
             self._send(effects.messages_after_store, model, outcome)
         if effects.apply:
-            self.core.applied(effects.apply[-1].index, NOW)
+            self.core.on_applied(effects.apply[-1].index, NOW)
         if effects.become_host is not None:
             outcome.began = effects.become_host
         return bool(effects.apply)
@@ -200,7 +201,7 @@ class Member:
 
     def _grant_pre_votes(self) -> bool:
         """Everybody would vote for this member."""
-        election = self.core.election
+        election = self.core._candidate_role.election
         if election is None or election.stage is not Stage.PRE_VOTE:
             return False
         membership = self.core.log.membership
@@ -217,17 +218,17 @@ class Member:
             kept = tuple(entry for entry in kept if entry.index < write.truncate_from)
         self.entries = kept + write.entries
         assert [entry.index for entry in self.entries] == list(range(1, len(self.entries) + 1))
-        self.core.stored(write.number, NOW)
+        self.core.on_stored(write.number, NOW)
         outcome.sent += waiting
 
     def _unwind(self) -> None:
-        self.core.host_stopped(NOW)
+        self.core.on_host_stopped(NOW)
         self.function_until = -math.inf
 
     # --- promises, judged from what is said ---
 
     def _helped(self) -> tuple[Term, MemberId | None, Election | None]:
-        return self.core.term, self.core.voted_for, self.core.election
+        return self.core.term, self.core._state.voted_for, self.core._candidate_role.election
 
     def _watch_promises(
         self,
@@ -249,11 +250,11 @@ class Member:
                 self.promised = {key: until for key, until in self.promised.items() if key.term > release.term}
         if ReleaseNotice(core.term, crashed=False) in (message for _, message in outcome.sent):
             self.promised.clear()  # it has released its own term, and with it all earlier ones
-        has_voted = (core.term, core.voted_for) != before[:2] and core.voted_for is not None
+        has_voted = (core.term, core._state.voted_for) != before[:2] and core._state.voted_for is not None
         if has_voted and not (isinstance(action, Do) and action.what == "crash"):
             for holder, until in self.promised.items():
                 if until > NOW:
-                    whom = "itself" if core.voted_for == self.me else core.voted_for.decode()
+                    whom = "itself" if core._state.voted_for == self.me else core._state.voted_for.decode()
                     outcome.broken = f"votes for {whom} while its promise to {holder.leader.decode()} runs"
 
     def _said(self, outcome: Outcome) -> list[Sent]:
@@ -265,9 +266,9 @@ class Member:
         if self.function_until <= NOW:
             self.function_until = -math.inf
         if not self.pending:
-            self.core.disk_progress._number = 0
-        if self.core.leader_role is not None:
-            lease = self.core.leader_role.lease
-            oldest = NOW - self.core.timing.promise_max_s
+            self.core._state.disk_progress._number = 0
+        if self.core._leader_role is not None:
+            lease = self.core._leader_role.lease
+            oldest = NOW - self.core._state.timing.promise_max_s
             lease._sent = {number: sent for number, sent in lease._sent.items() if sent > oldest}
             lease._asked = {number: lease._asked[number] for number in lease._sent}

@@ -16,6 +16,7 @@ from failover.raft.follower import FollowerRole
 from failover.raft.leader import LeaderRole
 from failover.raft.lease import Promise
 from failover.raft.log import Log
+from failover.raft.member_state import MemberState
 from failover.raft.messages import VoteRequest, VoteResponse
 from failover.raft.replication import Replication
 from tests.exploration.model import Model
@@ -44,8 +45,8 @@ def lease_of_95_percent() -> AbstractContextManager[object]:
 
 def release_before_the_function_stopped() -> AbstractContextManager[object]:
     """The old host's server function still unwinds when the promises to it are void."""
-    is_stopped = property(lambda self: self.tenure is None, lambda self, value: None)
-    return patch.object(Core, "host_is_stopped", is_stopped, create=True)
+    is_stopped = property(lambda self: self.host_term is None, lambda self, value: None)
+    return patch.object(MemberState, "host_is_stopped", is_stopped, create=True)
 
 
 def latest_promise_wins() -> AbstractContextManager[object]:
@@ -76,7 +77,7 @@ def vote_leaves_before_it_is_stored() -> AbstractContextManager[object]:
 
 def membership_counts_when_committed() -> AbstractContextManager[object]:
     """The followers that have not heard of the commit go on with the old quorums."""
-    commit = Core.commit
+    commit = MemberState.commit
 
     def remember(self, index):
         commit(self, index)
@@ -86,19 +87,22 @@ def membership_counts_when_committed() -> AbstractContextManager[object]:
         at = self.membership_at(max(self.__dict__.setdefault("committed", 1), 1))
         return at.membership if at else None
 
-    return _both(patch.object(Core, "commit", remember), patch.object(Log, "membership", property(membership)))
+    return _both(
+        patch.object(MemberState, "commit", remember),
+        patch.object(Log, "membership", property(membership, lambda self, value: None), create=True),
+    )
 
 
 def lease_counts_from_the_answer() -> AbstractContextManager[object]:
     """The promise began when it was granted, not when its answer came."""
-    heard = LeaderRole.heartbeat_answered
+    heard = LeaderRole._on_heartbeat_response
 
-    def late(self, sender, message, now):
+    def late(self, sender, progress, message, now):
         if message.round in self.lease._sent:
             self.lease._sent[message.round] = now
-        heard(self, sender, message, now)
+        heard(self, sender, progress, message, now)
 
-    return patch.object(LeaderRole, "heartbeat_answered", late)
+    return patch.object(LeaderRole, "_on_heartbeat_response", late)
 
 
 def release_voids_every_promise() -> AbstractContextManager[object]:
@@ -110,7 +114,7 @@ def commits_by_counting_old_terms() -> AbstractContextManager[object]:
     """Figure 8 of the paper."""
 
     def advance(self, now):
-        index = LogIndex(int(self._state.log.membership.agreed(self.match_index)))
+        index = LogIndex(int(self._state.log.membership.quorum_value(self.match_index)))
         if index > self._state.commit_index:
             self._state.commit(index)
 
@@ -119,7 +123,7 @@ def commits_by_counting_old_terms() -> AbstractContextManager[object]:
 
 def votes_while_promised() -> AbstractContextManager[object]:
     """A promise bars nobody from voting."""
-    return patch.object(Core, "barred_until", lambda self, now: -math.inf)
+    return patch.object(Core, "_vote_withheld_until", lambda self, now: -math.inf)
 
 
 def log_is_not_compared() -> AbstractContextManager[object]:
@@ -144,12 +148,12 @@ def votes_are_asked_for_before_the_log_is_durable() -> AbstractContextManager[ob
 
 def deposed_host_votes_at_once() -> AbstractContextManager[object]:
     """... while its server function unwinds."""
-    return patch.object(Promise, "bars_until", Promise.until)
+    return patch.object(Promise, "withheld_until", Promise.until)
 
 
 def witness_hosts() -> AbstractContextManager[object]:
     """Permission to host does not ask who has an application."""
-    return patch.object(Core, "is_witness", property(lambda self: False))
+    return patch.object(MemberState, "is_witness", property(lambda self: False))
 
 
 def any_exit_notice_is_believed() -> AbstractContextManager[object]:
@@ -203,7 +207,7 @@ def _both(first: AbstractContextManager[object], second: AbstractContextManager[
 
 
 def _sent_at_once(kind: type) -> AbstractContextManager[object]:
-    send = Core.send_after_store
+    send = MemberState.send_after_store
 
     def at_once(self, to, message):
         if isinstance(message, kind):
@@ -211,4 +215,4 @@ def _sent_at_once(kind: type) -> AbstractContextManager[object]:
         else:
             send(self, to, message)
 
-    return patch.object(Core, "send_after_store", at_once)
+    return patch.object(MemberState, "send_after_store", at_once)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from failover.ids import Term
-from tests.exploration.cluster import Cluster, Parts
+from tests.exploration.cluster import Cluster, Components
 from tests.exploration.member import Do
 
 TICKS_MAX = 50
@@ -30,7 +30,7 @@ def elect(cluster: Cluster, first: int, candidate: int) -> int:
     raise AssertionError("nobody was elected")
 
 
-def _propose(cluster: Cluster, parts: Parts, host: int, late: int) -> Parts:
+def _propose(cluster: Cluster, parts: Components, host: int, late: int) -> Components:
     parts = _after(cluster, parts, host, cluster.action(Do("propose")))
     waiting, parts[2 * late + 1] = parts[2 * late + 1], cluster.inbox(())
     parts = _settled(cluster, parts)
@@ -38,7 +38,7 @@ def _propose(cluster: Cluster, parts: Parts, host: int, late: int) -> Parts:
     return parts
 
 
-def _settled(cluster: Cluster, parts: Parts) -> Parts:
+def _settled(cluster: Cluster, parts: Components) -> Components:
     """Deliver and write until there is nothing left."""
     while True:
         for place in range(len(cluster.names)):
@@ -55,11 +55,11 @@ def _settled(cluster: Cluster, parts: Parts) -> Parts:
             return parts
 
 
-def _done(cluster: Cluster, parts: Parts, place: int, what: str) -> Parts:
+def _done(cluster: Cluster, parts: Components, place: int, what: str) -> Components:
     return _after(cluster, parts, place, cluster.by_itself[what])
 
 
-def _after(cluster: Cluster, parts: Parts, place: int, action: int) -> Parts:
+def _after(cluster: Cluster, parts: Components, place: int, action: int) -> Components:
     result = cluster.after(parts, place, action)
     if result is None:
         return parts.copy()

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from failover.ids import MemberId
 from tests.exploration.abstractions import abstracted
-from tests.exploration.cluster import Cluster, Parts
+from tests.exploration.cluster import Cluster, Components
 from tests.exploration.member import NOW, Do, Member, Receive
 from tests.exploration.model import EXACT, TICK_S
 from tests.exploration.search import Found
@@ -72,7 +72,7 @@ def _short(message: object) -> str:
     return f"{kind}({', '.join(kept)})"
 
 
-def _members(cluster: Cluster, parts: Parts, before: Parts | None) -> Iterator[str]:
+def _members(cluster: Cluster, parts: Components, before: Components | None) -> Iterator[str]:
     for place in range(len(cluster.names)):
         if before is None or before[2 * place] != parts[2 * place]:
             yield f"      {_standing(cluster.member(parts[2 * place]))}"
@@ -85,9 +85,9 @@ def _standing(member: Member) -> str:
         f"log {_terms([entry.term for entry in core.log.between(core.log.base_index, core.log.last_index)])}",
         f"commit {core.commit_index}",
     ]
-    if core.voted_for is not None:
-        said.append(f"voted for {core.voted_for.decode()}")
-    if core.tenure is not None:
+    if core._state.voted_for is not None:
+        said.append(f"voted for {core._state.voted_for.decode()}")
+    if core.host_term is not None:
         said.append("hosts")
     if member.function_until > NOW:
         said.append(f"may act for {_ticks(member.function_until, member)}")

@@ -14,7 +14,7 @@ from failover.messages import GUEST_KINDS, WIRE
 from failover.net.addresses import Address
 from failover.net.peers import Peers
 from failover.net.secrets import Secrets
-from failover.node.parts import Parts
+from failover.node.components import Components
 from failover.testing.simulation.bounds import check_bounds
 from failover.testing.simulation.cluster import SimulatedCluster
 from failover.testing.simulation.computer import Computer
@@ -102,12 +102,12 @@ def check_members(players: list[Computer], generation: bytes) -> None:
     """They run, their tables are bounded, and they are where they were."""
     for player in players:
         node = parts_of(player)
-        assert node.lifetime.error is None and not node.lifetime.was_removed
-        assert node.peers.generation == generation
+        assert node.lifecycle.error is None and not node.lifecycle.was_removed
+        assert node.engine._peers.generation == generation
         check_bounds(node)
 
 
-def parts_of(player: Computer) -> Parts:
+def parts_of(player: Computer) -> Components:
     """What its member consists of."""
     assert player.process is not None and player.process.node is not None, player.describe()
     return player.process.node

@@ -14,7 +14,7 @@ from failover.messages import GUEST_KINDS, WIRE, JoinAccepted, JoinPending, Join
 from failover.net import frames
 from failover.net.tickets import Ticket
 from failover.net.transfers.protocol import MemorySource
-from failover.node.joining.newcomer import guest_secrets
+from failover.node.bootstrap.newcomer import guest_secrets
 from failover.raft.membership import Membership
 from failover.raft.messages import Heartbeat, InstallSnapshot
 from failover.state.log_records import VERSION_MAX
@@ -51,9 +51,9 @@ def met(world: SimulatedCluster, players: int) -> list[Computer]:
 def known_to(players: list[Computer], me: MemberId, bodies: Sequence[bytes]) -> Known:
     """What somebody can make messages of who knows the members."""
     ids = [player.member for player in players if player.member is not None]
-    core = parts_of(players[0]).core
+    core = parts_of(players[0]).engine._core
     last, term = core.log.last_index, core.term
-    generation = parts_of(players[0]).peers.generation
+    generation = parts_of(players[0]).engine._peers.generation
     return Known(
         [*ids, me, UNUSABLE],
         (Membership(frozenset(ids)), Membership(frozenset({me})), Membership(frozenset({me}), frozenset(ids))),
@@ -72,7 +72,7 @@ def guests(data: bytes) -> None:
         tickets = ask(players[0], lambda member: member.invite(uses=2))
         world.run_until(lambda: bool(tickets), 5.0)
         world.run(0.1)  # everybody knows the invite
-        generation, ticket = parts_of(players[0]).peers.generation, Ticket.parse(tickets[0])
+        generation, ticket = parts_of(players[0]).engine._peers.generation, Ticket.parse(tickets[0])
         here = players if has_host else players[1:]
         if not has_host:
             players[0].crash()
@@ -146,7 +146,7 @@ def removed(data: bytes) -> None:
         former = impersonate(world, goes, players)
         if not has_sleeper:
             dismiss(world, players, goes)
-            generation = parts_of(players[0]).peers.generation
+            generation = parts_of(players[0]).engine._peers.generation
             tenures = world.observer.one_tenure.tenures
             restarts = talk_as_former(world, feed, former, players)
             check_members(players, generation)
@@ -165,7 +165,7 @@ def removed(data: bytes) -> None:
 
 def impersonate(world: SimulatedCluster, goes: Computer, others: list[Computer]) -> Outsider:
     """A member's program gives way to one that says anything, with the same key, and channels to the others."""
-    peers = parts_of(goes).peers
+    peers = parts_of(goes).engine._peers
     secrets, generation = peers.secrets, peers.generation
     goes.crash()
     storage = goes.disk.mount()

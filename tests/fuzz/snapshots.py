@@ -174,11 +174,11 @@ def send_changed(feed: Feed, host: Computer) -> list[Told]:
             send(member)
             return
         content = changed(feed, honest[1])
-        said = header(feed, honest[0], node.core.term, len(content))
+        said = header(feed, honest[0], node.engine._core.term, len(content))
         meta = SnapshotMeta(said.last_index, said.last_term, said.membership, said.membership_index)
         if (meta, content) != honest:
             lies.append((meta, content))
-        node.peers.send_snapshot(member, said, MemorySource(content), node.loop.clock())
+        node.engine._peers.send_snapshot(member, said, MemorySource(content), node.loop.clock())
 
     node.snapshots.send = lie  # type: ignore[method-assign]
     return lies

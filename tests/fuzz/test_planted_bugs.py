@@ -9,22 +9,22 @@ from unittest.mock import patch
 import pytest
 
 from failover.messages import JoinRequest
-from failover.node.handler import NodeHandler
+from failover.node.dispatcher import Dispatcher
+from failover.raft.messages import Message
 from failover.state import replica
 from tests.fuzz.targets import TARGETS
 
 
-def drops_in_silence(self: NodeHandler, sender: Any, message: object) -> None:
+def drops_in_silence(self: Dispatcher, sender: Any, message: object) -> None:
     """Takes what it knows of a guest, and forgets to count the rest."""
     if isinstance(message, JoinRequest):
-        self._parts.guests.asks(sender, message)
+        self._parts.joiners.on_request(sender, message)
 
 
-def believes_former_members(self: NodeHandler, sender: Any, message: Any) -> None:
+def believes_former_members(self: Dispatcher, sender: Any, message: Any) -> None:
     """Gives the core what a former member says."""
-    loop = self._parts.loop
-    with patch.object(loop, "departed", frozenset()):
-        loop._is_taken_by_core(sender, message, loop.clock())
+    if isinstance(message, Message):
+        self._parts.loop.command(lambda core, now: core.receive(sender, message, now))
 
 
 def trusts_a_snapshot(values: list[Any]) -> tuple[int, int]:
@@ -33,8 +33,8 @@ def trusts_a_snapshot(values: list[Any]) -> tuple[int, int]:
 
 
 PLANTED: dict[str, tuple[object, str, Callable[..., object]]] = {
-    "guests": (NodeHandler, "guest_message", drops_in_silence),
-    "removed": (NodeHandler, "departed_message", believes_former_members),
+    "guests": (Dispatcher, "on_joiner_message", drops_in_silence),
+    "removed": (Dispatcher, "_on_departed_message", believes_former_members),
     "joined": (replica, "versions_in_untrusted", trusts_a_snapshot),
     "stored_snapshots": (replica, "versions_in_untrusted", trusts_a_snapshot),
 }

@@ -41,7 +41,7 @@ def lies(data: bytes) -> None:
     feed = Feed(data)
     with SimulatedCluster("a liar", quiet()) as world:
         *others, liar = play(world, 3)
-        lied_to = [each.process.node.lifetime for each in others]
+        lied_to = [each.process.node.lifecycle for each in others]
         with only_what_ends_a_process():
             for _ in range(STEPS_MAX):
                 if feed.is_over or liar.process is None or not liar.process.is_running:
@@ -57,8 +57,8 @@ def say(feed: Feed, others: list[Computer], liar: Computer) -> None:
     """One message; its class or the codec may refuse it, as the reader would."""
     process = liar.process
     assert process is not None and process.node is not None
-    log, members = process.node.core.log, [each.member for each in (*others, liar)] + [STRANGER]
-    last, term = log.last_index, process.node.core.term
+    log, members = process.node.engine._core.log, [each.member for each in (*others, liar)] + [STRANGER]
+    last, term = log.last_index, process.node.engine._core.term
     known = Known(
         members,
         (Membership(frozenset(members[:3])), Membership(frozenset(members[:2])), Membership(frozenset(members))),
@@ -71,7 +71,7 @@ def say(feed: Feed, others: list[Computer], liar: Computer) -> None:
     except (AssertionError, ValueError):
         return
     with process._run.inside():
-        process.node.loop.peers.send_encoded(to.member, encoded, process.node.loop.clock())
+        process.node.engine._peers.send_encoded(to.member, encoded, process.node.loop.clock())
     process.step()
 
 

@@ -42,10 +42,10 @@ relaxed_settings_init = partialmethod(Settings.__init__, timing=RELAXED.timing)
 
 def known_commitment(member: Member[Any]) -> str | None:
     """Return the current host's exit commitment in hex, or None if this member does not know of one."""
-    core = member._parts.core
-    if core.leader_role is not None:
-        return core.exit_commitment.hex() if core.exit_commitment else None
-    commitment = core.follower_role._commitment
+    core = member._parts.engine._core
+    if core._leader_role is not None:
+        return core._state.exit_commitment.hex() if core._state.exit_commitment else None
+    commitment = core._follower_role._commitment
     return commitment.digest.hex() if commitment is not None and commitment.term == core.term else None
 
 

@@ -11,7 +11,7 @@ import psutil
 import pytest
 
 from failover import Settings
-from failover.node.runtime.watchdog_runner import POLL_INTERVAL_S
+from failover.node.hosting.watchdog_runner import POLL_INTERVAL_S
 from tests.benchmarks.children import Child
 from tests.instrumentation import RELAXED
 from tests.processes.watching import events_of

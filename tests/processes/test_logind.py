@@ -12,7 +12,7 @@ import psutil
 import pytest
 import trio
 
-from failover.node.runtime.sleep_notification import watch_sleep
+from failover.node.hosting.sleep_notification import watch_sleep
 from tests.processes.programs import Programs
 from tests.waiting import DEADLINE_S, wait_for
 
@@ -120,7 +120,7 @@ async def test_a_missing_service_is_only_logged(bus, monkeypatch, tmp_path, capl
 
 WITH_CHILDREN = """
 import os, subprocess, sys, trio
-from failover.node.runtime.sleep_notification import watch_sleep
+from failover.node.hosting.sleep_notification import watch_sleep
 
 async def start_children():
     subprocess.Popen(["cat"], close_fds=False)

@@ -18,16 +18,15 @@ import pytest
 from failover.ids import LogIndex
 from failover.raft import lease
 from failover.raft.apply_progress import ApplyProgress
-from failover.raft.candidate import CandidateRole
 from failover.raft.core import Core
 from failover.raft.disk_progress import DiskProgress
 from failover.raft.effects import HardState, StopReason
 from failover.raft.election import Election
 from failover.raft.follower import FollowerRole
-from failover.raft.hand_over import Succession
 from failover.raft.leader import LeaderRole
 from failover.raft.lease import Promise
 from failover.raft.log import Log
+from failover.raft.member_state import MemberState
 from failover.raft.membership import Membership
 from failover.raft.messages import AppendResponse, Heartbeat, ReleaseNotice
 from failover.raft.quorum import majority
@@ -86,14 +85,14 @@ def lease_outlasts_promise(patch):
 
 @shows_in("slow answers")
 def lease_is_counted_from_the_answer(patch):
-    answered = LeaderRole.heartbeat_answered
+    answered = LeaderRole._on_heartbeat_response
 
-    def count_late(self, sender, message, now):
+    def count_late(self, sender, progress, message, now):
         if message.round in self.lease._sent:
             self.lease._sent[message.round] = now
-        answered(self, sender, message, now)
+        answered(self, sender, progress, message, now)
 
-    patch.setattr(LeaderRole, "heartbeat_answered", count_late)
+    patch.setattr(LeaderRole, "_on_heartbeat_response", count_late)
 
 
 @shows_in("ordinary")
@@ -118,7 +117,7 @@ def restart_forgets_promises(patch):
 
 @shows_in("race")
 def votes_while_promised(patch):
-    patch.setattr(Core, "barred_until", lambda self, now: -math.inf)
+    patch.setattr(Core, "_vote_withheld_until", lambda self, now: -math.inf)
 
 
 @shows_in("relay")
@@ -167,7 +166,7 @@ def late_release_notice_ends_the_current_term(patch):
 @shows_in("notices")
 def resignation_is_announced_before_the_host_has_stopped(patch):
     def at_once(self):
-        if self._resigned_term == self.term:
+        if self._resigned_term == self._state.term:
             self._resigned_term = None
             self._release(ReleaseNotice(self.term, crashed=False))
 
@@ -179,24 +178,26 @@ def resignation_is_announced_before_the_host_has_stopped(patch):
 
 @shows_in("duel")
 def vote_is_not_stored(patch):
-    patch.setattr(Core, "_hard_state", lambda self: HardState(self.term, None, self.promise.ceiling_written_s))
+    patch.setattr(
+        MemberState, "hard_state", lambda self: HardState(self.term, None, self.promise.ceiling_written_s)
+    )
 
 
 @shows_in("ordinary")
 def term_is_not_stored_before_an_answer(patch):
-    follow = Core.become_follower
+    follow = Core._become_follower
 
     def forget(self, term, leader, now):
-        changed = self.disk_progress._hard_state_changed
+        changed = self._state.disk_progress._hard_state_changed
         follow(self, term, leader, now)
-        self.disk_progress._hard_state_changed = changed
+        self._state.disk_progress._hard_state_changed = changed
 
-    patch.setattr(Core, "become_follower", forget)
+    patch.setattr(Core, "_become_follower", forget)
 
 
 @shows_in("duel")
 def votes_are_counted_per_answer(patch):
-    answer, is_won = Election.answer, Election.is_won
+    answer, is_won = Election.count, Election.is_won
 
     def count(self, sender, message, now):
         self.yes = getattr(self, "yes", 1) + message.granted
@@ -205,19 +206,20 @@ def votes_are_counted_per_answer(patch):
     def miscounted(self, now):
         return getattr(self, "yes", 1) >= majority(len(self._membership.all_voters)) or is_won(self, now)
 
-    patch.setattr(Election, "answer", count)
+    patch.setattr(Election, "count", count)
     patch.setattr(Election, "is_won", miscounted)
 
 
 @shows_in("duel")
 def pre_votes_count_as_votes(patch):
-    answered = CandidateRole.answered
+    answered = Core._on_vote_response
 
     def mix(self, stage, sender, message, now):
-        stage = self.election.stage if self.election is not None else stage
+        election = self._candidate_role.election
+        stage = election.stage if election is not None else stage
         answered(self, stage, sender, message, now)
 
-    patch.setattr(CandidateRole, "answered", mix)
+    patch.setattr(Core, "_on_vote_response", mix)
 
 
 @shows_in("half sent")
@@ -236,7 +238,7 @@ def logs_are_compared_by_index_alone(patch):
 @shows_in("half sent")
 def old_terms_are_committed_by_counting(patch):
     def advance(self, now):
-        index = LogIndex(int(self._state.log.membership.agreed(self.match_index)))
+        index = LogIndex(int(self._state.log.membership.quorum_value(self.match_index)))
         if index > self._state.commit_index:
             self._state.commit(index)
             self.notice_at = min(self.notice_at, now)
@@ -256,17 +258,17 @@ def leader_counts_what_its_disk_does_not_hold(patch):
 
 @shows_in("half sent")
 def follower_answers_before_its_disk_holds_it(patch):
-    after_store = Core.send_after_store
+    after_store = MemberState.send_after_store
 
     def at_once(self, to, message):
         (self.send_now if isinstance(message, AppendResponse) else lambda *a: after_store(self, *a))(to, message)
 
-    patch.setattr(Core, "send_after_store", at_once)
+    patch.setattr(MemberState, "send_after_store", at_once)
 
 
 @shows_in("ordinary")
 def truncates_matching_suffix(patch):
-    take = FollowerRole._take
+    take = FollowerRole._append
 
     def eager(self, message):
         log, state = self._state.log, self._state
@@ -276,7 +278,7 @@ def truncates_matching_suffix(patch):
             state.truncate_from(LogIndex(first))
         return take(self, message)
 
-    patch.setattr(FollowerRole, "_take", eager)
+    patch.setattr(FollowerRole, "_append", eager)
 
 
 @shows_in("half sent")
@@ -295,14 +297,14 @@ def durable_index_survives_truncation(patch):
 
 @shows_in("half sent")
 def heartbeats_commit_what_was_not_matched(patch):
-    send_now = Core.send_now
+    send_now = MemberState.send_now
 
     def eager(self, to, message):
         if isinstance(message, Heartbeat):
             message = replace(message, commit_index=self.commit_index)
         send_now(self, to, message)
 
-    patch.setattr(Core, "send_now", eager)
+    patch.setattr(MemberState, "send_now", eager)
 
 
 @shows_in("ordinary")
@@ -315,7 +317,7 @@ def applies_what_is_not_committed(patch):
 
 @shows_in("ordinary")
 def early_appends_outlive_their_term(patch):
-    patch.setattr(FollowerRole, "forget_early", lambda self: None)
+    patch.setattr(FollowerRole, "_discard_stale_appends", lambda self: None)
 
 
 # --- membership and snapshots ---
@@ -323,7 +325,7 @@ def early_appends_outlive_their_term(patch):
 
 @shows_in("ordinary")
 def membership_counts_when_committed(patch):
-    commit = Core.commit
+    commit = MemberState.commit
 
     def remember(self, index):
         commit(self, index)
@@ -333,13 +335,13 @@ def membership_counts_when_committed(patch):
         at = self.membership_at(max(getattr(self, "committed", 0), self.snapshot_index, 1))
         return at.membership if at else None
 
-    patch.setattr(Core, "commit", remember)
-    patch.setattr(Log, "membership", property(membership))
+    patch.setattr(MemberState, "commit", remember)
+    patch.setattr(Log, "membership", property(membership, lambda self, value: None), raising=False)
 
 
 @shows_in("ordinary")
 def joint_membership_counts_the_new_half_alone(patch):
-    patch.setattr(Membership, "halves", lambda self: (self.voters,))
+    patch.setattr(Membership, "voter_sets", lambda self: (self.voters,))
 
 
 @shows_in("ordinary")
@@ -349,8 +351,8 @@ def snapshot_holds_an_uncommitted_membership(patch):
 
 @shows_in("ordinary")
 def snapshot_outruns_the_disk(patch):
-    is_due = ApplyProgress.snapshot_is_due
-    patch.setattr(ApplyProgress, "snapshot_is_due", lambda self, durable_index: is_due(self, self.applied_index))
+    is_due = ApplyProgress.begin_snapshot
+    patch.setattr(ApplyProgress, "begin_snapshot", lambda self, durable_index: is_due(self, self.applied_index))
 
 
 # --- the host ---
@@ -359,7 +361,7 @@ def snapshot_outruns_the_disk(patch):
 @shows_in("half sent")
 def hosts_before_own_no_op(patch):
     def may_host(self, now):
-        ready = not self.has_hosted and self.pending_hand_over is None
+        ready = not self.has_hosted and self.transfer is None
         return ready and self.lease.usable_until(self.membership) > now
 
     patch.setattr(LeaderRole, "may_host", may_host)
@@ -368,7 +370,7 @@ def hosts_before_own_no_op(patch):
 @shows_in("half sent")
 def hosts_before_everything_is_applied(patch):
     def may_host(self, now):
-        ready = not self.has_hosted and self.pending_hand_over is None and self.is_settled
+        ready = not self.has_hosted and self.transfer is None and self.has_committed_in_term
         return ready and self.lease.usable_until(self.membership) > now
 
     patch.setattr(LeaderRole, "may_host", may_host)
@@ -376,29 +378,29 @@ def hosts_before_everything_is_applied(patch):
 
 @shows_in("ordinary")
 def second_tenure_in_a_term(patch):
-    step_down = Core.step_down
+    step_down = Core._step_down
 
     def keep_leading(self, now, reason=StopReason.LEASE_LOST):
-        if reason is not StopReason.LEASE_LOST or self.tenure is None:
+        if reason is not StopReason.LEASE_LOST or self.host_term is None:
             step_down(self, now, reason)
             return
-        self.tenure, self.out.stop_host = None, reason
-        self.leader_role.has_hosted = False
-        self.leader_role.lease._held = False
-        self.leader_role.lease._first_due = now + 5
+        self._state.host_term, self._state.out.stop_host = None, reason
+        self._leader_role.has_hosted = False
+        self._leader_role.lease._held = False
+        self._leader_role.lease._first_due = now + 5
 
-    patch.setattr(Core, "step_down", keep_leading)
+    patch.setattr(Core, "_step_down", keep_leading)
 
 
 @shows_in("relay")
 def release_before_the_host_has_stopped(patch):
     is_stopped = property(lambda self: True, lambda self, value: None)
-    patch.setattr(Core, "host_is_stopped", is_stopped, raising=False)
+    patch.setattr(MemberState, "host_is_stopped", is_stopped, raising=False)
 
 
 @shows_in("relay")
 def hands_over_to_who_lacks_entries(patch):
-    patch.setattr(Succession, "_has_all", lambda self, member: True)
+    patch.setattr(LeaderRole, "_has_whole_log", lambda self, member: True)
 
 
 # --- reads ---
@@ -407,7 +409,11 @@ def hands_over_to_who_lacks_entries(patch):
 @shows_in("race")
 def reads_are_answered_after_the_lease(patch):
     def read(self, now):
-        return self.commit_index if self.leader_role is not None and self.leader_role.is_settled else None
+        return (
+            self.commit_index
+            if self._leader_role is not None and self._leader_role.has_committed_in_term
+            else None
+        )
 
     patch.setattr(Core, "read_index", read)
 
@@ -415,7 +421,7 @@ def reads_are_answered_after_the_lease(patch):
 @shows_in("half sent")
 def reads_are_answered_before_the_own_no_op(patch):
     patch.setattr(
-        Core, "read_index", lambda self, now: self.commit_index if self.leader_role is not None else None
+        Core, "read_index", lambda self, now: self.commit_index if self._leader_role is not None else None
     )
 
 

@@ -48,7 +48,7 @@ def host_of(world: SimulatedCluster) -> Computer:
 
 def log_of(computer: Computer) -> Log:
     """Its process's log."""
-    return computer.process.node.core.log
+    return computer.process.node.engine._core.log
 
 
 def cut_off(world: SimulatedCluster, one: Computer, others: list[Computer]) -> None:

@@ -18,12 +18,12 @@ def test_a_busy_game_keeps_its_host(busy_s, who):
     with SimulatedCluster("busy", quiet()) as world:
         computers = play(world, 3)
         host = host_of(world)
-        term = host.process.node.core.term
+        term = host.process.node.engine._core.term
         for computer in computers:
             if who == "all" or (computer is host) == (who == "host"):
                 computer.process.occupy(busy_s)
         world.run(busy_s + 0.5)
-        assert (host_of(world), host.process.node.core.term) == (host, term)
+        assert (host_of(world), host.process.node.engine._core.term) == (host, term)
 
 
 def test_a_request_is_answered_as_soon_as_the_host_is_free_again():
@@ -59,8 +59,8 @@ def test_a_game_that_hangs_gives_the_role_away():
         host = host_of(world)
         host.process.occupy(20.0)
         world.run(4.5)
-        assert host.process.node.core.leader_role is not None
+        assert host.process.node.engine._core._leader_role is not None
         world.run(1.5)
         assert host_of(world) is not host
         world.run(15.0)
-        assert len({computer.process.node.core.term for computer in world.computers}) == 1
+        assert len({computer.process.node.engine._core.term for computer in world.computers}) == 1

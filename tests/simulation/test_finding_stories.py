@@ -12,9 +12,9 @@ from failover.net.addresses import Address
 from failover.net.host_names import HostName
 from failover.net.lan.announcements import announcement
 from failover.net.tickets import Contact, Ticket
-from failover.node.joining.name_lookup import AGAIN_S
-from failover.node.lan_search import CALM_S as LEAVES_AFTER_S
-from failover.node.lan_search import MISSING_S
+from failover.node.discovery.dns_cache import AGAIN_S
+from failover.node.discovery.lan_search import CALM_S as LEAVES_AFTER_S
+from failover.node.discovery.lan_search import MISSING_S
 from failover.state.log_records import MemberInfo
 from failover.testing.simulation.cluster import SimulatedCluster
 from failover.testing.simulation.computer import Computer
@@ -43,7 +43,7 @@ def has_host(world: SimulatedCluster) -> bool:
     """Return whether there is a host that all members follow. The one that closed last can host alone."""
     host = world.observer.host()
     return host is not None and all(
-        each.is_open and each.process.node.core.leader == host.computer.member for each in world.computers
+        each.is_open and each.process.node.engine._core.leader == host.computer.member for each in world.computers
     )
 
 
@@ -87,7 +87,9 @@ def test_a_member_that_comes_back_elsewhere_while_the_others_play_on_is_found():
 
 def heard_by(computer: Computer) -> list[MemberId]:
     node = computer.process.node
-    return [] if node is None else [each for each in node.other_members.members if node.peers.is_connected(each)]
+    return (
+        [] if node is None else [each for each in node.directory.members if node.engine._peers.is_connected(each)]
+    )
 
 
 def test_lists_of_addresses_hammer_no_victim():
@@ -95,7 +97,7 @@ def test_lists_of_addresses_hammer_no_victim():
     with world_with_lan(3) as world:
         computers = play(world, 2)
         one, other = computers
-        entry_key = one.process.node.peers.secrets[0].entry_key
+        entry_key = one.process.node.engine._peers.secrets[0].entry_key
         missing = other.member
         other.process.close()
         world.run(1.0)
@@ -202,7 +204,7 @@ def test_names_of_one_member_cost_the_name_server_little():
     """Address lists used to hammer a victim: here the victim would be a name server."""
     with SimulatedCluster(8, quiet()) as world:
         computers = put_up(world, 2, [])
-        book = computers[0].process.node.other_members.names
+        book = computers[0].process.node.directory.names
         info = MemberInfo(computers[1].member, "x", tuple(f"n{number}.example.org:7" for number in range(8)))
         assert len(info.parsed_names()) == 2
         computers[1].process.close()

@@ -121,7 +121,7 @@ def test_a_removed_member_does_not_come_back_under_a_new_name_with_an_invite_tha
         world.run(0.5)
         (invite, *_) = (each for each in directory_of(dan).invites.values() if each.uses)
         node = dan.process.node
-        ticket = node.other_members.ticket(invite, node.own_address.info()).text()
+        ticket = node.directory.ticket(invite, node.own_address.info()).text()
         ask(ada, lambda member: member.remove(dan.member))
         for _ in range(3):
             late = knocks(world, ticket)

@@ -34,7 +34,7 @@ def test_who_leaves_is_there_until_the_others_need_it_no_more_though_the_host_cr
         ada, ben = leaving_of_two(world)
         world.run_until(lambda: log_of(ada).membership.voters == {ada.member}, 5.0)
         world.run_until(lambda: not log_of(ada).membership.is_joint, 5.0)
-        assert ada.process.node.core.durable_index < log_of(ada).membership_index
+        assert ada.process.node.engine._core._state.disk_progress.durable_index < log_of(ada).membership_index
         ada.crash()
         world.run(2.0)
         ada.start()
@@ -84,7 +84,7 @@ def test_of_two_who_leave_at_once_one_leaves_and_the_other_hears_that_it_is_the_
         (refused,) = (result for (result,) in results if isinstance(result, Refused))
         assert "only voter" in str(refused)
         assert world.observer.one_tenure.tenures <= tenures + 1
-        assert not host_of(world).process.node.core.is_leaving, "it stays, and hosts as before"
+        assert not host_of(world).process.node.engine._core._state.is_leaving, "it stays, and hosts as before"
 
 
 @pytest.mark.parametrize("who", ["host", "other"])
@@ -144,7 +144,7 @@ def speaks_as_leader(process: Process, to: list[Computer], log: Log, term: Term)
 def test_from_who_was_removed_nothing_is_taken(restarted):
     with SimulatedCluster(f"removed {restarted}", quiet()) as world:
         ada, ben, dan = play(world, 3)
-        dan.process.node.loop.handler._removed = lambda index: None
+        dan.process.node.engine.listener._on_removed = lambda index: None
         ask(ada, lambda member: member.remove(dan.member))
         world.run(1.0)
         if restarted:
@@ -153,11 +153,11 @@ def test_from_who_was_removed_nothing_is_taken(restarted):
                 computer.start()
         host = host_of(world)
         world.run(0.1)
-        log, term = log_of(host), Term(host.process.node.core.term + 1)
+        log, term = log_of(host), Term(host.process.node.engine._core.term + 1)
         last = log.last_index
         speaks_as_leader(dan.process, [ada, ben], log, term)
         world.run(0.3)
-        assert host_of(world) is host and host.process.node.core.term < term
+        assert host_of(world) is host and host.process.node.engine._core.term < term
         assert log_of(ada).last_index == log_of(ben).last_index == last
         counted = [each.process.node.dropped().get("departed: message not allowed", 0) for each in (ada, ben)]
         assert restarted or min(counted) >= 2
@@ -175,7 +175,7 @@ def test_who_came_and_went_long_ago_is_not_looked_for_after_a_restart():
         ada.crash()
         ada.start()
         host_of(world)
-        assert len(ada.process.node.peers._members) <= 1, "the last may not have heard it"
+        assert len(ada.process.node.engine._peers._members) <= 1, "the last may not have heard it"
 
 
 def test_who_was_removed_does_not_come_back_under_the_same_identity():

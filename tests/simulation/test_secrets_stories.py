@@ -26,12 +26,12 @@ def directory_of(computer: Computer) -> ClusterInfo:
 
 def epochs(computer: Computer) -> list[int]:
     """Those whose secrets it uses, newest first."""
-    return [each.version for each in computer.process.node.peers._context.secrets]
+    return [each.version for each in computer.process.node.engine._peers._context.secrets]
 
 
 def epochs_in_log(process: Process) -> list[int]:
     """Those whose secrets ever came to its log."""
-    log = process.node.core.log
+    log = process.node.engine._core.log
     records = [
         RECORDS.decode_untrusted(e.command) for e in log.between(log.base_index, log.last_index) if e.command
     ]
@@ -51,7 +51,7 @@ def remove(world: SimulatedCluster, by: Computer, gone: Computer) -> None:
 def forget_channels(one: Computer, others: list[Computer]) -> None:
     """As time does: only a new handshake helps."""
     for here, there in [(one, other) for other in others] + [(other, one) for other in others]:
-        here.process.node.peers._members[there.member].channels.close()
+        here.process.node.engine._peers._members[there.member].channels.close()
 
 
 def newcomers(world: SimulatedCluster, count: int) -> list[Computer]:
@@ -93,8 +93,8 @@ def test_who_slept_through_removals_gets_back(removals, how):
 def test_the_new_secrets_never_reach_the_one_that_goes_though_it_votes_on_its_own_removal(seed):
     with SimulatedCluster(f"never reach {seed}", quiet()) as world:
         ada, ben, dan = play(world, 3)
-        dan.process.node.loop.handler._removed = lambda index: None
-        dan.process.node.other_members._departures.follow = lambda *_: []
+        dan.process.node.engine.listener._on_removed = lambda index: None
+        dan.process.node.directory._departures.follow = lambda *_: []
         process = dan.process
         remove(world, ben, dan)
         world.run(20.0)
@@ -151,7 +151,7 @@ def test_who_slept_through_too_many_departures_gets_back_with_a_new_ticket(caplo
         world.run(11.0)
         assert epochs(cid) == [1] and log_of(cid).last_index < log_of(ada).last_index
         assert "open its storage with a new ticket" in caplog.text
-        assert not any(cid.process.node.peers.is_connected(other.member) for other in (ada, ben))
+        assert not any(cid.process.node.engine._peers.is_connected(other.member) for other in (ada, ben))
         tickets = ask(ada, lambda member: member.invite())
         world.run_until(lambda: tickets, 5.0)
         cid.ticket = tickets[0]
@@ -189,7 +189,7 @@ def test_who_was_removed_is_no_member_to_one_that_restarts_with_an_old_snapshot(
         while log_of(ben).snapshot_index == 0:
             ask(ada, lambda member: member.request(b"x"))
             world.run(0.05)
-        dan.process.node.loop.handler._removed = lambda index: None  # its program does not go
+        dan.process.node.engine.listener._on_removed = lambda index: None  # its program does not go
         remove(world, ada, dan)
         (eve,) = newcomers(world, 1)  # so that no doubt is left about the change before
         world.run(1.0)
@@ -201,11 +201,11 @@ def test_who_was_removed_is_no_member_to_one_that_restarts_with_an_old_snapshot(
         assert dan.member in directory_of(ben).members, "of the snapshot"
 
         async def knock(member: Member) -> None:
-            member._parts.peers.connect(ben.member, member._parts.loop.clock())
+            member._parts.engine._peers.connect(ben.member, member._parts.loop.clock())
 
         ask(dan, knock)
         world.run(6.0)
-        peers = ben.process.node.peers
+        peers = ben.process.node.engine._peers
         assert dan.member not in peers._members and peers._responder.invites == {}
         ada.start()
         world.run_until(lambda: world.observer.host() is not None, 5.0)

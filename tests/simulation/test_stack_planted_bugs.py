@@ -12,13 +12,14 @@ import trio
 
 from failover.events import StopHost
 from failover.messages import Verdict
-from failover.node.hosting.host import Request, Tenure
-from failover.node.reads import ReadBarriers
+from failover.node.requests.host_session import HostSession, Request
+from failover.node.requests.reads import ReadBarriers
+from failover.node.runtime.engine import Engine
 from failover.node.runtime.event_queue import EventQueue
-from failover.node.runtime.main_loop import MainLoop
 from failover.raft.core import Core
 from failover.raft.follower import FollowerRole
 from failover.raft.lease import Promise
+from failover.raft.member_state import MemberState
 from failover.raft.timing import Timing
 from failover.settings import Settings
 from failover.state.answered_requests import AnsweredKeys, AnsweredRequests
@@ -41,7 +42,7 @@ def reply_before_commit(patch: pytest.MonkeyPatch) -> None:
 
     async def hasty(self, command=None):
         await propose(self, command)
-        self._tenure.backend._answer(self.caller, Verdict.APPLIED, b"1")
+        self._session._send_answer(self.caller, Verdict.APPLIED, b"1")
 
     patch.setattr(Request, "propose", hasty)
 
@@ -54,14 +55,13 @@ def read_waits_for_nothing(patch: pytest.MonkeyPatch) -> None:
 
 
 def answers_before_they_are_stored(patch: pytest.MonkeyPatch) -> None:
-    carry_out = MainLoop._carry_out
+    write = Engine._write
 
-    def hasty(self, effects, now):
-        carry_out(self, effects, now)
-        while self._held:
-            self._send(self._held.popleft()[1], now)
+    def hasty(self, change, messages_after, now):
+        self._send(messages_after, now)
+        return write(self, change, (), now)
 
-    patch.setattr(MainLoop, "_carry_out", hasty)
+    patch.setattr(Engine, "_write", hasty)
 
 
 def incarnation_is_not_stored(patch: pytest.MonkeyPatch) -> None:
@@ -94,7 +94,7 @@ def end_of_tenure_is_not_told(patch: pytest.MonkeyPatch) -> None:
 
 
 def votes_while_promised(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Core, "barred_until", lambda state, now: -math.inf)
+    patch.setattr(Core, "_vote_withheld_until", lambda state, now: -math.inf)
 
 
 def restart_forgets_promises(patch: pytest.MonkeyPatch) -> None:
@@ -111,7 +111,7 @@ def any_exit_notice_is_believed(patch: pytest.MonkeyPatch) -> None:
 
 
 def witness_hosts(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Core, "is_witness", property(lambda self: False))
+    patch.setattr(MemberState, "is_witness", property(lambda self: False))
 
 
 BUGS = (
@@ -157,7 +157,7 @@ def test_a_planted_bug_is_found(plant: Plant, monkeypatch: pytest.MonkeyPatch) -
 
 def test_a_host_that_looks_at_no_lease_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     """One that was paused looks at its state before it is told that it is host no more."""
-    monkeypatch.setattr(Tenure, "check", lambda self: None)
+    monkeypatch.setattr(HostSession, "check", lambda self: None)
     assert is_found(members=3, faults=PAUSES)
 
 

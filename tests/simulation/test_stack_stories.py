@@ -97,7 +97,7 @@ def test_while_votes_are_being_given_a_member_says_that_no_failure_is_survived_y
         seen: set[tuple[int, bool, int]] = set()
 
         def look() -> bool:
-            membership = ada.process.node.core.log.membership
+            membership = ada.process.node.engine._core.log.membership
             status = ada.process.member.status()
             voters = sum(each.kind == "voter" for each in status.members)
             seen.add((voters, membership.is_joint, status.failures_survived))

@@ -18,12 +18,12 @@ def test_no_stall_below_a_second_moves_the_host(players):
     with SimulatedCluster("stalls", PROGRAM) as world:
         computers = play(world, players)
         host = host_of(world)
-        term = host.process.node.core.term
+        term = host.process.node.engine._core.term
         for turn in range(12):
             for computer in [host] if turn % 3 == 0 else computers[turn % 2 :]:
                 computer.process.pause(0.990)
             world.run(1.5 + 0.017 * turn)
-        assert (host_of(world), host.process.node.core.term) == (host, term)
+        assert (host_of(world), host.process.node.engine._core.term) == (host, term)
 
 
 def test_a_crash_is_noticed_within_two_seconds():

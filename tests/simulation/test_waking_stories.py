@@ -16,12 +16,12 @@ def test_who_wakes_late_hears_what_waited_before_it_calls_anybody_silent(paused_
         computers = play(world, 3)
         monkeypatch.setattr(Election, "ask", lambda *_: pytest.fail("a member started an election"))
         host = host_of(world)
-        term = host.process.node.core.term
+        term = host.process.node.engine._core.term
         for follower in [computer for computer in computers if computer is not host]:
             for turn in range(3):
                 follower.process.pause(paused_s + 0.03 * turn)
                 world.run(paused_s + 0.5)
-        assert (host_of(world), host.process.node.core.term) == (host, term)
+        assert (host_of(world), host.process.node.engine._core.term) == (host, term)
 
 
 @pytest.mark.parametrize("paused_s", [0.55, 0.65])

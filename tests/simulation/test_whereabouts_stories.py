@@ -15,7 +15,7 @@ def said(of, by):
 
 def moves(by, after):
     """How many announcements one's log has behind that index."""
-    core = by.process.node.core
+    core = by.process.node.engine._core
     commands = (each.command for each in core.log.between(after, core.log.last_index))
     records = (RECORDS.decode_untrusted(command) for command in commands if command)
     actions = (ACTIONS.decode_untrusted(each.action) for each in records if isinstance(each, SystemCommand))
@@ -29,7 +29,7 @@ def test_a_member_whose_machine_has_other_addresses_now_tells_the_cluster():
         world.network.move(socket, world.network.new_address())
         socket.address = socket.seen_as
         world.run_until(lambda: said(ben, ada) == (str(socket.address),), 15.0)
-        assert ada.process.node.peers.is_connected(ben.member)
+        assert ada.process.node.engine._peers.is_connected(ben.member)
 
 
 def test_a_member_behind_a_router_says_how_it_is_seen_from_outside():
@@ -49,7 +49,7 @@ def test_an_address_that_changes_all_the_time_does_not_fill_the_log():
     with SimulatedCluster("a fickle line", quiet()) as world:
         ada, ben = play(world, 2)
         socket = ben.process.socket
-        before = ada.process.node.core.log.last_index
+        before = ada.process.node.engine._core.log.last_index
         for _ in range(15):
             world.network.move(socket, world.network.new_address())
             socket.address = socket.seen_as

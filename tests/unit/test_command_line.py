@@ -13,7 +13,7 @@ from failover.net.addresses import Address
 from failover.net.crypto.copy_detection import Run
 from failover.net.secrets import Secrets
 from failover.net.tickets import Contact, Ticket
-from failover.node.joining.storage_copies import mark_copy
+from failover.node.bootstrap.storage_copies import mark_copy
 from failover.raft.effects import HardState, Write
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry

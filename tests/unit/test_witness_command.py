@@ -175,7 +175,7 @@ async def test_a_mistake_in_one_cluster_is_nothing_to_the_others(games, tmp_path
     async with serving(tmp_path, await ada.invite(), await ben.invite()) as it:
         await until(lambda: it.open == 2 and has_witness(ada) and has_witness(ben))
         sick = next(game for game in it.server.games.values() if ada.id in _members(game))
-        sick.witness._member._parts.lifetime.stop(RuntimeError("planted"))
+        sick.witness._member._parts.lifecycle.stop(RuntimeError("planted"))
         await until(lambda: it.count("stopped: planted"))
         await until(lambda: it.count("resumed"))
         await until(lambda: it.open == 2 and has_witness(ada) and has_witness(ben))
@@ -237,7 +237,7 @@ def test_a_file_that_is_still_being_written_is_left_alone(tmp_path, monkeypatch)
 
 
 async def test_a_game_that_is_not_there_yet_is_tried_again_until_it_is(games, tmp_path, monkeypatch):
-    monkeypatch.setattr("failover.node.joining.newcomer.UNREACHABLE_AFTER_S", 0.2)
+    monkeypatch.setattr("failover.node.bootstrap.newcomer.UNREACHABLE_AFTER_S", 0.2)
     monkeypatch.setattr("failover.cli.witness_game.AGAIN_FIRST_S", 0.05)
     async with failover.open_member(Nothing(), found=True, bind=HERE, storage=tmp_path / "ada.db") as ada:
         await until(lambda: ada.is_host)
@@ -351,7 +351,7 @@ async def test_a_full_disk_is_said_and_its_end_too(games, tmp_path, monkeypatch)
     async with serving(tmp_path, await ada.invite()) as it:
         await until(lambda: it.open == 1)
         (game,) = it.server.games.values()
-        lifetime = game.witness._member._parts.lifetime
+        lifetime = game.witness._member._parts.lifecycle
         lifetime.trouble = "there is no room left"
         await until(lambda: it.count("the disk: there is no room left") == 1)
         lifetime.trouble = ""

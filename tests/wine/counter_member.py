@@ -36,7 +36,7 @@ def count() -> None:
     async def report(member: failover.Member[Any]) -> None:
         while True:
             role = "host" if member.is_host else "follower"
-            is_watched = member._parts.core.follower_role._commitment is not None
+            is_watched = member._parts.engine._core._follower_role._commitment is not None
             print(f"status {role} {member.status().failures_survived or 0} {is_watched}", flush=True)
             for event in member.poll():
                 if isinstance(event, failover.HostChanged):

@@ -1,1 +1,1 @@
-"""What runs while this member hosts: the server function, requests of members, changes of membership."""
+"""Runs the server function, reports host migrations, and speeds them up after a crash or before sleep."""

@@ -1,13 +1,12 @@
-"""Runs the server function for as long as this member hosts, and brings members' requests before it.
+"""Runs the server function while this member is the host, and replaces the host if that function fails or hangs.
 
-At most one server function of a member runs at a time: a tenure begins only after the core heard that the last
-one has unwound.
+At most one server function of a member runs at a time, because the core does not make the member host again until
+the previous one has unwound.
 """
 
 from __future__ import annotations
 
 import logging
-import math
 import os
 from collections import deque
 from collections.abc import Awaitable, Callable
@@ -18,21 +17,23 @@ from failover.errors import FailoverError, NotHost, OutcomeUnknown, UsageError
 from failover.events import BecomeHost, StopHost
 from failover.ids import Epoch, MemberId, Term
 from failover.messages import Ask, KeyedAsk
-from failover.node.hosting.host import WAITING_MAX, Host, Tenure
-from failover.node.hosting.lease_clock import LeaseClock
-from failover.node.hosting.membership_changes import MembershipChanges
-from failover.node.hosting.request_intake import RequestIntake, give_to_server
+from failover.node.hosting.host import Host
+from failover.node.membership.changes import MembershipChanges
+from failover.node.membership.join_approval import JoinApproval
+from failover.node.requests.host_session import PENDING_MAX, HostSession
+from failover.node.requests.unreliable import UnreliableMessages
 from failover.node.runtime.context import NodeContext
+from failover.node.runtime.lease_clock import LeaseClock
 from failover.node.runtime.trio_tools import unbroken
-from failover.node.runtime.unreliable_messages import UnreliableMessages
+from failover.raft.core import Core
 from failover.raft.effects import StopReason
-from failover.state.replica import Applied
+from failover.raft.status import Role
 
 log = logging.getLogger("failover")
 
 Serve = Callable[[Host], Awaitable[None]]
-LAST_BACK_OFF_S = 300.0
-WATCH_S = 0.25
+BACKOFF_MAX_S = 300.0
+POLL_INTERVAL_S = 0.25
 
 
 class ServeHung(FailoverError):
@@ -56,206 +57,139 @@ def _is_expected_when_stopping(error: Exception) -> bool:
 
 @unbroken
 class ServerRunner:
-    """One member's tenures, one after another."""
+    """Starts and stops one `HostSession` and one server function for each period as host."""
 
     def __init__(
-        self,
-        context: NodeContext,
-        intake: RequestIntake,
-        changes: MembershipChanges,
-        unreliable: UnreliableMessages,
-        serve: Serve | None,
+        self, context: NodeContext, approval: JoinApproval, unreliable: UnreliableMessages, serve: Serve | None
     ) -> None:
         self._context = context
         self._loop = context.loop
         self._pid = os.getpid()
-        self._intake = intake
-        self._changes = changes
+        self._approval = approval
         self._unreliable = unreliable
         self._serve = serve or propose_all
-        self.tenure: Tenure | None = None
+        self.session: HostSession | None = None
+        self.changes: MembershipChanges | None = None
         self._scope = trio.CancelScope(shield=True)
-        self._early: deque[tuple[MemberId, Ask | KeyedAsk]] = deque(maxlen=WAITING_MAX)
-        """Requests for a term in which this member leads and does not host yet."""
+        self._early: deque[tuple[MemberId, Ask | KeyedAsk]] = deque(maxlen=PENDING_MAX)
+        """Requests for a term in which this member is the leader but not yet the host."""
         self._failure: BaseException | None = None
-        """What the server function raised, if that ends the tenure."""
-        self._back_off_s = 0.0
+        """The exception of the server function for which this member is giving up the host role."""
+        self._backoff_s = 0.0
         """The backoff after the latest failure; 0 once a period as host has ended without one."""
-        self._has_told_held = False
-
-    # --- tenure ---
+        self._has_warned_of_held = False
 
     def begin(self, term: Term) -> None:
-        """A tenure begins: tell the application, then start the server function."""
-        cluster_info = self._context.replica.cluster_info
-        assert cluster_info is not None and not self._context.replica.is_witness and self.tenure is None
-        epoch = Epoch(cluster_info.generation, term)
-        self._context.events.put(BecomeHost(epoch))
-        self._intake.begin()
-        clock = LeaseClock(self._loop.clock, self._context.surroundings.unix_time, self._pid)
-        lease_until, now = self._loop.core.lease_until, self._loop.clock()
-        tenure = Tenure(
-            epoch, clock, self._intake, lease_until, self._unreliable, self._context.exit_notice, taken_at=now
-        )
-        self.tenure, self._unreliable.hosting = tenure, epoch
+        """Emit `BecomeHost`, and start the server function."""
+        context, cluster_info = self._context, self._context.replica.cluster_info
+        assert cluster_info is not None and not context.replica.is_witness and self.session is None
+        epoch = self._unreliable.hosting = Epoch(cluster_info.generation, term)
+        context.events.put(BecomeHost(epoch))
+        clock = LeaseClock(self._loop.clock, context.surroundings.unix_time, self._pid)
+        self.session = HostSession(context, epoch, clock, self._unreliable)
+        self.changes = MembershipChanges(context, self.session, self._approval)
         self._scope = trio.CancelScope(shield=True)
-        self._context.nursery.start_soon(self._run, tenure, self._scope)
-        for sender, ask in list(self._early):
-            self.ask(sender, ask)
-        self._early.clear()
+        context.nursery.start_soon(self._run, self.session, self._scope)
+        while self._early:
+            self.on_request(*self._early.popleft())
 
-    def stop(self, reason: StopReason) -> None:
-        """The tenure is over: no method of its `Host` works any more, and its scope is cancelled."""
-        tenure, self.tenure, self._unreliable.hosting = self.tenure, None, None
-        assert tenure is not None
-        tenure.end()
+    def stop(self, reason: StopReason = StopReason.CLOSED) -> None:
+        """End the session if there is one, emit `StopHost`, and cancel the server function."""
+        session, self.session, self.changes, self._unreliable.hosting = self.session, None, None, None
+        if session is None:
+            return
+        session.end()
         failure, self._failure = self._failure, None
         if failure is None:
-            self._back_off_s = 0.0
-        self._context.events.put(StopHost(tenure.epoch, reason.value, failure))
+            self._backoff_s = 0.0
+        self._context.events.put(StopHost(session.epoch, reason.value, failure))
         self._scope.cancel()
-        self._intake.end()
-        self._changes.clear()
+        self._approval.clear()
 
-    def close(self) -> None:
-        """The member ends."""
-        with self._loop.turns:
-            if self.tenure is not None:
-                self.stop(StopReason.CLOSED)
+    def on_request(self, sender: MemberId, ask: Ask | KeyedAsk) -> None:
+        """Handle a request. Those for other terms are dropped, so that a delayed duplicate is never applied."""
+        view, session = self._loop.engine.view, self.session
+        if ask.term != view.term or view.role is not Role.LEADER or self._context.replica.is_witness:
+            return
+        if session is None or session.epoch.term != ask.term or self.changes is None:
+            self._early.append((sender, ask))
+        elif (request := session.accept(sender, ask)) is not None:
+            if isinstance(ask, Ask) and ask.is_system:
+                self.changes.on_request(request.caller, request.body)
+            else:
+                session.enqueue(request)
 
-    async def _run(self, tenure: Tenure, scope: trio.CancelScope) -> None:
+    async def _run(self, session: HostSession, scope: trio.CancelScope) -> None:
         error: Exception | None = None
         try:
             with scope:
-                running = self._serve(Host(tenure, self._context.me))
+                running = self._serve(Host(session, self._context.me))
                 if not isinstance(running, Awaitable):
                     raise UsageError("the server function is not async: write `async def serve(host)`")
                 await running
                 await trio.lowlevel.checkpoint()
                 error = ServeReturned("the server function returned; it must run until it is cancelled")
-        except Exception as raised:  # whatever it is, this member must not stay host with nobody serving
+        except Exception as raised:  # in any case, this member must not remain the host without serving
             error = raised
         except (KeyboardInterrupt, SystemExit, BaseExceptionGroup):
-            # Ctrl+C in one of its tasks, or its wish to end the program: the block ends, and that hands over.
+            # Ctrl+C or an exit in one of its tasks ends the member's block, which hands over.
             self._context.nursery.cancel_scope.cancel()
             with trio.CancelScope(shield=True):
-                await tenure.over.wait()
-            self._loop.host_stopped()
+                await session.ended.wait()
+            self._loop.command(Core.on_host_stopped)
             raise
         if error is not None:
-            if tenure.is_running() and self._failure is None:
-                self.give_up(error)
+            if session.is_running() and self._failure is None:
+                self._on_failure(error)
             elif not _is_expected_when_stopping(error):
                 log.error("the server function raised an exception while it was being stopped", exc_info=error)
-            if self.tenure is tenure:
-                await tenure.over.wait()
-        self._loop.host_stopped()
+            if self.session is session:
+                await session.ended.wait()
+        self._loop.command(Core.on_host_stopped)
 
-    def give_up(self, error: Exception) -> None:
-        """The server function failed: hand over and stand last for a while; alone, start again after it."""
-        if self._failure is not None:
-            return  # under way
+    def _on_failure(self, error: Exception) -> None:
         self._failure = error
-        # With the place where it happened: who writes a game looks at the terminal first.
         log.error("the server function failed; another member hosts next, or this one later", exc_info=error)
-        self._back_off_s = min(2 * self._back_off_s or self._context.settings.serve_back_off_s, LAST_BACK_OFF_S)
-        self._let_go()
+        self._backoff_s = min(2 * self._backoff_s or self._context.settings.serve_back_off_s, BACKOFF_MAX_S)
+        self._abdicate()
 
-    def _let_go(self) -> None:
-        """Hand over, or resign; to be repeated, since a hand-over whose target went silent is given up."""
-        with self._loop.turns:
-            core, now = self._loop.core, self._loop.clock()
-            core.stand_last(now + self._back_off_s)
-            if not core.hand_over(None, now):
-                is_alone = core.log.membership is not None and core.log.membership.voters == {self._context.me}
-                core.resign(now, stand_again_after_s=self._back_off_s if is_alone else 0.0)
-            self._loop.kick()
-
-    def _resign(self) -> None:
-        """The machine was paused, and others may host: none of the lease can be trusted."""
-        with self._loop.turns:
-            self._loop.core.resign(self._loop.clock())
-            self._loop.kick()
+    def _abdicate(self) -> None:
+        self._loop.command(lambda core, now: core.abdicate(self._backoff_s, now))
 
     async def watch(self) -> None:
-        """Look whether the server function still lives; for ever."""
-        settings, looked_at = self._context.settings, self._loop.clock()
+        """Check periodically that the server function is alive, and that the computer has not been paused."""
+        checked_at = self._loop.clock()
         while True:
-            await trio.sleep(WATCH_S)
-            tenure, now = self.tenure, self._loop.clock()
-            if tenure is not None and tenure.clock.was_paused:
-                self._resign()
-            slept_s, looked_at = now - looked_at - WATCH_S, now
-            if tenure is None or not tenure.is_running():
+            await trio.sleep(POLL_INTERVAL_S)
+            session, now = self.session, self._loop.clock()
+            overslept_s, checked_at = now - checked_at - POLL_INTERVAL_S, now
+            if session is None:
                 continue
-            if slept_s > WATCH_S:  # the laptop was closed, and the server function with it
-                tenure.taken_at += slept_s
-                tenure.alive_at = None if tenure.alive_at is None else tenure.alive_at + slept_s
-            if self._failure is not None:
-                self._let_go()
-                continue
-            if not tenure.waiting:
-                tenure.taken_at = now
-            is_stuck = now - tenure.taken_at > settings.serve_hang_s
-            is_silent = tenure.alive_at is not None and now - tenure.alive_at > settings.alive_s
-            if is_stuck:
-                words = f"it took none of the waiting requests for {settings.serve_hang_s:g} s (host.requests())"
-                self.give_up(ServeHung(words))
-            elif is_silent:
-                self.give_up(ServeHung(f"it did not call host.alive() for {settings.alive_s:g} s"))
-            elif tenure.held is not None and now - tenure.held[1] > settings.serve_hang_s:
-                self._tell_held(tenure)
+            session.clock.calibrate()
+            if session.clock.was_paused:  # another member may be the host by now
+                self._loop.command(Core.resign)
+            elif session.is_running():
+                self._check_liveness(session, overslept_s, now)
 
-    def _tell_held(self, tenure: Tenure) -> None:
-        """Nothing comes of a request that was taken so long ago: said once, since some may take their time."""
-        if tenure.held is not None and not tenure.held[0].is_answered and not self._has_told_held:
-            self._has_told_held = True
-            log.warning(
-                "the server function took a request %g s ago and has neither proposed nor refused it: its sender "
-                "waits. `await request.propose()` carries it out",
-                self._context.settings.serve_hang_s,
-            )
-
-    # --- what the main loop brings ---
-
-    def lease_moved(self, until: float) -> None:
-        """The core renewed the lease."""
-        tenure = self.tenure
-        if tenure is not None:
-            # It may be that of a later term, if another thread stood in and the end is yet to be told.
-            tenure.lease_until = until if tenure.epoch.term == self._loop.core.tenure else -math.inf
-            tenure.clock.follow()
-
-    def ask(self, sender: MemberId, ask: Ask | KeyedAsk) -> None:
-        """A member asks. Only for the present term: a copy that comes late must not be carried out late."""
-        core = self._loop.core
-        if ask.term != core.term or core.leader_role is None:
-            return
-        if self.tenure is None:
-            if not self._context.replica.is_witness:  # which leads for a moment, and never hosts
-                self._early.append((sender, ask))
-            return
-        accepted = self._intake.accept(self.tenure, sender, ask)
-        if accepted is None:
-            return
-        if isinstance(ask, Ask) and ask.is_system:
-            self._changes.take(accepted.caller, ask.body)
-        else:
-            give_to_server(self.tenure, accepted, ask.body, self._loop.clock())
-
-    def applied(self, applied: Applied) -> None:
-        """An entry was applied: answer whoever waits for it."""
-        tenure, entry = self.tenure, applied.entry
-        if tenure is None:
-            return
-        if entry.term == tenure.epoch.term and entry.command and applied.action is None:
-            tenure.ahead -= 1
-        if (commit := tenure.commits.pop(entry.index, None)) is not None:
-            commit.reply = applied.reply
-            commit.done.set()
-        self._intake.applied(applied)
-
-    def batch_applied(self) -> None:
-        """A batch of entries was applied."""
-        if self.tenure is not None:
-            self.tenure.made_room()
+    def _check_liveness(self, session: HostSession, overslept_s: float, now: float) -> None:
+        settings = self._context.settings
+        if overslept_s > POLL_INTERVAL_S:  # the computer slept, so the server function could not run either
+            session.taken_at += overslept_s
+            session.alive_at = None if session.alive_at is None else session.alive_at + overslept_s
+        if not session.queue:
+            session.taken_at = now
+        if self._failure is not None:
+            self._abdicate()  # again, because a transfer to an unresponsive target is abandoned
+        elif now - session.taken_at > settings.serve_hang_s:
+            problem = f"it took none of the waiting requests for {settings.serve_hang_s:g} s (host.requests())"
+            self._on_failure(ServeHung(problem))
+        elif session.alive_at is not None and now - session.alive_at > settings.alive_s:
+            self._on_failure(ServeHung(f"it did not call host.alive() for {settings.alive_s:g} s"))
+        elif session.held and now - session.held[1] > settings.serve_hang_s and not session.held[0].is_answered:
+            if not self._has_warned_of_held:  # only once, since some requests are meant to take long
+                log.warning(
+                    "the server function took a request %g s ago and has neither proposed nor refused it: its "
+                    "sender waits. `await request.propose()` carries it out",
+                    settings.serve_hang_s,
+                )
+            self._has_warned_of_held = True

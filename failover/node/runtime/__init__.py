@@ -1,1 +1,1 @@
-"""What a member runs on: main loop, threads for disks and busy games, clock, snapshots, unreliable messages."""
+"""The engine that owns the Raft core and the network, the main loop, and the threads beside it."""

@@ -24,7 +24,7 @@ log = logging.getLogger("failover")
 
 
 @unbroken
-class Lifetime:
+class Lifecycle:
     """Whether a member goes on, and how it ended."""
 
     def __init__(self, events: EventQueue) -> None:
@@ -94,20 +94,12 @@ class NodeContext:
     """Of tasks that end with the member."""
     events: EventQueue
     """What the application hears."""
-    lifetime: Lifetime
+    lifecycle: Lifecycle
     exit_notice: ExitNoticeSwitch = field(default_factory=ExitNoticeSwitch)
-
-    def in_the_log(self) -> frozenset[MemberId]:
-        """The members by the membership in force, and by the one before until the change is known to be committed.
-
-        Until then the votes of departing members may be needed: nobody may tell them yet that they have left.
-        """
-        core = self.loop.core
-        return frozenset().union(*(each.members for each in core.log.possible_memberships(core.commit_index)))
 
     def active_members(self) -> dict[MemberId, MemberInfo]:
         """Those of the cluster info that get the log, and this one; in the order in which they joined."""
-        cluster_info, active = self.replica.cluster_info, self.in_the_log()
+        cluster_info, active = self.replica.cluster_info, self.loop.engine.view.members
         infos = cluster_info.members.items() if cluster_info is not None else ()
         return {member: info for member, info in infos if member in active or member == self.me}
 

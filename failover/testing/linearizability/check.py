@@ -5,10 +5,10 @@ The search is that of Wing and Gong (1993) with Lowe's memory (2017): linearise 
 never past an answer that is still due, and never try the same set of operations with the same state twice. It is
 exponential in what runs at the same time, at worst; so its effort is bounded, and `UNDECIDED` is an answer.
 
-Three things keep ordinary histories linear. Parts that cannot touch each other are judged alone (`Model.part`).
-A read that gets its reply is taken at once: later it could only be in the way. And where the cluster
-(`Operation.place`) or the replies (`OnlyGrows`) say in which order things happened, that order is tried first; it
-is never believed.
+Three things keep ordinary histories linear. Components that cannot touch each other are judged alone
+(`Model.part`). A read that gets its reply is taken at once: later it could only be in the way. And where the
+cluster (`Operation.place`) or the replies (`OnlyGrows`) say in which order things happened, that order is tried
+first; it is never believed.
 """
 
 from __future__ import annotations

@@ -6,39 +6,40 @@ from typing import TYPE_CHECKING
 
 from failover.net.peer.channels import CHANNELS_MAX, PROVISIONAL_MAX
 from failover.net.peer.context import INBOX_MAX
-from failover.node.hosting.host import WAITING_MAX
-from failover.node.hosting.membership_changes import CHANGES_MAX
+from failover.node.membership.changes import CHANGES_MAX
+from failover.node.recovery.divergence import DIGESTS_KEPT
+from failover.node.requests.host_session import PENDING_MAX
+from failover.node.runtime.engine import AWAITING_WRITE_MAX
 from failover.node.runtime.event_queue import EVENTS_MAX
-from failover.node.runtime.main_loop import HELD_MAX
-from failover.node.state_check import DIGESTS_KEPT
 from failover.raft.lease import ROUNDS_KEPT
 from failover.state.answered_requests import KEPT_BYTES_MAX, OUTSTANDING_MAX, WINDOW
 from failover.testing.checkers import Violation
 
 if TYPE_CHECKING:
-    from failover.node.parts import Parts
+    from failover.node.components import Components
 
 NEWCOMERS_MAX = 64
 SLACK = 8
 
 
-def tables(node: Parts) -> dict[str, tuple[int, int]]:
+def tables(node: Components) -> dict[str, tuple[int, int]]:
     """The size of each table now, and what it may be at most."""
-    core, loop, intake = node.core, node.loop, node.intake
-    timing, context = core.timing, node.peers._context
+    engine, hosting, changes = node.engine, node.server.session, node.server.changes
+    core, peers = engine._core, engine._peers
+    timing, context = node.context.settings.timing, peers._context
     cluster_info = node.replica.cluster_info
-    members = max(len(cluster_info.members) if cluster_info else 0, len(node.peers._members)) + 1
+    members = max(len(cluster_info.members) if cluster_info else 0, len(peers._members)) + 1
     found = {
-        "messages that wait for the disk": (len(loop._held), HELD_MAX),
+        "messages that wait for the disk": (len(engine._awaiting_write), AWAITING_WRITE_MAX),
         "requests of this member": (len(node.requests._pending), OUTSTANDING_MAX),
-        "early requests": (len(node.server._early), WAITING_MAX),
-        "requests under way": (len(intake._under_way), WAITING_MAX + CHANGES_MAX),
-        "refusals": (sum(map(len, intake._refused.values())), WINDOW * members),
+        "early requests": (len(node.server._early), PENDING_MAX),
+        "requests under way": (len(hosting._pending) if hosting else 0, PENDING_MAX + CHANGES_MAX),
+        "refusals": (sum(map(len, hosting._refused.values())) if hosting else 0, WINDOW * members),
         "bytes of keys": (node.replica.answered_keys.size, KEPT_BYTES_MAX),
-        "changes of membership": (len(node.changes._changes), CHANGES_MAX),
+        "changes of membership": (len(changes._changes) if changes else 0, CHANGES_MAX),
         "events": (len(node.context.events._events), EVENTS_MAX + SLACK),
-        "digests": (len(node.state_check._digests), DIGESTS_KEPT),
-        "digests of others": (len(node.state_check._reported), DIGESTS_KEPT),
+        "digests": (len(node.divergence._digests), DIGESTS_KEPT),
+        "digests of others": (len(node.divergence._reported), DIGESTS_KEPT),
         "inbox": (len(context.inbox), INBOX_MAX + SLACK),
         "channels": (
             len(context.channels),
@@ -47,7 +48,7 @@ def tables(node: Parts) -> dict[str, tuple[int, int]]:
         "attempts": (len(context.attempts), SLACK * (members + NEWCOMERS_MAX)),
         "sessions": (len(node.replica.answered_requests._sessions), members),
         "rounds of heartbeats": (
-            len(core.leader_role.lease._sent) if core.leader_role else 0,
+            len(core._leader_role.lease._sent) if core._leader_role else 0,
             ROUNDS_KEPT,
         ),
     }
@@ -57,12 +58,12 @@ def tables(node: Parts) -> dict[str, tuple[int, int]]:
     found["applied entries in memory"] = (
         core.log.last_index - core.log.base_index - applied_ahead,
         # A snapshot in progress lets the log grow meanwhile; one that a full disk refuses, too.
-        4 * (timing.snapshot_entries + timing.kept_entries) + WAITING_MAX,
+        4 * (timing.snapshot_entries + timing.kept_entries) + PENDING_MAX,
     )
     return found
 
 
-def check_bounds(node: Parts) -> None:
+def check_bounds(node: Components) -> None:
     """Raise `Violation` if a table has outgrown its bound."""
     for name, (size, limit) in tables(node).items():
         if size > limit:

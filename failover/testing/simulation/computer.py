@@ -19,8 +19,8 @@ from failover.ids import MemberId
 from failover.member import Member, open_member
 from failover.net.datagram import EXIT_NOTICE_HEADER
 from failover.node.runtime.fitness import Computer as LooksOfComputer
-from failover.node.runtime.stand_in import BUSY_S
 from failover.node.runtime.surroundings import Surroundings
+from failover.raft.core import Core
 from failover.state.state_machine import WitnessMachine
 from failover.testing.checkers import Violation
 from failover.testing.simulation.process import Process
@@ -28,19 +28,26 @@ from failover.testing.simulation.simulated_disk import ProcessDied, SimulatedDis
 from failover.testing.simulation.world import Play, Program, World
 
 if TYPE_CHECKING:
-    from failover.node.parts import Parts
+    from failover.node.components import Components
 
 UNIX_EPOCH_S = 1_700_000_000.0
 STARTS_AGAIN_AFTER_S = 0.5
 EXIT_NOTICE_DELAYS_S = (0.0, 0.02, 0.06, 0.15)
 EXPECTED = (Unreachable, NotAdmitted, StorageFailed, StorageMissing)
 """How a member may fail while anything may fail."""
+BLOCKED_S = 0.004
+"""How late the main loop must be for the simulated heartbeat thread to step the engine."""
+
+
+def core_of(node: Components) -> Core:
+    """Return a member's core. A simulation has only one thread, so it may bypass the engine's lock."""
+    return node.engine._core
 
 
 class Watcher(Protocol):
     """Looks on while processes run, such as `Observer`."""
 
-    def begins(self, process: MemberProcess, node: Parts) -> None:
+    def begins(self, process: MemberProcess, node: Components) -> None:
         """The parts of a process's member are put together."""
 
     def stepped(self, process: MemberProcess) -> None:
@@ -139,7 +146,7 @@ class Computer:
             return f"{self} is {'gone' if self.is_gone else 'off'}"
         if process.node is None:
             return f"{self} is opening"
-        core, tenure = process.node.core, process.node.server.tenure
+        core, tenure = core_of(process.node), process.node.server.session
         return (
             f"{self} {'up' if process.is_running else 'paused'} {core.role.value} term {core.term} "
             f"log {core.log.base_index}..{core.log.last_index} commit {core.commit_index} "
@@ -176,7 +183,7 @@ class MemberProcess(Process):
         self.computer = computer
         self.machine = computer.program.machine()
         self.member: Member | None = None
-        self.node: Parts | None = None
+        self.node: Components | None = None
         """The member's parts, as soon as they are put together."""
         self.has_watchdog = computer.program.settings.exit_notice
         self.sends_exit_notice = False
@@ -233,7 +240,7 @@ class MemberProcess(Process):
     async def _close_when_over(self) -> None:
         """A member that was removed, or stopped, is of no use any more."""
         assert self.node is not None and self._closing is not None
-        await self.node.lifetime.is_over.wait()
+        await self.node.lifecycle.is_over.wait()
         self._closing.set()
 
     async def _play(self, play: Play, member: Member) -> None:
@@ -242,10 +249,10 @@ class MemberProcess(Process):
         except* Closed:  # in a group, too, if it has a nursery
             pass  # the member stopped: `Stopped` says why
 
-    def _put_together(self, node: Parts) -> None:
+    def _put_together(self, node: Components) -> None:
         self.node, self.computer.member = node, node.context.me
         if self.has_watchdog:
-            node.core.set_exit_commitment(sha256(self._exit_secret).digest())
+            core_of(node).set_exit_commitment(sha256(self._exit_secret).digest())
         self.computer.watcher.begins(self, node)
 
     def crash(self) -> None:
@@ -254,7 +261,7 @@ class MemberProcess(Process):
             self.sends_exit_notice = True
             world, notice = self.world, EXIT_NOTICE_HEADER + self._exit_secret
             world.exit_notices.append(notice)
-            for address in filter(None, map(self.node.peers.address_of, self.node.other_members.members)):
+            for address in filter(None, map(self.node.engine._peers.address_of, self.node.directory.members)):
                 for delay_s in EXIT_NOTICE_DELAYS_S:
                     world.time.after(delay_s, partial(world.network.carry, notice, self.socket, address))
         super().crash()
@@ -271,22 +278,22 @@ class MemberProcess(Process):
     def stepped(self) -> None:
         """See `Process.stepped`."""
         if self.node is not None:
-            error = self.node.lifetime.error
+            error = self.node.lifecycle.error
             if error is not None and not isinstance(error, EXPECTED):
                 raise Violation(f"{self} stopped with {type(error).__name__}: {error}") from error
             self.computer.watcher.stepped(self)
 
-    def take_turn(self) -> float | None:
+    def take_turn(self) -> bool:
         """See `Process.take_turn`."""
         if self.node is None or self.node.replica.is_witness:
-            return None
-        return self.node.loop.stand_in(BUSY_S, self.node.context.settings.serve_hang_s)
+            return False
+        return self.node.engine.step_if_blocked(BLOCKED_S, self.node.context.settings.serve_hang_s)
 
     def stop(self) -> None:
         """See `Process.stop`."""
         self._scope.cancel()
         if self.node is not None:
-            self.node.lifetime.stop(None)
+            self.node.lifecycle.stop(None)
         if self._closing is not None:
             self._closing.set()
 

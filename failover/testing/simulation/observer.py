@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any
 from failover.events import Event, MemberLeft, StateDiverged, StopHost
 from failover.ids import Epoch, LogIndex, MemberId, Term
 from failover.raft.messages import Entry, Message
-from failover.state.log_records import RECORDS, KeyedCommand
-from failover.state.replica import Applied
+from failover.raft.status import Role
+from failover.state.log_records import KeyedCommand, SystemCommand
 from failover.testing.checkers import (
     HeldByQuorum,
     OneHistory,
@@ -23,12 +23,12 @@ from failover.testing.checkers import (
     Violation,
 )
 from failover.testing.simulation.bounds import check_bounds
-from failover.testing.simulation.computer import Computer, MemberProcess
+from failover.testing.simulation.computer import Computer, MemberProcess, core_of
 from failover.testing.simulation.member_checkers import EventsInOrder, Once, OneTenure, PromisesKept, SameStates
 from failover.testing.simulation.world import World
 
 if TYPE_CHECKING:
-    from failover.node.parts import Parts
+    from failover.node.components import Components
 
 BOUNDS_EVERY = 200
 """Steps of a process between two looks at its tables."""
@@ -60,16 +60,16 @@ class Observer:
 
     # --- beginning and end of a process ---
 
-    def begins(self, process: MemberProcess, node: Parts) -> None:
+    def begins(self, process: MemberProcess, node: Components) -> None:
         """See `Watcher.begins`: put the checkers between the parts."""
         loop, server, replica, me = node.loop, node.server, node.replica, node.context.me
         self._before(process, server, "begin", lambda term: self._becomes_host(process, node, term))
         self._after(process, server, "begin", lambda *_: self._has_become_host(process, node))
-        self._before(process, loop, "_send", lambda messages, *_: self._says(me, messages))
-        self._before(process, node.snapshots, "send", lambda _: self.world.happened.update(["snapshot sent"]))
+        self._before(process, node.engine, "_send", lambda messages, *_: self._says(me, messages))
+        self._before(process, node.snapshots, "send", lambda *_: self.world.happened.update(["snapshot sent"]))
         self._after(process, loop, "propose", lambda index, *_: self._proposed(process, node, index))
         self._before(process, replica, "_apply_to_machine", self._machine_applies)
-        self._after(process, replica, "apply", lambda applied, _: self._applied(process, node, applied))
+        self._after(process, replica, "apply", lambda *result: self._applied(process, node, *result))
         self._after(process, replica, "restore", lambda _, index, *__: self._restored(process, node, index))
         self._before(
             process,
@@ -79,8 +79,8 @@ class Observer:
         )
         events = EventsInOrder()
         node.context.events.also_wake(lambda: self._hears(process, node, events))
-        if node.core.applied_index > 0:
-            self._restored(process, node, node.core.applied_index)
+        if core_of(node).applied_index > 0:
+            self._restored(process, node, core_of(node).applied_index)
 
     def ends(self, process: MemberProcess) -> None:
         """See `Watcher.ends`."""
@@ -119,9 +119,14 @@ class Observer:
         node = process.node
         if node is None:
             return
-        core = node.core
-        leader_role = core.leader_role
-        seen = (core.term, core.commit_index, core.applied_index, core.log.last_index, leader_role is None)
+        core = core_of(node)
+        seen = (
+            core.term,
+            core.commit_index,
+            core.applied_index,
+            core.log.last_index,
+            core.role is not Role.LEADER,
+        )
         if self._seen.get(process) != seen:
             self._seen[process] = seen
             self._changed(process, node)
@@ -131,15 +136,15 @@ class Observer:
         if self._steps % BOUNDS_EVERY == 0:
             check_bounds(node)
 
-    def _changed(self, process: MemberProcess, node: Parts) -> None:
-        core, me, log = node.core, node.context.me, node.core.log
+    def _changed(self, process: MemberProcess, node: Components) -> None:
+        core, me, log = core_of(node), node.context.me, core_of(node).log
         self.only_forwards.shows(me, process.computer.lives, core.term, core.commit_index, core.applied_index)
         if not (
             log.base_index <= log.snapshot_index <= core.applied_index <= core.commit_index <= log.last_index
-            or (log.base_index == 0 and log.snapshot is None)
+            or (log.base_index == 0 and log.snapshot_index == 0)
         ):
             raise Violation(f"indexes out of order: {process.computer.describe()}")
-        if core.leader_role is not None:
+        if core.role is Role.LEADER:
             self._leads(node)
         line = f"{self.world.time.now:.9f} {process.computer} {self._seen[process]} {core.role.value}"
         self.digest = zlib.crc32(line.encode(), self.digest)
@@ -148,8 +153,8 @@ class Observer:
             f"commit {core.commit_index} applied {core.applied_index}"
         )
 
-    def _leads(self, node: Parts) -> None:
-        core, me, log = node.core, node.context.me, node.core.log
+    def _leads(self, node: Components) -> None:
+        core, me, log = core_of(node), node.context.me, core_of(node).log
         self.one_leader.leads(me, core.term)
         self.one_vote.leads(me, core.term)
         if (me, core.term) not in self._led:
@@ -183,30 +188,30 @@ class Observer:
                 return process
         return None
 
-    def _becomes_host(self, process: MemberProcess, node: Parts, term: Term) -> None:
+    def _becomes_host(self, process: MemberProcess, node: Components, term: Term) -> None:
         assert node.replica.cluster_info is not None
         if node.replica.is_witness:
             raise Violation(f"the witness {process.computer} hosts term {term}")
         self.one_tenure.begins(node.context.me, Epoch(node.replica.cluster_info.generation, term))
-        self.one_history.hosts(node.context.me, term, node.core.applied_index)
+        self.one_history.hosts(node.context.me, term, core_of(node).applied_index)
         self.world.trace(f"{process.computer} hosts in term {term}")
 
-    def _has_become_host(self, process: MemberProcess, node: Parts) -> None:
-        self._tenures[process] = node.server.tenure
+    def _has_become_host(self, process: MemberProcess, node: Components) -> None:
+        self._tenures[process] = node.server.session
         self.look_for_hosts()
 
-    def _proposed(self, process: MemberProcess, node: Parts, index: LogIndex | None) -> None:
+    def _proposed(self, process: MemberProcess, node: Components, index: LogIndex | None) -> None:
         """A command was accepted, if it has an index."""
-        tenure = node.server.tenure
+        tenure = node.server.session
         if index is not None and tenure is not None and not tenure.is_running():
             raise Violation(f"{process.computer} accepts a command after its lease")
         self.look_for_hosts()
 
-    def _hears(self, process: MemberProcess, node: Parts, order: EventsInOrder) -> None:
+    def _hears(self, process: MemberProcess, node: Components, order: EventsInOrder) -> None:
         if process.is_alive:
             with self.world.looking():
                 event = node.context.events._events[-1]
-                tenure = node.server.tenure
+                tenure = node.server.session
                 order.hears(event, tenure.epoch if tenure is not None and tenure.is_running() else None)
                 self._heard(process, event)
 
@@ -232,11 +237,12 @@ class Observer:
         if record.caller is not None:
             self.once.carried_out(record.caller, entry.index, _key(record))
 
-    def _applied(self, process: MemberProcess, node: Parts, applied: Applied) -> None:
-        entry = applied.entry
-        is_witness = node.replica.is_witness
-        if applied.caller is not None and applied.reply is not None and applied.action is None and not is_witness:
-            self.once.replied(applied.caller, applied.reply, _key(RECORDS.decode_untrusted(entry.command)))
+    def _applied(
+        self, process: MemberProcess, node: Components, reply: bytes | None, entry: Entry, record: object
+    ) -> None:
+        is_witness, caller = node.replica.is_witness, getattr(record, "caller", None)
+        if caller is not None and reply is not None and not isinstance(record, SystemCommand) and not is_witness:
+            self.once.replied(caller, reply, _key(record))
         if entry.membership is not None and entry.index > len(self.one_history.committed):
             self.world.happened["membership changed"] += 1
         self.one_history.applies(node.context.me, (entry,))
@@ -245,13 +251,13 @@ class Observer:
             self.same_states.is_at(node.context.me, entry.index, digest)
             self.digest = zlib.crc32(digest, self.digest)
 
-    def _restored(self, process: MemberProcess, node: Parts, index: LogIndex) -> None:
+    def _restored(self, process: MemberProcess, node: Components, index: LogIndex) -> None:
         self.world.happened["restored from a snapshot"] += 1
         self.world.happened["witness restored"] += node.replica.is_witness
         if index % self._digest_every == 0 and not node.replica.is_witness:
             self.same_states.is_at(node.context.me, index, process.machine.digest())
 
-    def _answered(self, me: MemberId, node: Parts, pending: Any, reply: bytes | None) -> None:
+    def _answered(self, me: MemberId, node: Components, pending: Any, reply: bytes | None) -> None:
         if reply is not None and not pending.is_system and not pending.done.is_set():
             self.once.answers(me, node.requests._session, pending.number, reply, pending.key)
 

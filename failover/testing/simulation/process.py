@@ -66,9 +66,9 @@ class Process:
     def stepped(self) -> None:
         """It has done what it could do at this moment."""
 
-    def take_turn(self) -> float | None:
-        """What another thread does while the application is busy; None: there was nothing to do."""
-        return None
+    def take_turn(self) -> bool:
+        """Do the work of the heartbeat thread, and return whether there was any."""
+        return False
 
     def stop(self) -> None:
         """Have `main` end soon: the process is dead."""
@@ -160,16 +160,16 @@ class Process:
     def _stand_in(self) -> None:
         if not self.is_alive or self._busy_until <= self.world.true_time() or self._asleep_since is not None:
             return
-        wait_s = None
+        has_stepped = False
         with self._run.inside():
             try:
-                wait_s = self.take_turn()
+                has_stepped = self.take_turn()
             except ProcessDied:
                 self.fuse = 0
         if self.fuse is not None and self.fuse <= 0:
             self._end()
             return
-        if wait_s is not None:
+        if has_stepped:
             self.world.check()
             self.stepped()
         self.world.time.after(STAND_IN_EVERY_S, self._stand_in)

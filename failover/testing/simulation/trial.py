@@ -23,7 +23,7 @@ from failover.settings import Settings
 from failover.testing.linearizability.check import check_linearizable
 from failover.testing.linearizability.models import AppendOnlyList
 from failover.testing.simulation.cluster import SimulatedCluster
-from failover.testing.simulation.computer import Computer, MemberProcess
+from failover.testing.simulation.computer import Computer, MemberProcess, core_of
 from failover.testing.simulation.example_game import ExampleGame, Habits, ItemList
 from failover.testing.simulation.faults import Faults
 from failover.testing.simulation.schedule import FaultSchedule
@@ -297,7 +297,7 @@ def draw_settings(dice: random.Random, link: Link) -> Settings:
 def applied(computer: Computer) -> int:
     """How far its member has applied; 0 if it is not open."""
     process = computer.process
-    return 0 if process is None or process.node is None else process.node.core.applied_index
+    return 0 if process is None or process.node is None else core_of(process.node).applied_index
 
 
 def in_touch(healthy: list[Computer]) -> list[Computer]:
@@ -320,7 +320,7 @@ def addresses(one: Computer, other: Computer) -> tuple[Address | None, ...]:
     """Where the one would look for the other; at least one, maybe None, if it takes it for a member."""
     if one.process is None or one.process.node is None or other.member is None:
         return (other.address,)  # not open yet: give it time
-    peer = one.process.node.peers._members.get(other.member)
+    peer = one.process.node.engine._peers._members.get(other.member)
     noted = [
         info.parsed_addresses() for info in one.process.node.opened.known.members if info.member == other.member
     ]
@@ -334,7 +334,7 @@ def ends(computer: Computer) -> Ends:
     """Of its process's log, or of what is on its disk."""
     process, disk = computer.process, computer.disk.durable
     if process is not None and process.node is not None:
-        log = process.node.core.log
+        log = core_of(process.node).log
         return Ends(log.last_term, log.last_index, log.membership)
     if disk.entries:
         last = disk.entries[max(disk.entries)]

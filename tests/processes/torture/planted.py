@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Any
 import trio
 
 from failover.messages import Verdict
-from failover.node.hosting import lease_clock
-from failover.node.hosting.host import Request, Tenure
-from failover.node.reads import ReadBarriers
-from failover.node.runtime import watchdog, watchdog_runner
+from failover.node.hosting import watchdog, watchdog_runner
+from failover.node.requests.host_session import HostSession, Request
+from failover.node.requests.reads import ReadBarriers
+from failover.node.runtime import lease_clock
 from failover.node.runtime.disk_writer import ThreadWriter
 from failover.state.answered_requests import AnsweredRequests
 from failover.storage.sqlite import SqliteStorage
@@ -40,10 +40,10 @@ def replies_before_commit(worker: Worker) -> None:
         asked = json.loads(command or self.body)
         held = worker.machine.values.get(asked["key"])
         out = held == asked["arg"] if asked["op"] == "cas" else held
-        place = self._tenure.backend.next_index()
+        place = self._session.context.loop.engine.with_core(lambda core, _: core.log.last_index + 1)
         await propose(self, command)
         reply = json.dumps({"out": out, "place": place}).encode()
-        self._tenure.backend._answer(self.caller, Verdict.APPLIED, reply)  # type: ignore[attr-defined]
+        self._session._send_answer(self.caller, Verdict.APPLIED, reply)  # type: ignore[attr-defined]
 
     Request.propose = hasty  # type: ignore[method-assign]
 
@@ -56,12 +56,12 @@ def applies_what_is_asked_again(worker: Worker) -> None:
 
 def host_ignores_its_end(worker: Worker) -> None:
     """A server function goes on when it was told to stop."""
-    Tenure.is_running = lambda self: True  # type: ignore[method-assign]
+    HostSession.is_running = lambda self: True  # type: ignore[method-assign]
 
 
 def host_does_not_look_at_its_clock(worker: Worker) -> None:
     """It stops when it is told to; who was paused is told too late."""
-    Tenure.is_running = lambda self: not self.over.is_set()  # type: ignore[method-assign]
+    HostSession.is_running = lambda self: not self.ended.is_set()  # type: ignore[method-assign]
 
 
 def reads_wait_for_nothing(worker: Worker) -> None:

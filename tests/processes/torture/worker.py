@@ -17,7 +17,7 @@ from typing import Any
 import trio
 
 import failover
-from failover.node.runtime import watchdog_runner
+from failover.node.hosting import watchdog_runner
 from failover.storage import sqlite_file
 from tests.processes import departures, worker
 from tests.processes.torture import clients, planted

@@ -12,7 +12,7 @@ import failover
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
-@pytest.mark.parametrize("where", ["tick", "receive", "take_effects", "stored", "applied"])
+@pytest.mark.parametrize("where", ["tick", "receive", "take_effects", "on_stored", "on_applied"])
 async def test_a_mistake_in_the_core_stops_its_member_and_another_hosts(world, where, monkeypatch):
     """Symptom: a thread dies on one assertion and the member is a zombie (bakwc/PySyncObj#189, #190)."""
     players = await world.cluster(3)
@@ -21,7 +21,7 @@ async def test_a_mistake_in_the_core_stops_its_member_and_another_hosts(world, w
     def mistake(*arguments: object) -> None:
         raise AssertionError("planted")
 
-    monkeypatch.setattr(broken.member._parts.core, where, mistake)
+    monkeypatch.setattr(broken.member._parts.engine._core, where, mistake)
     with suppress(failover.OutcomeUnknown, failover.Closed):  # it may have been answered just before
         await broken.member.request(b"x", timeout=2)
     await until(lambda: host_of(others))

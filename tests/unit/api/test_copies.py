@@ -9,7 +9,7 @@ import trio
 from world import Player, World, in_virtual_time, settled, until, voters
 
 import failover
-from failover.node.joining.storage_copies import NOTE_COPIED, NOTE_MET, read_met
+from failover.node.bootstrap.storage_copies import NOTE_COPIED, NOTE_MET, read_met
 from failover.raft.core import Core
 from failover.storage.memory import MemoryStorage
 
@@ -80,7 +80,7 @@ def heard_of(monkeypatch):
     receive = Core.receive
 
     def noting(core, sender, message, now):
-        senders.append((core.me, sender))
+        senders.append((core._state.me, sender))
         receive(core, sender, message, now)
 
     monkeypatch.setattr(Core, "receive", noting)

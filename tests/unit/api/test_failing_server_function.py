@@ -9,6 +9,7 @@ from world import in_virtual_time, until
 
 import failover
 from failover.node.hosting import server_runner
+from failover.raft.core import Core
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
@@ -88,7 +89,7 @@ async def test_the_backoff_starts_over_after_a_period_as_host_without_a_failure(
 
     alone = await world.open(found=True, serve=serve, settings=failover.Settings(serve_back_off_s=1.0))
     await until(lambda: len(starts) == 3)
-    alone.member._parts.server._resign()
+    alone.member._parts.loop.command(Core.resign)
     await until(lambda: len(starts) == 5)
     assert starts[4] - starts[3] == pytest.approx(1, abs=0.2)
 
@@ -105,7 +106,7 @@ async def test_a_member_survives_more_failures_than_a_float_can_be_doubled(world
         await trio.sleep_forever()
 
     caplog.set_level(logging.CRITICAL, "failover")
-    monkeypatch.setattr(server_runner, "LAST_BACK_OFF_S", 0.001)
+    monkeypatch.setattr(server_runner, "BACKOFF_MAX_S", 0.001)
     await world.open(found=True, serve=serve)
     with trio.fail_after(600):
         await recovered.wait()

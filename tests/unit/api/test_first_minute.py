@@ -3,6 +3,7 @@
 import json
 import logging
 import threading
+from types import SimpleNamespace
 
 import pytest
 import trio
@@ -11,7 +12,7 @@ from world import Ledger, in_virtual_time
 import failover
 from failover.net.addresses import Address
 from failover.net.tickets import Ticket
-from failover.node.runtime.stuck_loop import StuckLoop
+from failover.node.runtime.heartbeat_thread import HeartbeatThread
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
@@ -164,16 +165,18 @@ async def test_requests_of_which_nothing_comes_are_told_of(world, caplog, mistak
 
 async def test_a_loop_that_stands_still_is_told_of_with_the_line(caplog):
     now = [0.0]
-    stuck = StuckLoop(5.0, lambda: now[0])
+    heartbeats = HeartbeatThread(SimpleNamespace(clock=lambda: now[0]), 3600.0, 5.0, print)
+    heartbeats.stop()  # the test calls the check itself
+    check = heartbeats._warn_if_hung
     now[0] = 1.0
-    stuck.look()  # asks, and the loop has no turn before the next await
-    looks = threading.Thread(target=lambda: (now.__setitem__(0, 7.0), stuck.look(), stuck.look()))
+    check()  # sends a ping, which the loop cannot answer before the next await
+    looks = threading.Thread(target=lambda: (now.__setitem__(0, 7.0), check(), check()))
     looks.start()
     looks.join()
     assert [("test_first_minute.py" in each, "looks." in each) for each in warnings(caplog)] == [(True, True)]
     await trio.sleep(0.01)
     now[0] = 20.0
-    stuck.look()
+    check()
     assert len(warnings(caplog)) == 1
 
 

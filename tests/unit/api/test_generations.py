@@ -30,7 +30,7 @@ async def pair(world: World, first: failover.Storage | str | None, second: failo
 
 async def crash(player: Player) -> None:
     """Gone without a word."""
-    player.member._parts.peers._context.transmit = lambda data, address: None
+    player.member._parts.engine._peers._context.transmit = lambda data, address: None
     await player.close()
 
 
@@ -197,7 +197,7 @@ async def test_a_known_loss_must_be_accepted() -> None:
         world = World(nursery, Air())
         host, other = await pair(world, MemoryStorage(), MemoryStorage())
         known = other.member.status().last_log_index
-        other.member._parts.core.follower_role.commit_heard = failover.LogIndex(known + 3)
+        other.member._parts.engine._core._follower_role.leader_commit_index = failover.LogIndex(known + 3)
         world.air.cut.add(host.address)
         await lost(other)
         assert other.member.loss().entries == 3
@@ -231,8 +231,8 @@ async def test_a_crash_right_after_the_decision_leaves_one_generation_or_the_oth
         world.air.cut.add(host.address)
         await lost(other)
         other.member._parts.generations.begin(accept_loss=False)
-        other.member._parts.loop.round()  # written; nothing of it is applied
-        other.member._parts.loop.stop()
+        other.member._parts.loop.flush()  # written; nothing of it is applied
+        other.member._parts.engine.stop()
         await crash(other)
         world.air.cut.clear()  # the old host is back, and would lead the old generation with it
         back = await world.open(storage=storage)

@@ -258,9 +258,9 @@ def founded_before(storage):
     from failover.ids import ClusterId, Generation, MemberId, SecretKey, Term
     from failover.net.crypto.noise import public_key
     from failover.net.secrets import Secrets
-    from failover.node.joining.group import SAID, Founded
-    from failover.node.joining.group_contact import NOTE_FOUNDING
-    from failover.node.joining.joint_founding import JointFounding
+    from failover.node.bootstrap.group import SAID, Founded
+    from failover.node.bootstrap.group_contact import NOTE_FOUNDING
+    from failover.node.bootstrap.joint_founding import JointFounding
     from failover.state.log_records import MemberInfo
 
     infos = tuple(MemberInfo(MemberId(public_key(key)), "early", ()) for key in KEYS[:3])

@@ -36,18 +36,18 @@ class Calendar:
 
 def note_invites(player) -> set[bytes]:
     """The secrets of all invites in entries that reach this one from now on."""
-    core, secrets = player.member._parts.core, set()
-    append = core.append
+    log, secrets = player.member._parts.engine._core.log, set()
+    extend = log.extend
 
-    def noting(entry):
-        record = RECORDS.decode_untrusted(entry.command) if entry.command else None
-        if isinstance(record, SystemCommand):
-            action = ACTIONS.decode_untrusted(record.action)
-            if isinstance(action, OpenInvite):
-                secrets.add(action.secret)
-        append(entry)
+    def noting(entries):
+        for record in (RECORDS.decode_untrusted(entry.command) for entry in entries if entry.command):
+            if isinstance(record, SystemCommand):
+                action = ACTIONS.decode_untrusted(record.action)
+                if isinstance(action, OpenInvite):
+                    secrets.add(action.secret)
+        extend(entries)
 
-    core.append = noting
+    log.extend = noting
     return secrets
 
 
@@ -61,7 +61,7 @@ async def test_who_is_being_removed_reads_no_secret_that_stays_good(world):
     tickets = []
 
     async def invite():
-        while not host.member._parts.core.log.membership.is_joint:  # noqa: ASYNC110  # for a millisecond
+        while not host.member._parts.engine._core.log.membership.is_joint:  # noqa: ASYNC110  # for a millisecond
             await trio.sleep(0.0001)
         tickets.append(await host.member.invite())
 

@@ -10,7 +10,7 @@ import failover
 from failover.ids import ClusterId, Generation, MemberId, SecretKey, Term
 from failover.net.crypto.noise import public_key
 from failover.net.secrets import Secrets
-from failover.node.joining.joint_founding import JointFounding
+from failover.node.bootstrap.joint_founding import JointFounding
 from failover.state.log_records import MemberInfo
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)

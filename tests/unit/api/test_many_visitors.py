@@ -11,8 +11,8 @@ from failover.ids import LogIndex, Term
 from failover.messages import WIRE
 from failover.net.frames import HEADER_SIZE_MAX
 from failover.net.transfers.protocol import SNAPSHOT_SIZE_MAX
-from failover.node.hosting import absent_members, membership_changes
-from failover.node.hosting.absent_members import AWAY_S, CLOSED_S, INACTIVE_MAX
+from failover.node.membership import absent_members, changes
+from failover.node.membership.absent_members import AWAY_S, CLOSED_S, INACTIVE_MAX
 from failover.raft.membership import Membership
 from failover.raft.messages import InstallSnapshot
 from failover.state.cluster_info import MEMBERS_MAX
@@ -24,7 +24,7 @@ SOON = failover.Settings(timing=failover.Timing(snapshot_entries=30, kept_entrie
 @pytest.mark.slow
 @pytest.mark.trio(run=in_virtual_time)
 async def test_visitors_who_went_make_room_for_the_next_and_the_ticket_stays_good(world, monkeypatch):
-    monkeypatch.setattr(membership_changes, "MEMBERS_MAX", 6)
+    monkeypatch.setattr(changes, "MEMBERS_MAX", 6)
     monkeypatch.setattr(absent_members, "AWAY_S", 1.0)
     monkeypatch.setattr(absent_members, "HERE_S", 0.5)
     friends = await world.cluster(3, settings=SOON)
@@ -61,7 +61,7 @@ async def test_visitors_who_closed_make_room_at_once_and_are_given_no_vote_in_pa
 @pytest.mark.slow
 @pytest.mark.trio(run=in_virtual_time)
 async def test_a_friend_who_was_here_after_a_visitor_keeps_the_place_when_all_restart(world, monkeypatch):
-    monkeypatch.setattr(membership_changes, "MEMBERS_MAX", 5)
+    monkeypatch.setattr(changes, "MEMBERS_MAX", 5)
     storages = [MemoryStorage() for _ in range(4)]
     host = await world.open(found=True, storage=storages[0])
     ticket = await host.member.invite(uses=8)
@@ -94,7 +94,7 @@ def test_a_snapshot_can_be_announced_to_a_full_cluster():
 
 @pytest.mark.trio(run=in_virtual_time)
 async def test_where_all_are_here_one_more_is_refused_in_words(world, monkeypatch):
-    monkeypatch.setattr(membership_changes, "MEMBERS_MAX", 4)
+    monkeypatch.setattr(changes, "MEMBERS_MAX", 4)
     players = await world.cluster(4)
     with pytest.raises(failover.NotAdmitted, match="4 members, and all of them are here"):
         await world.open(ticket=await players[1].member.invite())
@@ -125,7 +125,7 @@ async def test_after_a_crash_of_all_two_that_never_met_are_introduced_by_a_third
     for player in players:
         await player.close()
     back = [await world.open(storage=storages[number], at=players[number].address) for number in (2, 3, 4)]
-    await until(lambda: back[1].member._parts.peers.is_connected(back[2].member.id), 5)
+    await until(lambda: back[1].member._parts.engine._peers.is_connected(back[2].member.id), 5)
     assert back[0].member.status().applied_index == 0, "it knew of them by its stored log alone"
 
 
@@ -134,7 +134,7 @@ async def test_after_a_crash_of_all_two_that_never_met_are_introduced_by_a_third
 
 @pytest.fixture
 def four_places(monkeypatch):
-    monkeypatch.setattr(membership_changes, "MEMBERS_MAX", 4)
+    monkeypatch.setattr(changes, "MEMBERS_MAX", 4)
 
 
 async def visit(world, host, visitors, **options):

@@ -211,7 +211,7 @@ async def test_a_late_copy_of_an_earlier_call_is_not_done_after_a_later_one_was_
         await ask(ada, heard, 5.0)
         assert heard == [failover.OutcomeUnknown, failover.Refused]
         mood[0] = "yes"
-        server.ask(ada.id, asks[0])
+        server.on_request(ada.id, asks[0])
         await trio.sleep(0.5)
         assert players[0].machine.commands == []
         await ask(ada, heard, 5.0)

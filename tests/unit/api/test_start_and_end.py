@@ -7,7 +7,7 @@ import trio
 from world import Ledger, host_of, in_virtual_time, settled, until, voters
 
 import failover
-from failover.node.joining.startup import NOTE_CLUSTER
+from failover.node.bootstrap.startup import NOTE_CLUSTER
 from failover.state.log_records import MemberInfo, Moved
 from tests.tiers import by_tier
 
@@ -159,7 +159,8 @@ async def test_a_name_moves_no_cursor_and_turns_no_line_round(world, monkeypatch
     founder = await world.open(found=True, name="\x1b[2JAda\u202e")
     await until(lambda: founder.member.is_host)
     monkeypatch.setattr(
-        "failover.node.joining.startup.MemberInfo", lambda *said: SimpleNamespace(shown=lambda: MemberInfo(*said))
+        "failover.node.bootstrap.startup.MemberInfo",
+        lambda *said: SimpleNamespace(shown=lambda: MemberInfo(*said)),
     )
     bob = await world.open(ticket=await founder.member.invite(), name="Bob\r\n\N{SNOWMAN} \u0417\u043e\u044f")
 

@@ -231,16 +231,16 @@ async def test_calls_that_can_never_work_are_refused(world):
 async def test_after_a_stall_heartbeats_leave_before_what_the_game_sends(world):
     """The game's frame is what stalled, and it sends before the pump has had a chance to."""
     host, other = await world.cluster(2)
-    loop = host.member._parts.loop
+    loop, peers = host.member._parts.loop, host.member._parts.engine._peers
     left, skew_s = [], 0.0
-    send_encoded, send_unreliable = loop.peers.send_encoded, loop.peers.send_unreliable
-    loop.clock = lambda: trio.current_time() + skew_s
-    loop.peers.send_encoded = lambda *what: (left.append("core"), send_encoded(*what))
-    loop.peers.send_unreliable = lambda *what: (left.append("lane"), send_unreliable(*what))
+    send_encoded, send_unreliable = peers.send_encoded, peers.send_unreliable
+    loop.clock = loop.engine._clock = lambda: trio.current_time() + skew_s
+    peers.send_encoded = lambda *what: (left.append("core"), send_encoded(*what))
+    peers.send_unreliable = lambda *what: (left.append("lane"), send_unreliable(*what))
     for _ in range(20):
         await trio.sleep(0.1)
         left.clear()
-        skew_s += loop._wake_at - loop.clock() + 0.001  # to just after the next heartbeat is due
+        skew_s += loop._timer_at - loop.clock() + 0.001  # to just after the next heartbeat is due
         host.member.send_unreliable(b"late frame", to="all")
         await trio.lowlevel.checkpoint()
         await trio.lowlevel.checkpoint()

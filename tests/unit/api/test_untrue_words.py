@@ -26,7 +26,7 @@ from failover.messages import (
 from failover.net.peers import Peers
 from failover.net.secrets import Secrets
 from failover.net.tickets import Ticket
-from failover.node.runtime.main_loop import TERMS_AHEAD_MAX
+from failover.node.runtime.engine import TERMS_AHEAD_MAX
 from failover.raft.messages import Heartbeat
 from failover.state.log_records import Admit, Ancestor, MemberInfo, TermEnd
 
@@ -101,9 +101,9 @@ async def test_a_member_with_such_a_key_harms_nobody(world):
     """An older host may have let it in."""
     players = await world.cluster(3)
     for player in players:
-        peers, now = player.member._parts.peers, trio.current_time()
-        known = dict.fromkeys(player.member._parts.other_members.members, ())
-        with player.member._parts.loop.turns:
+        peers, now = player.member._parts.engine._peers, trio.current_time()
+        known = dict.fromkeys(player.member._parts.directory.members, ())
+        with player.member._parts.engine._lock:
             peers.set_members(known | {failover.MemberId(bytes(32)): (world.air.transport().address,)}, {}, {})
             peers.connect(failover.MemberId(bytes(32)), now)
     await trio.sleep(1.0)
@@ -192,8 +192,8 @@ async def test_a_ticket_opens_its_own_invite_alone(world, monkeypatch):
 async def test_nobody_is_introduced_to_more_members_than_a_cluster_can_have(world):
     """A member without a leader turns to all of them, and each may be said to be at the same place."""
     liar, hearer = await world.cluster(2)
-    handler, heard = hearer.member._parts.loop.handler, []
-    handler.message = lambda sender, message: heard.append(message)
+    handler, heard = hearer.member._parts.engine.listener, []
+    handler.on_message = lambda sender, message: heard.append(message)
     crowd = tuple(MemberInfo(failover.MemberId(os.urandom(32)), "", ("10.0.0.99:1",)) for _ in range(300))
     for count in (INTRODUCED_MAX + 1, 300, INTRODUCED_MAX):
         say(liar, hearer, Introduction(crowd[:count]))
@@ -208,7 +208,7 @@ async def test_one_introduction_sends_little_to_an_address_that_never_answers_an
     sent = []
     world.air.carry = lambda data, source, target: target.ip == "10.0.0.99" and sent.append(len(data))
     crowd = tuple(MemberInfo(failover.MemberId(os.urandom(32)), "", ("10.0.0.99:1",)) for _ in range(70))
-    hearer.member._parts.loop.handler.message(liar.member.id, Introduction(crowd))
+    hearer.member._parts.engine.listener.on_message(liar.member.id, Introduction(crowd))
     await trio.sleep(5)
     assert 0 < sum(sent) < 100_000
     sent.clear()

@@ -104,7 +104,7 @@ class Table:
 
 async def crash(player: Player) -> None:
     """Gone without a word."""
-    player.member._parts.peers._context.transmit = lambda data, address: None
+    player.member._parts.engine._peers._context.transmit = lambda data, address: None
     await player.close()
 
 
@@ -202,7 +202,7 @@ async def test_who_asks_to_join_while_the_rules_rise_is_judged_by_the_new_ones()
         if not host.member.is_host:
             await hosts(players.everybody(), host)
         await host.member.invite()
-        changing, asked = host.member._parts.changes, list[MemberId]()
+        changing, asked = host.member._parts.server.changes, list[MemberId]()
         raise_it, invite = changing._raise, host.member.invites()[-1].id
 
         def raise_and_be_asked(cluster_info: ClusterInfo) -> None:
@@ -210,7 +210,7 @@ async def test_who_asks_to_join_while_the_rules_rise_is_judged_by_the_new_ones()
             if changing._raised_at > 0 and not asked:
                 asked.append(MemberId(b"n" * 32))
                 action = Admit(MemberInfo(asked[0], "late", ()), invite)
-                changing.take(Caller(host.member.id, 2**62, 1, 1), ACTIONS.encode(action))
+                changing.on_request(Caller(host.member.id, 2**62, 1, 1), ACTIONS.encode(action))
 
         changing._raise = raise_and_be_asked  # type: ignore[method-assign]
         await players.update(2, crashes=True)
@@ -223,7 +223,7 @@ async def test_who_asks_to_join_while_the_rules_rise_is_judged_by_the_new_ones()
 
 def cut_off_when_it_raises(host: Player, after_s: float) -> list[float]:
     """From so long after it raises the version, nothing of what this host sends arrives. Returns when it did."""
-    changing, context = host.member._parts.changes, host.member._parts.peers._context
+    changing, context = host.member._parts.server.changes, host.member._parts.engine._peers._context
     raise_it, transmit, appended_at = changing._raise, context.transmit, list[float]()
 
     def watched(cluster_info: ClusterInfo) -> None:
@@ -529,7 +529,7 @@ async def test_an_entry_of_a_newer_kind_would_stop_an_older_library_with_one_cle
         players, storage = await one_behind(world)
         await hosts(players, players[1])
         action = SystemCommand(0, None, ACTIONS.encode(CloseInvite(b"i" * 16)))
-        players[1].member._parts.loop.propose(RECORDS.encode(action))
+        players[1].member._parts.loop.propose(RECORDS.encode(action), trio.current_time())
         await until(lambda: players[0].events(Stopped))
         error = players[0].events(Stopped)[0].error
         assert isinstance(error, failover.WrongVersion) and "update the game" in str(error)

@@ -21,7 +21,7 @@ SHORT_LOGS = failover.Settings(timing=Timing(snapshot_entries=20, kept_entries=5
 
 def core_of(player):
     inner = getattr(player.member, "_member", player.member)
-    return inner._parts.core
+    return inner._parts.engine._core
 
 
 def kinds(player) -> dict[str, str]:
@@ -86,7 +86,7 @@ async def test_a_lone_player_does_not_depend_on_a_witness(world, air):
     """Two voters would need each other, and one of them cannot host."""
     (ada, ben), witness = await witnessed(world)
     await ben.member.leave()
-    await until(lambda: core_of(ada).log.membership.halves() == ({ada.member.id},))
+    await until(lambda: core_of(ada).log.membership.voter_sets() == ({ada.member.id},))
     air.cut.add(witness.address)
     await trio.sleep(5.0)
     assert ada.member.is_host and await ada.member.request(b"alone") == b"0"
@@ -222,7 +222,7 @@ async def test_digests_are_compared_without_it(world):
     (ada, ben), witness = await witnessed(world, settings=SHORT_LOGS)
     sent = []
     for player in (ada, ben, witness):
-        peers = getattr(player.member, "_member", player.member)._parts.peers
+        peers = getattr(player.member, "_member", player.member)._parts.engine._peers
         send = peers.send
 
         def noting(to, message, now, send=send, player=player):

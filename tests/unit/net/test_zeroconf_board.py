@@ -16,7 +16,7 @@ import zeroconf
 import failover
 from failover.net.lan import zeroconf_board
 from failover.net.lan.zeroconf_board import HEARD_MAX, VALUE_SIZE_MAX, Networks, ZeroconfBoard, read_untrusted
-from failover.node.lan_search import MISSING_S
+from failover.node.discovery.lan_search import MISSING_S
 from tests.unit.node.tally import Tally
 from tests.waiting import DEADLINE_S
 

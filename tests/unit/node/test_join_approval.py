@@ -13,7 +13,7 @@ import failover
 from failover.errors import BadSettings
 from failover.ids import MemberId, fingerprint
 from failover.net.secrets import SECRETS_MAX, Secrets
-from failover.node.hosting.join_approval import GIVEN_UP_S, QUESTIONS_MAX, REMEMBERED_S, JoinApproval, Verdict
+from failover.node.membership.join_approval import GIVEN_UP_S, QUESTIONS_MAX, REMEMBERED_S, JoinApproval, Verdict
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import Admit, Depart, MemberInfo, NewSecrets, OpenInvite
 from failover.state.replica import Replica

@@ -7,7 +7,7 @@ import os
 
 import pytest
 
-from failover.node.hosting.lease_clock import AHEAD_S, LeaseClock
+from failover.node.runtime.lease_clock import BATCH_S, JUMP_S, LeaseClock
 
 
 class Machine:
@@ -23,7 +23,7 @@ class Machine:
         now = self.now
         self._looks_left -= 1
         if self._looks_left == 0:
-            self.now += 3 * AHEAD_S
+            self.now += 3 * JUMP_S
         return now
 
     def calendar(self) -> float:
@@ -37,11 +37,19 @@ def test_a_wait_between_two_looks_is_no_pause(waits_after: int) -> None:
     clock = LeaseClock(machine.look, machine.calendar, os.getpid())
     for _ in range(4):
         assert clock() < math.inf
-        clock.follow()
-    machine.paused_s = 2 * AHEAD_S
+        clock.calibrate()
+    machine.paused_s = 2 * JUMP_S
     assert clock() == math.inf
 
 
 def test_no_lease_is_valid_in_another_process_than_the_one_that_opened_the_member() -> None:
     machine = Machine(waits_after=0)
     assert LeaseClock(machine.look, machine.calendar, os.getpid() + 1)() == math.inf
+
+
+def test_a_batch_notices_a_pause_within_its_short_window() -> None:
+    machine = Machine(waits_after=0)
+    clock = LeaseClock(machine.look, machine.calendar, os.getpid())
+    assert clock.read_for_batch() == 0.0
+    machine.paused_s, machine.now = 2 * JUMP_S, BATCH_S
+    assert clock.read_for_batch() == clock.read_for_batch() == math.inf

@@ -15,8 +15,7 @@ from failover.ids import ClusterId, Generation, LogIndex, MemberId, Term
 from failover.messages import WIRE, JoinAccepted, JoinRequest
 from failover.net.frames import MESSAGE_SIZE_MAX
 from failover.net.secrets import Secrets
-from failover.node.guests import Guests
-from failover.node.runtime.turn_lock import TurnLock
+from failover.node.membership.joiners import Joiners
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
 from failover.state.cluster_info import ClusterInfo
@@ -34,7 +33,7 @@ from failover.state.log_records import (
     SystemCommand,
     Versions,
 )
-from failover.state.replica import Applied, Replica
+from failover.state.replica import Replica
 from failover.storage.memory import MemoryStorage
 
 pytestmark = pytest.mark.virtual_time
@@ -43,7 +42,7 @@ SECRETS = Secrets(1, bytes(32), bytes(32))
 B, C = (MemberId(letter * 32) for letter in (b"b", b"c"))
 
 
-def apply(replica: Replica, caller: Caller | None, what: bytes | SystemAction, *voters: MemberId) -> Applied:
+def apply(replica: Replica, caller: Caller | None, what: bytes | SystemAction, *voters: MemberId) -> bytes | None:
     record: object = (
         AppCommand(0, caller, what) if isinstance(what, bytes) else SystemCommand(0, caller, ACTIONS.encode(what))
     )
@@ -57,14 +56,14 @@ def test_a_request_of_a_member_that_was_removed_meanwhile_is_not_done_again() ->
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b""), A, B)
     apply(replica, Caller(B, 1, 1, 1), b"once")
     apply(replica, Caller(A, 1, 1, 1), Depart(B), A)
-    assert apply(replica, Caller(B, 1, 1, 1), b"once").reply is None
+    assert apply(replica, Caller(B, 1, 1, 1), b"once") is None
     assert machine.items == ["once"]
 
 
 def test_who_left_leaves_nothing_behind_in_the_table_of_requests() -> None:
     replica, _ = founded()
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b""), A, B)
-    assert apply(replica, Caller(B, 1, 1, 1), Depart(B), A).reply is not None
+    assert apply(replica, Caller(B, 1, 1, 1), Depart(B), A) is not None
     assert replica.answered_requests.dump() == []
 
 
@@ -110,11 +109,11 @@ async def test_the_answer_to_a_newcomer_fits_into_a_datagram_however_many_addres
     infos = [MemberInfo(MemberId(bytes([number]) * 32), "n" * 64, addresses) for number in range(10)]
     empty = ClusterInfo(ClusterId(b"c" * 16), Generation(b"g" * 16), (SECRETS,), {}, {})
     cluster_info = replace(empty, members={info.member: info for info in infos})
-    loop = SimpleNamespace(peers=SimpleNamespace(send_to_guest=send_to_guest), clock=lambda: 0.0, turns=TurnLock())
+    loop = SimpleNamespace(with_peers=lambda call: call(SimpleNamespace(send_to_guest=send_to_guest), 0.0))
     context = SimpleNamespace(loop=loop, replica=SimpleNamespace(cluster_info=cluster_info))
     context.active_members = lambda: cluster_info.members
-    guests = Guests(context, requests=None)  # type: ignore[arg-type]
-    guests.asks(infos[0].member, JoinRequest(b"", "n", (), Versions()))
+    joiners = Joiners(context, requests=None)  # type: ignore[arg-type]
+    joiners.on_request(infos[0].member, JoinRequest(b"", "n", (), Versions()))
     assert isinstance(sent[0], JoinAccepted) and sent[0].members
     assert len(WIRE.encode(sent[0])) <= MESSAGE_SIZE_MAX
 

@@ -14,7 +14,7 @@ from tally import context_of, member
 import failover
 from failover.ids import MemberId, Term
 from failover.messages import Answer, Verdict
-from failover.node.requests import Requests
+from failover.node.requests.client import RequestClient
 from failover.state.answered_requests import WINDOW, AnsweredRequests
 from failover.state.log_records import Caller
 
@@ -57,19 +57,19 @@ async def test_what_a_host_refused_is_not_asked_of_the_next_one(nursery) -> None
     """Both may be heard of in one round of the main loop, before the caller goes on."""
     sent, heard = [], []
     loop = SimpleNamespace(send=lambda to, message: sent.append(message))
-    requests = Requests(context_of(me=A, loop=loop), 1)
+    requests = RequestClient(context_of(me=A, loop=loop), 1)
 
     async def call() -> None:
         with pytest.raises(failover.Refused):
             await requests.request(b"a", timeout_s=5.0)
         heard.append("refused")
 
-    requests.host_is(B, Term(1))
+    requests.set_host(B, Term(1))
     nursery.start_soon(call)
     await trio.testing.wait_all_tasks_blocked()
     (ask,) = sent
-    requests.answered(B, Answer(ask.term, ask.session, ask.number, Verdict.REFUSED, b"no"))
-    requests.host_is(C, Term(2))
+    requests.on_answer(B, Answer(ask.term, ask.session, ask.number, Verdict.REFUSED, b"no"))
+    requests.set_host(C, Term(2))
     await trio.testing.wait_all_tasks_blocked()
     assert (len(sent), heard) == (1, ["refused"])
 

@@ -1,6 +1,6 @@
 """The asking side and the hosts' side, while everything between them is late, lost, doubled or out of order.
 
-Real `Requests`, `ServerRunner` and `Replica`, one host after another, with as much of the log of the last as
+Real `RequestClient`, `ServerRunner` and `Replica`, one host after another, with as much of the log of the last as
 chance leaves; the net, the core and the server function are dice. What each caller heard is compared with what was
 done.
 """
@@ -24,15 +24,15 @@ from trio.testing import MockClock
 import failover
 from failover.ids import LogIndex, MemberId, Term
 from failover.messages import Answer
-from failover.node import requests
-from failover.node.hosting.host import Request, propose
-from failover.node.hosting.membership_changes import MembershipChanges
-from failover.node.hosting.request_intake import RequestIntake
 from failover.node.hosting.server_runner import ServerRunner
-from failover.node.requests import Requests
+from failover.node.requests import client
+from failover.node.requests.client import RequestClient
+from failover.node.requests.host_session import HostSession, Request
 from failover.raft.effects import StopReason
 from failover.raft.messages import Entry
+from failover.raft.status import Role
 from failover.state.answered_requests import OUTSTANDING_MAX, AnsweredKeys
+from failover.state.log_records import RECORDS
 from failover.state.replica import Replica
 from failover.testing.simulation.trio_runs import deterministic_runs
 from tests.tiers import by_tier
@@ -49,19 +49,19 @@ class OneHost:
         self.world = world
         self.replica, self.machine = world.replica_of_committed()
         self.uncommitted: list[Entry] = []
-        core = SimpleNamespace(term=Term(term), leader_role=object(), lease_until=float("inf"))
-        loop = SimpleNamespace(core=core, clock=trio.current_time, propose=self.append, kick=lambda: None)
-        loop.send = lambda _, answer: world.later(lambda: world.requests.answered(self.me, answer))
+        view = SimpleNamespace(term=Term(term), role=Role.LEADER)
+        engine = SimpleNamespace(view=view, lease=(Term(term), float("inf")))
+        loop = SimpleNamespace(engine=engine, clock=trio.current_time, propose=self.append)
+        loop.send = lambda _, answer: world.later(lambda: world.requests.on_answer(self.me, answer))
         self.me = MemberId(bytes([term]) * 32)
         context: Any = context_of(me=self.me, loop=loop, replica=self.replica)
-        intake = RequestIntake(context)
-        self.hosting = ServerRunner(context, intake, MembershipChanges(context, intake, Mock()), Mock(), None)
+        self.hosting = ServerRunner(context, Mock(), Mock(), None)
         self.hosting.begin(Term(term))
-        assert self.hosting.tenure is not None
-        self.tenure = self.hosting.tenure
+        assert self.hosting.session is not None
+        self.session = self.hosting.session
         self.taken: list[Request] = []
 
-    def append(self, command: bytes) -> LogIndex | None:
+    def append(self, command: bytes, *_: object) -> LogIndex | None:
         """What the core does with a proposal; sometimes there is no room."""
         if self.world.dice.random() < 0.05:
             return None
@@ -71,16 +71,16 @@ class OneHost:
 
     @property
     def term(self) -> Term:
-        return self.tenure.epoch.term
+        return self.session.epoch.term
 
     def serve(self) -> None:
         """Take what waits; propose it, refuse it, keep it for later or forget it."""
         dice = self.world.dice
-        while self.tenure.waiting:
-            self.taken.append(self.tenure.waiting.popleft())
+        while self.session.queue:
+            self.taken.append(self.session.queue.popleft())
         for request in list(self.taken):
             what = dice.choice(("propose", "propose", "propose", "refuse", "later", "forget"))
-            if what == "propose" and propose(self.tenure, request.body, request) is None:
+            if what == "propose" and self.session.propose(request.body, request) is None:
                 continue
             if what == "refuse":
                 request.refuse("no")
@@ -91,9 +91,9 @@ class OneHost:
         """A quorum holds the first of them: apply them here and at the asker."""
         for entry in self.uncommitted[:upto]:
             self.world.committed.append(entry)
-            applied = self.replica.apply(entry)
-            if self.hosting.tenure is not None:
-                self.hosting.applied(applied)
+            reply = self.replica.apply(entry)
+            if self.hosting.session is not None:
+                self.session.answer(RECORDS.decode_untrusted(entry.command).caller, reply)
             self.world.later(lambda entry=entry: self.world.asker_applies(entry))
         del self.uncommitted[:upto]
 
@@ -131,7 +131,7 @@ class Edges:
         """The asking process starts, again."""
         self.session += 1
         context: Any = context_of(me=A, loop=SimpleNamespace(send=self.send))
-        self.requests = Requests(context, self.session)
+        self.requests = RequestClient(context, self.session)
 
     def replica_of_committed(self) -> tuple[Replica, Any]:
         replica, machine = founded()
@@ -152,14 +152,14 @@ class Edges:
 
     def send(self, host: MemberId, ask: Any) -> None:
         self.asked.add(ask.body)
-        self.later(lambda: [each.hosting.ask(A, ask) for each in self.hosts if each.me == host], 20.0)
+        self.later(lambda: [each.hosting.on_request(A, ask) for each in self.hosts if each.me == host], 20.0)
 
     def asker_applies(self, entry: Entry) -> None:
         """Only in order, whatever came late."""
         while self.asker.applied_index < entry.index:
-            applied = self.asker.apply(self.committed[self.asker.applied_index - 1])
-            if applied.caller is not None and applied.reply is not None:
-                self.requests.applied(applied.caller, applied.reply)
+            next_entry = self.committed[self.asker.applied_index - 1]
+            if (reply := self.asker.apply(next_entry)) is not None:
+                self.requests.on_applied(RECORDS.decode_untrusted(next_entry.command).caller, reply)
 
     async def call(self, body: bytes, key: bytes | None) -> None:
         """One call of the application; some are cancelled, some give up early."""
@@ -188,7 +188,7 @@ class Edges:
     async def change_hosts(self) -> None:
         """One host after another, with or without a pause in which there is none."""
         for term in range(1, TERMS + 1):
-            self.requests.host_is(None, Term(term))
+            self.requests.set_host(None, Term(term))
             await trio.sleep(self.dice.choice((0.0, 0.2, 3.0)))
             host = OneHost(self, term)
             self.hosts.append(host)
@@ -203,8 +203,8 @@ class Edges:
 
     def know(self, host: OneHost) -> None:
         """The asker hears of a host; never of an earlier one after a later."""
-        if host is self.hosts[-1] and host.hosting.tenure is not None:
-            self.requests.host_is(host.me, host.term)
+        if host is self.hosts[-1] and host.hosting.session is not None:
+            self.requests.set_host(host.me, host.term)
 
 
 def play(seed: int, *, closes: bool) -> Edges:
@@ -273,22 +273,22 @@ def keys_are_forgotten(patch: pytest.MonkeyPatch) -> None:
 
 
 def refusals_are_forgotten(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(RequestIntake, "refuse", forgetful(RequestIntake.refuse))
+    patch.setattr(HostSession, "refuse", forgetful(HostSession.refuse))
 
 
 def an_earlier_host_may_refuse(patch: pytest.MonkeyPatch) -> None:
-    answered = Requests.answered
+    answered = RequestClient.on_answer
 
-    def believing(self: Requests, sender: MemberId, answer: Answer) -> None:
+    def believing(self: RequestClient, sender: MemberId, answer: Answer) -> None:
         for pending in self._pending.values():
             pending.asked_term = Term(0)
         answered(self, sender, answer)
 
-    patch.setattr(Requests, "answered", believing)
+    patch.setattr(RequestClient, "on_answer", believing)
 
 
 def giving_up_always_means_unknown(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(requests, "NotHost", failover.OutcomeUnknown)
+    patch.setattr(client, "NotHost", failover.OutcomeUnknown)
 
 
 BUGS = (
@@ -310,7 +310,7 @@ def test_a_planted_bug_is_found(plant: Callable[[pytest.MonkeyPatch], None], mon
 def forgetful(refuse: Any) -> Any:
     """A host that keeps no refusals."""
 
-    def refuse_and_forget(self: RequestIntake, caller: Any, reason: str) -> None:
+    def refuse_and_forget(self: HostSession, caller: Any, reason: str) -> None:
         refuse(self, caller, reason)
         self._refused.clear()
 

@@ -15,8 +15,8 @@ import pytest
 import trio
 import trio.testing
 
-from failover.node.runtime import sleep_notification
-from failover.node.runtime.sleep_notification import watch_sleep
+from failover.node.hosting import sleep_notification
+from failover.node.hosting.sleep_notification import watch_sleep
 from tests.waiting import DEADLINE_S
 
 SUSPEND, RESUME_BY_USER, RESUME = 0x4, 0x7, 0x12

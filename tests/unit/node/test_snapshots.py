@@ -18,7 +18,7 @@ from tally import Tally, founded, member, until
 import failover
 from failover.ids import LogIndex, MemberId
 from failover.net.transfers.protocol import MemorySource, SnapshotSource
-from failover.node.runtime.snapshots import IN_MEMORY_MAX, PIECE, WAITING_MAX, FileSink, Spool
+from failover.node.recovery.snapshots import IN_MEMORY_MAX, PIECE, WAITING_MAX, FileSink, Spool
 from failover.state.replica import Replica
 from failover.storage.memory import MemoryStorage
 from failover.storage.sqlite import SqliteStorage
@@ -94,7 +94,7 @@ async def test_a_snapshot_that_replaces_the_one_to_be_sent_does_not_travel_under
                 stored.append(newest())
         just_before = [stored[-2]]
         storage.snapshot_meta = lambda: just_before.pop() if just_before else newest()
-        peers = founder._parts.peers
+        peers = founder._parts.engine._peers
         with patch.object(peers, "send_snapshot", wraps=peers.send_snapshot) as send:
             async with member(ticket=await founder.invite(), settings=SOON) as newcomer:
                 assert not just_before and newcomer.state == founder.state
@@ -105,7 +105,7 @@ async def test_a_snapshot_that_cannot_be_read_is_not_taken_and_the_next_one_is()
     async with member(found=True, settings=SOON) as founder:
         for number in range(50):
             await founder.request(str(number).encode())
-        peers, sent = founder._parts.peers, list[object]()
+        peers, sent = founder._parts.engine._peers, list[object]()
         send = peers.send_snapshot
 
         def spoilt_once(to: MemberId, header: object, source: SnapshotSource, now: float) -> None:

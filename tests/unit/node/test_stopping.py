@@ -49,7 +49,7 @@ async def test_a_keyboard_interrupt_in_the_block_comes_out_as_itself() -> None:
 
 
 async def test_nobody_at_the_address_of_the_ticket_is_said_plainly(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("failover.node.joining.newcomer.UNREACHABLE_AFTER_S", 0.1)
+    monkeypatch.setattr("failover.node.bootstrap.newcomer.UNREACHABLE_AFTER_S", 0.1)
     async with member(found=True) as founder:
         ticket = await founder.invite()
     with pytest.raises(failover.Unreachable, match="nobody answered at 10"):
@@ -58,10 +58,10 @@ async def test_nobody_at_the_address_of_the_ticket_is_said_plainly(monkeypatch: 
 
 
 async def test_a_member_that_cannot_begin_does_not_hang(monkeypatch: pytest.MonkeyPatch) -> None:
-    def raising(self: MainLoop, *, is_due: bool = False) -> None:
+    def raising(self: MainLoop) -> None:
         raise RuntimeError("the first round")
 
-    monkeypatch.setattr(MainLoop, "round", raising)
+    monkeypatch.setattr(MainLoop, "iterate", raising)
     with trio.fail_after(5), pytest.raises(RuntimeError, match="the first round"):
         async with member(found=True):
             pass

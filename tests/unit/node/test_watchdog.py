@@ -12,7 +12,7 @@ import pytest
 import trio
 
 import failover
-from failover.node.runtime import watchdog, watchdog_command, watchdog_runner
+from failover.node.hosting import watchdog, watchdog_command, watchdog_runner
 from tests.benchmarks.machine import Store
 from tests.instrumentation import RELAXED
 from tests.waiting import DEADLINE_S, POLL_INTERVAL_S
@@ -63,7 +63,7 @@ async def test_a_lone_player_has_no_watchdog(started):
 async def test_closing_reaps_the_watchdog_and_frees_the_port(started, is_cancelled):
     with trio.CancelScope() as scope:
         async with host_with_guest() as host:
-            await until(lambda: started if is_cancelled else host._parts.core.exit_commitment)
+            await until(lambda: started if is_cancelled else host._parts.engine._core._state.exit_commitment)
             if is_cancelled:
                 scope.cancel()
                 await trio.sleep_forever()
@@ -75,7 +75,7 @@ async def test_closing_reaps_the_watchdog_and_frees_the_port(started, is_cancell
 @LINUX_ONLY
 async def test_the_watchdog_is_detached_and_a_stopped_one_does_not_block_the_member(started):
     async with host_with_guest() as host:
-        await until(lambda: host._parts.core.exit_commitment)
+        await until(lambda: host._parts.engine._core._state.exit_commitment)
         for process in (psutil.Process(each.pid) for each in started):
             process.suspend()
             assert os.getsid(process.pid) == process.pid
@@ -90,7 +90,7 @@ async def test_a_watchdog_that_cannot_start_costs_one_log_line(started, monkeypa
     async with host_with_guest() as host:
         await until(lambda: "cannot start the watchdog" in caplog.text)
         await host.request(b"key=value")
-        assert host._parts.core.exit_commitment is None
+        assert host._parts.engine._core._state.exit_commitment is None
     assert caplog.text.count("watchdog (") == 1
 
 

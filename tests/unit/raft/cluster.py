@@ -14,9 +14,9 @@ from typing import NamedTuple
 from harness import Bench, log_of
 
 from failover.ids import MemberId
-from failover.raft.member_state import Role
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry, InstallSnapshot, Message
+from failover.raft.status import Role
 
 DELAY_S = 0.001
 STEPS_MAX = 100_000
@@ -35,7 +35,7 @@ class Cluster:
     """Benches by name, and what is under way between them."""
 
     def __init__(self, *benches: Bench) -> None:
-        self.benches = {bench.core.me: bench for bench in benches}
+        self.benches = {bench.core._state.me: bench for bench in benches}
         for bench in benches:
             bench.handles_snapshots = True
         self.now = max((bench.now for bench in benches), default=0.0)
@@ -70,7 +70,7 @@ class Cluster:
         bench = self.benches[name].oversleep(self.now).start()
         self.down.discard(name)
         for other in self.benches.values():
-            other.core.member_restarted(name)  # the net tells a new process from an old one
+            other.core.on_member_restarted(name)  # the net tells a new process from an old one
         return bench
 
     # --- time ---
@@ -105,7 +105,7 @@ class Cluster:
     def _pass_to(self, now: float) -> None:
         self.now = now
         for bench in self.benches.values():
-            if bench.core.me in self.down:
+            if bench.core._state.me in self.down:
                 bench.oversleep(now)
             else:
                 bench.at(now)
@@ -136,7 +136,7 @@ class Cluster:
     @property
     def host(self) -> Bench | None:
         """The member whose tenure runs."""
-        hosts = [bench for bench in self._up() if bench.core.tenure is not None]
+        hosts = [bench for bench in self._up() if bench.core.host_term is not None]
         assert len(hosts) <= 1
         return hosts[0] if hosts else None
 

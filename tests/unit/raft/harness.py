@@ -187,7 +187,7 @@ class Bench(Driver):
             self.get(voter, PreVoteResponse(self.core.term, term, granted=True))
         for voter in voters:
             self.get(voter, VoteResponse(term, term, granted=True))
-        assert self.core.leader_role is not None
+        assert self.core._leader_role is not None
         return self
 
     def answer_heartbeats(self, *followers: MemberId, granted: float | None = None) -> Bench:

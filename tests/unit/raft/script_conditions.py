@@ -9,9 +9,9 @@ import script_trace as words
 from script_process import Process
 from script_world import World
 
-from failover.raft.member_state import Role
 from failover.raft.membership import Membership
 from failover.raft.messages import AppendEntries
+from failover.raft.status import Role
 
 
 class ScriptError(Exception):
@@ -96,7 +96,7 @@ def leads(world: World, a: str, term: str | None) -> bool:
 
 @says(r"(?P<a>\w+) hosts( in term (?P<term>\d+))?")
 def hosts(world: World, a: str, term: str | None) -> bool:
-    return [p.name for p in world.hosts] == [a] and term in (None, str(live(world, a).core.tenure))
+    return [p.name for p in world.hosts] == [a] and term in (None, str(live(world, a).core.host_term))
 
 
 @says(r"tenures (?P<which>.+)")
@@ -128,7 +128,7 @@ def no_term_above(world: World, term: str) -> bool:
 
 @says(r"(?P<a>\w+) voted for (?P<b>\w+)")
 def voted_for(world: World, a: str, b: str) -> bool:
-    return words.name(live(world, a).core.voted_for) == b
+    return words.name(live(world, a).core._state.voted_for) == b
 
 
 @says(r"(?P<what>\S+) is committed (?P<who>everywhere|on [\w ]+)")
@@ -193,7 +193,7 @@ def has_applied(world: World, a: str, index: str) -> bool:
 
 @says(r"(?P<a>\w+) has durable (?P<index>\d+)")
 def has_durable(world: World, a: str, index: str) -> bool:
-    return live(world, a).core.durable_index == int(index)
+    return live(world, a).core._state.disk_progress.durable_index == int(index)
 
 
 @says(r"(?P<a>\w+) has a snapshot of (?P<index>\d+)")
@@ -218,7 +218,7 @@ def is_joint(world: World) -> bool:
 
 @says(r"(?P<a>\w+) replicates to (?P<b>\w+) by (?P<how>probe|replicate|snapshot)")
 def replicates_by(world: World, a: str, b: str, how: str) -> bool:
-    leader_role = live(world, a).core.leader_role
+    leader_role = live(world, a).core._leader_role
     return leader_role is not None and any(
         words.name(m) == b and p.sending.value == how for m, p in leader_role.replication.progress.items()
     )
@@ -226,7 +226,7 @@ def replicates_by(world: World, a: str, b: str, how: str) -> bool:
 
 @says(r"(?P<a>\w+) knows that (?P<b>\w+) has (?P<index>\d+)")
 def knows_match(world: World, a: str, b: str, index: str) -> bool:
-    leader_role = live(world, a).core.leader_role
+    leader_role = live(world, a).core._leader_role
     return leader_role is not None and leader_role.replication.match_index(member(world, b).me) == int(index)
 
 

@@ -224,7 +224,7 @@ class Story:
     def stand(self, a: str) -> None:
         """Nobody else stands until this member does."""
         process = live(self.world, a)
-        self._only(a, lambda: process.core.election is not None)
+        self._only(a, lambda: process.core._candidate_role.election is not None)
 
     @command(r"(only (?P<who>[\w ]+)|everybody) may stand")
     def may_stand(self, who: str | None) -> None:
@@ -290,7 +290,7 @@ class Story:
     @command(r"(?P<a>\w+) is about to close")
     def close(self, a: str) -> None:
         """It says so with its next answers."""
-        live(self.world, a).core.is_leaving = True
+        live(self.world, a).core.set_leaving(True)
 
     @command(r"(?P<a>\w+) reads", changes_nothing=True)
     def read(self, a: str) -> None:
@@ -442,7 +442,7 @@ def _status(process: Process) -> str:
     text = f"{process.describe_role()}, log ends {log.last_index}/{log.last_term}, commit {core.commit_index}"
     if log.membership is not None:
         text += f", {words.membership(log.membership)}"
-    return text + (f", HOSTS in term {core.tenure}" if core.tenure else "")
+    return text + (f", HOSTS in term {core.host_term}" if core.host_term else "")
 
 
 def seconds(text: str) -> float:

@@ -10,8 +10,8 @@ import script_trace as words
 
 from failover.ids import MemberId
 from failover.raft.effects import Effects, Write
-from failover.raft.member_state import Role
 from failover.raft.messages import Entry
+from failover.raft.status import Role
 from failover.testing.simulation.simulated_disk import DurableState
 from tests.core_driver import world as shared
 from tests.core_driver.driver import DiskJob, Messages
@@ -76,7 +76,7 @@ class Process(shared.Process):
 
     def tick(self) -> Self:
         only = self.world.only_stands
-        if self.core.leader_role is None and only is not None and self.name not in only:
+        if self.core._leader_role is None and only is not None and self.name not in only:
             return self  # the next round schedules another tick
         return super().tick()
 

@@ -117,7 +117,7 @@ class World(CoreWorld[Process]):
         self.reaches(lambda: not self._busy and not self._somebody_is_to_hear_of_a_commit(), 1.0)
 
     def _somebody_is_to_hear_of_a_commit(self) -> bool:
-        leader_roles = (p.core.leader_role for p in self.processes.values() if p.is_running)
+        leader_roles = (p.core._leader_role for p in self.processes.values() if p.is_running)
         return any(leader_role.replication.notice_at < math.inf for leader_role in leader_roles if leader_role)
 
     # --- network ---
@@ -193,7 +193,7 @@ class World(CoreWorld[Process]):
     @property
     def leaders(self) -> list[Process]:
         """Who leads, as far as itself knows."""
-        return [p for p in self.processes.values() if p.alive and p.core.leader_role is not None]
+        return [p for p in self.processes.values() if p.alive and p.core._leader_role is not None]
 
 
 def ids(them: Iterable[str]) -> frozenset[MemberId]:

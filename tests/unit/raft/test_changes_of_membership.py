@@ -133,11 +133,11 @@ def test_a_silent_newcomer_is_not_promoted():
 def test_progress_of_those_who_stay_is_kept():
     """Symptoms: progress reset when a learner is promoted (openraft#584); NuRaft#473."""
     leader = Bench(A).lead()
-    before = leader.core.leader_role.replication.progress[B]
+    before = leader.core._leader_role.replication.progress[B]
     change(leader, (A, B))
-    assert leader.core.leader_role.replication.progress[B] is before
+    assert leader.core._leader_role.replication.progress[B] is before
     answer(answer(leader, B, C), B, C)
-    assert set(leader.core.leader_role.replication.progress) == {B}
+    assert set(leader.core._leader_role.replication.progress) == {B}
 
 
 def test_an_answer_of_a_removed_member_does_nothing():
@@ -172,7 +172,7 @@ def test_a_removed_member_that_knows_it_never_stands():
 
 def test_a_role_follows_from_the_log_after_a_restart():
     """Symptoms: openraft 39690593; dragonboat#204, #94."""
-    promoted = WITH_D.entering((A, B, C, D), ()).leaving()
+    promoted = WITH_D.enter_joint((A, B, C, D), ()).leave_joint()
     member = Bench(D, log=[*log_of(1, membership=WITH_D), entry(2, 1, membership=promoted)]).at(FAR)
     assert member.take(PreVoteRequest)
 
@@ -180,7 +180,7 @@ def test_a_role_follows_from_the_log_after_a_restart():
 def test_learners_next_become_learners():
     """Scenario: demote and promote (etcd's confchange tests)."""
     leader = Bench(A).lead()
-    leader.core.leader_role.replication.progress[C].is_leaving = True
+    leader.core._leader_role.replication.progress[C].is_leaving = True
     change(leader, (A, B), (C,))
     assert C in leader.core.log.membership.learners_next
     answer(leader, B, C)

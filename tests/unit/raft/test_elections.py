@@ -8,7 +8,6 @@ import pytest
 from harness import FAR, TIMING, A, B, Bench, C, D, E, append, beat, log_of, pre_vote, vote
 
 from failover.ids import LogIndex, Term
-from failover.raft.member_state import Role
 from failover.raft.membership import Membership
 from failover.raft.messages import (
     AppendResponse,
@@ -19,6 +18,7 @@ from failover.raft.messages import (
     VoteRequest,
     VoteResponse,
 )
+from failover.raft.status import Role
 
 
 def pre_yes(bench: Bench, *voters) -> Bench:
@@ -52,7 +52,7 @@ def test_a_candidate_asks_all_others_while_its_own_vote_is_written_and_wins_with
     member = Bench(A).at(FAR).stand()
     member.disk_is_slow = True
     pre_yes(member, B)
-    assert (member.core.term, member.core.voted_for) == (2, A)
+    assert (member.core.term, member.core._state.voted_for) == (2, A)
     assert {to for to, _ in member.sent if _.__class__ is VoteRequest} == {B, C}
     yes(member, B, C)
     assert member.core.role is Role.CANDIDATE
@@ -146,7 +146,7 @@ def test_a_pre_vote_changes_nothing_in_who_grants_it():
     member = Bench(B, term=4, voted_for=A).oversleep(FAR)
     due, writes = member.effects.deadline, len(member.writes)
     assert member.get(C, pre_vote(9)).last(PreVoteResponse).granted
-    assert (member.core.term, member.core.voted_for, len(member.writes)) == (4, A, writes)
+    assert (member.core.term, member.core._state.voted_for, len(member.writes)) == (4, A, writes)
     assert member.effects.deadline == due
 
 
@@ -265,7 +265,7 @@ def test_enough_refusals_end_a_round_and_the_next_one_waits():
 def test_unreachable_is_not_a_grant_and_says_that_quorum_is_lost():
     member = Bench(A).at(FAR)
     assert member.core.role is not Role.LEADER and member.core.term == 1
-    assert member.core.candidate_role.quorum_is_lost
+    assert member.core._candidate_role.quorum_loss
 
 
 def test_a_stranger_and_a_learner_count_for_nothing():
@@ -295,7 +295,7 @@ def test_a_learner_that_must_vote_does():
 def test_who_stands_last_leads_all_the_same_where_nobody_else_can():
     """Symptom: stuck when the member of priority zero alone holds the log (NuRaft#436)."""
     member = Bench(A, log=log_of(1, 1, 1)).oversleep(FAR)
-    member.core.stand_last(FAR + 1000.0)
+    member.core.deprioritize(FAR + 1000.0)
     member.get(C, beat(1)).stand().get(B, PreVoteResponse(Term(1), Term(2), True))
     yes(member, B)
     assert member.core.role is Role.LEADER and member.now < FAR + 0.5
@@ -396,7 +396,7 @@ def test_a_duelling_candidate_of_a_lower_term_follows_the_higher():
     """Raft, 5.1."""
     member = pre_yes(Bench(A).at(FAR).stand(), B)
     member.get(C, vote(5))
-    assert member.core.role is Role.FOLLOWER and member.core.voted_for == C
+    assert member.core.role is Role.FOLLOWER and member.core._state.voted_for == C
 
 
 def test_a_late_own_vote_does_nothing_after_a_lost_election():

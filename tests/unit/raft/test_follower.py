@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from failover.ids import LogIndex, Term
-from failover.raft.follower import EARLY_BYTES_MAX, EARLY_MESSAGES_MAX
+from failover.raft.follower import BUFFERED_BYTES_MAX, BUFFERED_MESSAGES_MAX
 from failover.raft.log import Log
 from failover.raft.messages import AppendEntries, AppendResponse, CommitNotice, HeartbeatResponse, PreVoteRequest
 
@@ -82,7 +82,7 @@ def test_an_early_append_that_overlaps_closes_the_gap_too():
 def test_overtaken_early_appends_do_not_fill_the_room_for_new_ones():
     """Symptom: after some reordering no early append is kept any more, as long as the term lasts."""
     bench = follower(1)
-    for n in range(EARLY_MESSAGES_MAX):
+    for n in range(BUFFERED_MESSAGES_MAX):
         bench.get(A, append(2, (2 + n, 2), 2))
     bench.get(A, append(2, (1, 1), *[2] * 200))
     last = bench.core.log.last_index
@@ -92,14 +92,14 @@ def test_overtaken_early_appends_do_not_fill_the_room_for_new_ones():
 
 def test_early_appends_are_bounded_in_number():
     bench = follower(1)
-    for n in range(3 * EARLY_MESSAGES_MAX):
+    for n in range(3 * BUFFERED_MESSAGES_MAX):
         bench.get(A, append(2, (2 + n, 2), 2))
     bench.get(A, append(2, (1, 1), 2))
-    assert bench.core.log.last_index == 2 + EARLY_MESSAGES_MAX
+    assert bench.core.log.last_index == 2 + BUFFERED_MESSAGES_MAX
 
 
 def test_early_appends_are_bounded_in_bytes():
-    big = bytes(EARLY_BYTES_MAX)
+    big = bytes(BUFFERED_BYTES_MAX)
     bench = follower(1)
     bench.get(A, AppendEntries(Term(2), LogIndex(2), Term(2), (entry(3, 2, big),), LogIndex(0)))
     bench.get(A, append(2, (1, 1), 2))
@@ -149,8 +149,8 @@ def test_a_late_completion_does_not_make_replaced_entries_durable():
     first = bench.writes[-1].number
     bench.get(C, append(3, (1, 1), 3, 3))
     bench.finish_writes(first)
-    assert bench.core.durable_index == 1
-    assert bench.finish_writes().core.durable_index == 3
+    assert bench.core._state.disk_progress.durable_index == 1
+    assert bench.finish_writes().core._state.disk_progress.durable_index == 3
 
 
 def test_the_durable_index_falls_with_a_truncation():
@@ -158,7 +158,7 @@ def test_the_durable_index_falls_with_a_truncation():
     bench = follower(1, 2, 2, 2)
     bench.disk_is_slow = True
     bench.get(A, append(3, (2, 2), 3))
-    assert bench.core.durable_index == 2
+    assert bench.core._state.disk_progress.durable_index == 2
 
 
 def test_a_heartbeat_answer_need_not_wait_for_entries_once_the_term_is_durable():
@@ -210,7 +210,7 @@ def test_much_that_is_committed_at_once_is_applied_in_parts_and_nobody_waits_for
         effects = bench.core.take_effects(bench.now)
         assert effects.apply[-1].index == upto
         assert (effects.deadline <= bench.now) == (upto < 300)
-        bench.core.applied(LogIndex(upto), bench.now)
+        bench.core.on_applied(LogIndex(upto), bench.now)
 
 
 def test_two_leaders_in_one_term_are_a_mistake_of_our_own_and_stop_the_member():
@@ -232,10 +232,22 @@ def test_doubled_messages_change_nothing():
     bench = follower(1)
     for message in (beat(2), append(2, (1, 1), 2, 2, commit=3), CommitNotice(Term(2), LogIndex(3)), vote(2)):
         bench.get(A, message)
-        seen = (bench.terms, bench.core.term, bench.core.commit_index, bench.core.voted_for, len(bench.applied))
+        seen = (
+            bench.terms,
+            bench.core.term,
+            bench.core.commit_index,
+            bench.core._state.voted_for,
+            len(bench.applied),
+        )
         writes = len(bench.writes)
         bench.get(A, message)
-        again = (bench.terms, bench.core.term, bench.core.commit_index, bench.core.voted_for, len(bench.applied))
+        again = (
+            bench.terms,
+            bench.core.term,
+            bench.core.commit_index,
+            bench.core._state.voted_for,
+            len(bench.applied),
+        )
         assert (again, len(bench.writes)) == (seen, writes)
 
 
@@ -278,7 +290,7 @@ def test_back_up_finds_the_last_place_of_no_later_term(terms, index, term, compa
     places = [
         p for p in range(compacted, len(terms) + 1) if p <= index and (log.term_at(LogIndex(p)) or 0) <= term
     ]
-    found, found_term = log.back_up(LogIndex(index), Term(term))
+    found, found_term = log.find_conflict(LogIndex(index), Term(term))
     assert found == max(places, default=compacted)
     assert found_term == log.term_at(found)
 
@@ -289,8 +301,8 @@ def test_probing_always_comes_to_an_end(ours, theirs):
     leader, other = Log(None, log_of(*ours)), Log(None, log_of(*theirs))
     place, steps = leader.last_index, 0
     while place and other.term_at(place) != leader.term_at(place):
-        hint = other.back_up(place, leader.term_at(place))
-        before, place = place, leader.back_up(min(hint[0], leader.last_index), hint[1])[0]
+        hint = other.find_conflict(place, leader.term_at(place))
+        before, place = place, leader.find_conflict(min(hint[0], leader.last_index), hint[1])[0]
         assert place < before
         steps += 1
     assert steps <= len(set(ours)) + len(set(theirs))

@@ -9,8 +9,6 @@ from harness import FAR, THREE, TIMING, A, B, Bench, C, D, E, append, beat, log_
 
 from failover.ids import LogIndex, Term
 from failover.raft.effects import StopReason
-from failover.raft.leader_patience import DiskPatience
-from failover.raft.member_state import Role
 from failover.raft.membership import Membership
 from failover.raft.messages import (
     AppendResponse,
@@ -24,6 +22,8 @@ from failover.raft.messages import (
     VoteRequest,
     VoteResponse,
 )
+from failover.raft.policy.backoff import DiskTimeout
+from failover.raft.status import Role
 
 RELEASE = Release(A, Term(2))
 
@@ -52,7 +52,7 @@ def test_the_release_waits_until_the_server_function_has_unwound():
     leader.host_is_slow = True
     hand_over(leader, B)
     assert leader.stops and not leader.take(HandOver)
-    leader.core.host_stopped(leader.now)
+    leader.core.on_host_stopped(leader.now)
     assert leader.round().take(HandOver, B)
 
 
@@ -93,7 +93,7 @@ def test_a_target_that_never_catches_up_is_given_up_and_the_tenure_goes_on():
     leader.answer_appends(C)
     hand_over(leader, B)
     leader.keep_lease(1.1, B, C)
-    assert leader.core.leader_role.pending_hand_over is None
+    assert leader.core._leader_role.transfer is None
     assert not leader.stops and leader.propose() is not None
 
 
@@ -104,7 +104,7 @@ def test_nobody_hands_over_to_itself_a_learner_or_a_stranger(target):
     leader = host(log=log_of(1, membership=membership))
     leader.get(D, HeartbeatResponse(Term(2), 1, 0.075, LogIndex(1)))  # it lives, and is far behind
     assert not hand_over(leader, target)
-    assert not leader.stops and leader.core.leader_role.pending_hand_over is None
+    assert not leader.stops and leader.core._leader_role.transfer is None
 
 
 def test_a_member_that_was_not_heard_for_long_is_no_target():
@@ -130,7 +130,7 @@ def test_the_flag_dies_with_the_term():
     leader = host()
     leader.host_is_slow = True
     hand_over(leader, B)
-    leader.core.host_stopped(leader.now)
+    leader.core.on_host_stopped(leader.now)
     leader.host_is_slow = False
     leader.round().get(B, vote(3, (9, 9), RELEASE))
     assert leader.core.role is Role.FOLLOWER
@@ -303,14 +303,14 @@ def test_a_leader_whose_disk_hangs_stays_where_too_few_of_the_others_are_in_reac
     assert not leader.stops
 
 
-def test_a_member_that_made_way_because_of_its_disk_is_more_patient_the_next_time():
-    """Where all disks are slow the host would else change with every other write."""
-    patience = DiskPatience(0.25)
-    for now, seconds in ((10.0, 0.25), (20.0, 0.5), (30.0, 1.0)):
-        assert patience.seconds(now) == seconds
-        patience.made_way(now)
-    assert patience.seconds(630.0) == 2.0
-    assert patience.seconds(630.1) == 0.25, "that was long ago"
+def test_the_disk_timeout_doubles_with_each_hand_over_and_is_reset_much_later():
+    """If all disks were slow, the host would otherwise change on every write."""
+    timeout = DiskTimeout(0.25)
+    for now, seconds in ((10.0, 2.0), (20.0, 4.0), (30.0, 8.0)):
+        assert timeout.seconds(now) == seconds
+        timeout.back_off(now)
+    assert timeout.seconds(630.0) == 16.0
+    assert timeout.seconds(630.1) == 2.0
 
 
 def test_a_leader_whose_disk_hangs_stays_when_no_other_is_better():
@@ -344,8 +344,8 @@ def test_become_host_waits_for_the_last_server_function_of_this_member():
     leader.host_is_slow = True
     leader.at(leader.core.lease_until)
     leader.win().answer_heartbeats(B, C).answer_appends(B, C)
-    assert leader.hosted == [2] and leader.core.tenure is None
-    leader.core.host_stopped(leader.now)
+    assert leader.hosted == [2] and leader.core.host_term is None
+    leader.core.on_host_stopped(leader.now)
     assert leader.round().hosted == [2, leader.core.term]
 
 
@@ -373,7 +373,7 @@ def test_a_leader_whose_server_function_failed_can_resign():
 def test_what_is_proposed_bears_the_term_of_the_tenure():
     """Symptom: a request accepted by the old leader under the new term (NuRaft#294)."""
     leader = host()
-    assert leader.propose().term == leader.core.tenure == 2
+    assert leader.propose().term == leader.core.host_term == 2
 
 
 def test_an_answer_to_a_heartbeat_of_an_earlier_leadership_backs_no_later_one():
@@ -424,7 +424,7 @@ def test_it_does_not_wait_for_a_change_of_membership_for_ever():
     leader, _ = joint_host()
     assert hand_over(leader, B)
     leader.keep_lease(1.1, B, C, D)
-    assert leader.core.leader_role.pending_hand_over is None
+    assert leader.core._leader_role.transfer is None
     assert not leader.stops and leader.propose() is not None
 
 
@@ -433,7 +433,7 @@ def test_a_just_promoted_learner_gets_the_entry_of_its_promotion_before_it_is_as
     leader, made = joint_host()
     assert hand_over(leader, D)
     leader.answer_appends(B, C).answer_appends(B, C)
-    assert not leader.core.leader_role.is_changing and not leader.stops, "D has said nothing yet"
+    assert not leader.core._leader_role.is_changing_membership and not leader.stops, "D has said nothing yet"
     leader.get(D, AppendResponse(Term(2), True, made.index))
     assert leader.stops == [StopReason.HANDED_OVER] and not leader.take(HandOver), "it lacks the last entry"
     leader.answer_appends(D)
@@ -455,7 +455,7 @@ def test_a_hand_over_after_a_snapshot():
         (C,)
     )
     index = leader.core.applied_index
-    leader.core.snapshot_stored(meta(index, 2), leader.now)
+    leader.core.on_snapshot_stored(meta(index, 2), leader.now)
     leader.round().get(B, AppendResponse(Term(2), False, LogIndex(50)), HeartbeatResponse(Term(2), 1, 0.1, 0))
     assert leader.snapshots_sent == [B]
     assert hand_over(leader, B) and not leader.stops
@@ -471,7 +471,7 @@ def test_another_one_takes_over_when_the_target_goes_silent_after_the_stop():
     leader.answer_appends(C)
     assert not leader.take(HandOver), "B is the one that was asked for"
     leader.keep_lease(0.1, C)
-    assert not leader.take(HandOver, B) and leader.core.leader_role.pending_hand_over.target == C
+    assert not leader.take(HandOver, B) and leader.core._leader_role.transfer.target == C
 
 
 def test_a_lease_that_outlasts_the_patience_with_the_target_leaves_no_deadline_behind():
@@ -496,10 +496,10 @@ def test_who_was_asked_in_vain_is_asked_last_the_next_time():
     leader = host()
     assert hand_over(leader, C)
     leader.at(leader.now + 0.16)
-    assert leader.core.leader_role is None, "C did not take over"
+    assert leader.core._leader_role is None, "C did not take over"
     leader.win().answer_heartbeats(B, C).answer_appends(B, C)
     assert hand_over(leader, None)
-    assert leader.core.leader_role.pending_hand_over.target == B
+    assert leader.core._leader_role.transfer.target == B
     assert leader.take(HandOver, C) == []
 
 

@@ -11,7 +11,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from failover.ids import LogIndex, MemberId, Term
-from failover.raft.host_ranking import HINT_STEP, Dwell, Ranking, Seen, fittest_first
 from failover.raft.membership import Membership
 from failover.raft.messages import (
     AppendResponse,
@@ -23,11 +22,12 @@ from failover.raft.messages import (
     RankingNotice,
     VoteResponse,
 )
+from failover.raft.policy.ranking import HINT_STEP, Debounce, MemberHealth, Ranking, fittest_first
 
 VOTERS = frozenset((A, B, C))
 
 
-def order(*seen: Seen, voters=VOTERS) -> str:
+def order(*seen: MemberHealth, voters=VOTERS) -> str:
     return "".join(each.member.decode() for each in fittest_first(seen, voters))
 
 
@@ -41,22 +41,22 @@ def order(*seen: Seen, voters=VOTERS) -> str:
         ({A: {"hint": 10}, B: {"hint": 20}, C: {"hint": 30}}, "cba"),
         ({B: {"hint": 1}}, "bac"),
         ({A: {"hint": 255, "is_ready": False}}, "bca"),
-        ({A: {"hint": 255, "stands_last": True}, B: {"is_ready": False}}, "cba"),
+        ({A: {"hint": 255, "is_deprioritized": True}, B: {"is_ready": False}}, "cba"),
         ({A: {"hint": 255, "is_leaving": True}, B: {"is_ready": False}}, "cba"),
         ({A: {"hint": 255, "is_witness": True}, B: {"is_leaving": True}}, "cba"),
     ],
 )
 def test_in_reach_and_caught_up_first_then_the_hint_then_the_id(marks, expected):
-    assert order(*(Seen(member=member, **marks.get(member, {})) for member in (C, A, B))) == expected
+    assert order(*(MemberHealth(member=member, **marks.get(member, {})) for member in (C, A, B))) == expected
 
 
 def test_who_has_no_vote_comes_behind_all_who_have():
-    assert order(Seen(member=D, hint=255), Seen(member=A, is_leaving=True), voters={A}) == "ad"
+    assert order(MemberHealth(member=D, hint=255), MemberHealth(member=A, is_leaving=True), voters={A}) == "ad"
 
 
 @given(st.permutations([A, B, C, D, E]), st.lists(st.integers(0, 255), min_size=5, max_size=5))
 def test_the_order_does_not_depend_on_who_is_looked_at_first(members, hints):
-    seen = [Seen(member=member, hint=hint) for member, hint in zip((A, B, C, D, E), hints, strict=True)]
+    seen = [MemberHealth(member=member, hint=hint) for member, hint in zip((A, B, C, D, E), hints, strict=True)]
     shuffled = sorted(seen, key=lambda each: members.index(each.member))
     assert fittest_first(seen, VOTERS) == fittest_first(shuffled, VOTERS)
 
@@ -65,8 +65,8 @@ def test_the_order_does_not_depend_on_who_is_looked_at_first(members, hints):
 
 
 def look(ranking: Ranking, **hints: int) -> str:
-    seen = [Seen(member=m, hint=ranking.settled(m, hints.get(m.decode(), 0))) for m in (A, B, C)]
-    ranking.look(seen, VOTERS)
+    seen = [MemberHealth(member=m, hint=ranking.smooth(m, hints.get(m.decode(), 0))) for m in (A, B, C)]
+    ranking.update(seen, VOTERS)
     return "".join(each.member.decode() for each in ranking.order)
 
 
@@ -94,27 +94,29 @@ def test_that_a_hint_is_unknown_is_news():
 
 def test_a_new_leader_begins_with_the_hints_that_the_last_one_told():
     ranking = Ranking(C, (Ranked(A, 9), Ranked(B, 200)))
-    assert ranking.settled(B, None) == 200 and ranking.settled(C, None) == 0
+    assert ranking.smooth(B, None) == 200 and ranking.smooth(C, None) == 0
 
 
 def test_a_look_that_finds_nothing_new_says_so():
     ranking = Ranking(A, ())
-    seen = [Seen(member=member) for member in (A, B, C)]
-    assert ranking.look(seen, VOTERS) and not ranking.look(seen, VOTERS)
-    assert ranking.look([Seen(member=A), Seen(member=B, is_ready=False), Seen(member=C)], VOTERS)
+    seen = [MemberHealth(member=member) for member in (A, B, C)]
+    assert ranking.update(seen, VOTERS) and not ranking.update(seen, VOTERS)
+    assert ranking.update(
+        [MemberHealth(member=A), MemberHealth(member=B, is_ready=False), MemberHealth(member=C)], VOTERS
+    )
 
 
 def test_ranks_count_the_other_voters_and_neither_the_leader_nor_who_is_warm():
     ranking = Ranking(B, ())
-    ranking.look([Seen(member=member) for member in (A, B, C, D)], VOTERS)
+    ranking.update([MemberHealth(member=member) for member in (A, B, C, D)], VOTERS)
     assert [ranking.rank(member) for member in (A, B, C, D)] == [0, None, 1, None]
 
 
 def test_what_lasts_is_counted_from_its_beginning_and_what_changes_begins_anew():
-    dwell = Dwell()
-    assert [dwell.lasts_s("x", now) for now in (1.0, 2.0, 4.0)] == [0.0, 1.0, 3.0]
-    assert dwell.lasts_s("y", 5.0) == 0.0 and dwell.lasts_s(None, 6.0) == 0.0 and dwell.lasts_s(None, 7.0) == 0.0
-    assert dwell.lasts_s("y", 8.0) == 0.0
+    dwell = Debounce()
+    assert [dwell.update("x", now) for now in (1.0, 2.0, 4.0)] == [0.0, 1.0, 3.0]
+    assert dwell.update("y", 5.0) == 0.0 and dwell.update(None, 6.0) == 0.0 and dwell.update(None, 7.0) == 0.0
+    assert dwell.update("y", 8.0) == 0.0
 
 
 # --- told ---
@@ -142,13 +144,13 @@ def test_each_voter_learns_its_rank_with_the_heartbeat():
 
 def test_the_whole_order_is_told_when_it_changes_and_now_and_then_again():
     leader = Bench(A).lead()
-    leader.core.fitness.set_hint(7)
+    leader.core.set_fitness(7)
     hints(leader, b=50, c=100)
     hints(leader, b=50, c=100)
     hints(leader, b=50, c=100)
     told = leader.last(RankingNotice, B)
     assert told == RankingNotice(leader.core.term, (Ranked(C, 100), Ranked(B, 50), Ranked(A, 7)))
-    assert leader.core.fitness.told == told.members
+    assert leader.core._state.policy.fitness.order == told.members
     counts = []
     for _ in range(60):
         hints(leader, b=50, c=100)
@@ -159,30 +161,37 @@ def test_the_whole_order_is_told_when_it_changes_and_now_and_then_again():
 def test_a_follower_shows_the_order_that_its_leader_told_and_no_stranger():
     told = (Ranked(C, 9), Ranked(B, 3))
     follower = Bench(B).oversleep(FAR).get(A, beat(2), RankingNotice(Term(2), told))
-    assert follower.core.fitness.told == told
+    assert follower.core._state.policy.fitness.order == told
     follower.get(C, RankingNotice(Term(2), ())).get(A, RankingNotice(Term(1), ()))
-    assert follower.core.fitness.told == told
+    assert follower.core._state.policy.fitness.order == told
 
 
 def test_who_hosts_next_is_told_in_the_order_that_is_known_without_leader_and_witnesses():
     follower = Bench(B).oversleep(FAR).get(A, beat(2), RankingNotice(Term(2), (Ranked(C, 9), Ranked(B, 3))))
-    fitness, five = follower.core.fitness, Membership(frozenset((A, B, C, D, E)), witnesses=frozenset((E,)))
+    fitness, five = (
+        follower.core._state.policy.fitness,
+        Membership(frozenset((A, B, C, D, E)), witnesses=frozenset((E,))),
+    )
     assert fitness.next_hosts(five, A) == (C, B, D), "of whom nothing was told comes last"
     assert fitness.next_hosts(five, None) == (C, B, A, D)
     assert fitness.next_hosts(None, None) == ()
-    assert fitness.hints() == {C: 9, B: 3}
+    assert follower.core.status(follower.now).fitness == {C: 9, B: 0}
 
 
 def test_the_order_makes_nobody_follow():
     member = Bench(B).at(FAR).stand().get(A, RankingNotice(member_term := Term(1), (Ranked(A, 1),)))
-    assert member.core.election is not None and member_term == member.core.term and not member.core.fitness.told
+    assert (
+        member.core._candidate_role.election is not None
+        and member_term == member.core.term
+        and not member.core._state.policy.fitness.order
+    )
 
 
 def test_a_member_says_with_its_promise_how_fit_it_is():
     follower = Bench(B).oversleep(FAR)
-    follower.core.fitness.set_hint(123)
+    follower.core.set_fitness(123)
     assert follower.get(A, beat(2)).last(HeartbeatResponse).hint == 123
-    follower.core.stand_last(FAR + 1)
+    follower.core.deprioritize(FAR + 1)
     assert follower.get(A, beat(2)).last(HeartbeatResponse).stands_last
     assert not follower.oversleep(FAR + 1.5).get(A, beat(2)).last(HeartbeatResponse).stands_last
 
@@ -190,7 +199,7 @@ def test_a_member_says_with_its_promise_how_fit_it_is():
 @pytest.mark.parametrize("hint", [-1, 256])
 def test_a_hint_has_its_bounds(hint):
     with pytest.raises(AssertionError):
-        Bench(B).core.fitness.set_hint(hint)
+        Bench(B).core.set_fitness(hint)
 
 
 # --- what a rank does: it delays the own candidacy, and nothing else ---
@@ -221,24 +230,24 @@ def test_members_that_know_no_rank_stand_at_different_times():
     stood = set()
     for me in (A, B, C):
         member = Bench(me)
-        member.core.fitness.rank = None
-        member.core.candidate_role.wait(0.0)
+        member.core._state.policy.fitness.rank = None
+        member.core._candidate_role.reset_timer(0.0)
         stood.add(round(member.stand().now, 6))
     assert len(stood) == 3
 
 
 def test_alone_nobody_is_waited_for():
     alone = Bench(A, log=log_of(1, membership=Membership(frozenset((A,)))))
-    alone.core.fitness.rank = None
-    alone.core.candidate_role.wait(0.0)
-    assert alone.at(0.1 + 1e-9).core.leader_role is not None
+    alone.core._state.policy.fitness.rank = None
+    alone.core._candidate_role.reset_timer(0.0)
+    assert alone.at(0.1 + 1e-9).core._leader_role is not None
 
 
 def test_the_fittest_voter_becomes_the_next_host():
     table = with_hints(cluster_of(A, B, C, D, E), {A: 10, B: 20, C: 30, D: 200, E: 40})
     old = table.with_host()
-    table.run(1.0).crash(old.core.me)
-    assert table.with_host().core.me == (D if old.core.me != D else E)
+    table.run(1.0).crash(old.core._state.me)
+    assert table.with_host().core._state.me == (D if old.core._state.me != D else E)
 
 
 def test_a_fitter_voter_with_an_older_log_is_not_elected():
@@ -246,14 +255,14 @@ def test_a_fitter_voter_with_an_older_log_is_not_elected():
     newer = log_of(1, 1, 1)
     table = cluster_of(A, B, C, logs={A: newer, B: newer})
     for name, rank in ((A, 2), (B, 1), (C, 0)):
-        table[name].core.fitness.rank = rank
-        table[name].core.candidate_role.wait(0.0)
-    assert table.with_host().core.me in (A, B)
+        table[name].core._state.policy.fitness.rank = rank
+        table[name].core._candidate_role.reset_timer(0.0)
+    assert table.with_host().core._state.me in (A, B)
 
 
 def with_hints(table: Cluster, given: dict[MemberId, int]) -> Cluster:
     for name, hint in given.items():
-        table[name].core.fitness.set_hint(hint)
+        table[name].core.set_fitness(hint)
     return table
 
 
@@ -268,7 +277,7 @@ def test_nobody_is_refused_for_its_rank(rank):
     A vote looks at promises, terms and logs; what the voter knows of ranks changes nothing.
     """
     voter = Bench(C).oversleep(FAR).get(A, Heartbeat(Term(1), 1, 0.075, LogIndex(0), rank))
-    voter.core.fitness.told = (Ranked(A, 255), Ranked(C, 250), Ranked(B, 1))
+    voter.core._state.policy.fitness.order = (Ranked(A, 255), Ranked(C, 250), Ranked(B, 1))
     voter.oversleep(FAR + 0.1)
     assert voter.get(B, pre_vote(2)).last(PreVoteResponse).granted
     assert voter.get(B, vote(2)).last(VoteResponse).granted
@@ -279,14 +288,14 @@ def test_the_last_of_all_ranks_is_elected_if_only_it_stands():
     table = with_hints(cluster_of(A, B, C), {A: 255, B: 200, C: 1})
     table.with_host()
     table.run(1.0)
-    table[C].core.stand_last(table.now + 60)
+    table[C].core.deprioritize(table.now + 60)
     host = table.host
-    host.core.step_down(table.now)
+    host.core._step_down(table.now)
     host.round()
     table.run(0.01)  # the last heartbeats arrive
     for name in (A, B):  # these are there, and vote; they only do not stand
-        table[name].core.candidate_role.back_off(table.now, at_least_s=60)
-    assert table.with_host(2.0).core.me == C
+        table[name].core._candidate_role.back_off(table.now, at_least_s=60)
+    assert table.with_host(2.0).core._state.me == C
 
 
 def test_a_joiner_of_high_rank_that_cannot_stand_yet_stops_nobody():
@@ -297,9 +306,9 @@ def test_a_joiner_of_high_rank_that_cannot_stand_yet_stops_nobody():
     with_hints(table, {A: 10, B: 10, C: 10, D: 255})
     old = table.with_host()
     table.run(1.0)
-    assert old.core.leader_role.voter_care.ranking.rank(D) is None
-    table.crash(old.core.me)
-    assert table.with_host(1.0).core.me in VOTERS - {old.core.me}
+    assert old.core._leader_role.policy.ranking.rank(D) is None
+    table.crash(old.core._state.me)
+    assert table.with_host(1.0).core._state.me in VOTERS - {old.core._state.me}
 
 
 def test_the_least_fit_member_leads_when_it_alone_holds_the_log_or_is_left():
@@ -307,15 +316,15 @@ def test_the_least_fit_member_leads_when_it_alone_holds_the_log_or_is_left():
     the cluster has shrunk to it (NuRaft#436)."""
     newest = log_of(1, 1, 1, 1)
     table = with_hints(cluster_of(A, B, C, logs={C: newest}), {A: 255, B: 255, C: 1})
-    table[C].core.stand_last(60.0)
+    table[C].core.deprioritize(60.0)
     table.crash(A)
-    assert table.with_host().core.me == C, "B lacks what may be committed"
+    assert table.with_host().core._state.me == C, "B lacks what may be committed"
     assert table[C].core.change_membership((C,), (A, B), b"", table.now)
     table[C].round()
     table.until(lambda: table[C].core.log.membership.voters == {C})
     table.crash(C)
-    table.restart(C).core.stand_last(table.now + 60)
-    assert table.with_host().core.me == C, "nobody else is left to vote"
+    table.restart(C).core.deprioritize(table.now + 60)
+    assert table.with_host().core._state.me == C, "nobody else is left to vote"
 
 
 # --- making way for a fitter host ---
@@ -328,8 +337,8 @@ def hosts_over(table: Cluster, seconds: float) -> list[MemberId]:
     hosts: list[MemberId] = []
     for _ in range(int(seconds / 0.05)):
         table.run(0.05)
-        if table.host is not None and table.host.core.me not in hosts[-1:]:
-            hosts.append(table.host.core.me)
+        if table.host is not None and table.host.core._state.me not in hosts[-1:]:
+            hosts.append(table.host.core._state.me)
     return hosts
 
 
@@ -368,20 +377,20 @@ def test_hosts_that_become_less_fit_by_hosting_take_turns_slowly():
         if table.host is not None and table.host is not host:
             host, changes = table.host, changes + 1
         with_hints(table, {A: 200, B: 200})
-        host.core.fitness.set_hint(100)
+        host.core.set_fitness(100)
     assert 2 <= changes <= 30 / WILLING.fitter_rest_s
 
 
 def test_the_one_to_hand_over_to_is_the_fittest_that_lacks_little():
     leader = hints(Bench(A, log=log_of(1, membership=THREE)).lead(), b=200, c=100)
     leader.core.hand_over(None, leader.now)
-    assert leader.core.leader_role.pending_hand_over.target == B
+    assert leader.core._leader_role.transfer.target == B
     late = hints(Bench(A).lead(), b=200, c=100)
     for _ in range(100):
         late.propose()
     late.answer_appends(C)
     late.core.hand_over(None, late.now)
-    assert late.core.leader_role.pending_hand_over.target == C
+    assert late.core._leader_role.transfer.target == C
 
 
 def test_a_member_whose_server_function_failed_is_the_last_to_hand_over_to():
@@ -390,7 +399,7 @@ def test_a_member_whose_server_function_failed_is_the_last_to_hand_over_to():
     leader.get(C, HeartbeatResponse(leader.core.term, 1, 0.075, leader.core.log.last_index, False, 1))
     leader.answer_appends(B, C)
     leader.core.hand_over(None, leader.now)
-    assert leader.core.leader_role.pending_hand_over.target == C
+    assert leader.core._leader_role.transfer.target == C
 
 
 def test_who_stands_asks_everybody_whatever_its_rank():

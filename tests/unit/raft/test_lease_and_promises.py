@@ -126,7 +126,7 @@ def test_the_lease_counts_from_the_sending_and_not_from_the_answer():
     leader = Bench(A).win()
     sent_at = leader.now
     leader.oversleep(sent_at + 0.02).answer_heartbeats(B)
-    until = leader.core.leader_role.lease.until(leader.core.log.membership)
+    until = leader.core._leader_role.lease.until(leader.core.log.membership)
     assert until == pytest.approx(sent_at + LEASE_FRACTION * 0.075, abs=1e-3)
 
 
@@ -136,21 +136,21 @@ def test_an_old_answer_renews_nothing():
     membership = Membership(frozenset((A, B, C)))
     first = lease.begin_round(0.0)
     second = lease.begin_round(5.0)
-    lease.answered(B, second, 0.1)
+    lease.record_promise(B, second, 0.1)
     until = lease.until(membership)
     lease.begin_round(5.05)
-    lease.answered(B, first, 0.1)
-    lease.answered(B, first, 0.1)
+    lease.record_promise(B, first, 0.1)
+    lease.record_promise(B, first, 0.1)
     assert lease.until(membership) == until
     for n in range(300):
         lease.begin_round(6.0 + n)
-    assert lease.answered(C, first, 0.1) is None, "too old to be remembered counts for nothing"
+    assert lease.record_promise(C, first, 0.1) is None, "too old to be remembered counts for nothing"
 
 
 def test_nobody_promises_more_than_was_asked():
     """Milliseconds taken for seconds would make two hosts."""
     lease = Lease(A, TIMING, first_due=1.0)
-    lease.answered(B, lease.begin_round(0.0, 0.1), 100.0)
+    lease.record_promise(B, lease.begin_round(0.0, 0.1), 100.0)
     assert lease.until(Membership(frozenset((A, B, C)))) == pytest.approx(0.1 * LEASE_FRACTION)
 
 
@@ -171,8 +171,8 @@ def test_in_a_joint_membership_the_lease_is_the_minimum_over_both_halves():
     lease = Lease(A, TIMING, first_due=1.0)
     joint = Membership(frozenset((A, B, C)), outgoing=frozenset((A, E)))
     round_ = lease.begin_round(0.0)
-    lease.answered(B, round_, 1.0)
-    lease.answered(E, round_, 0.1)
+    lease.record_promise(B, round_, 1.0)
+    lease.record_promise(E, round_, 0.1)
     assert lease.until(joint) == pytest.approx(0.081)
     assert lease.until(Membership(joint.voters)) == pytest.approx(0.81)
 
@@ -186,9 +186,9 @@ def test_a_leader_without_a_lease_a_promise_after_its_election_steps_down():
     leader = Bench(A).win()
     began = leader.now
     leader.at(began + 0.074)
-    assert leader.core.leader_role is not None
+    assert leader.core._leader_role is not None
     leader.at(began + 0.0751)
-    assert leader.core.leader_role is None and not leader.hosted
+    assert leader.core._leader_role is None and not leader.hosted
 
 
 def test_the_host_is_stopped_a_margin_before_its_lease_ends():
@@ -209,7 +209,7 @@ def test_a_leader_that_lost_its_lease_is_not_given_it_back_by_a_late_answer():
     term = leader.core.term
     leader.get(B, HeartbeatResponse(term, beats[-1].round, 1.0, leader.core.log.last_index))
     assert leader.stops == [StopReason.LEASE_LOST] and leader.hosted == [term]
-    assert leader.core.tenure is None and leader.core.lease_until == float("-inf")
+    assert leader.core.host_term is None and leader.core.lease_until == float("-inf")
 
 
 @pytest.mark.parametrize("pause_s", [0.075, 1.0, 30.0, 2**31 / 1000, 25 * 86_400.0])
@@ -227,7 +227,7 @@ def test_the_first_thing_after_waking_is_that_the_host_stops(pause_s, first):
         case "propose":
             assert host.core.propose(b"x", host.now) is None
         case "stored":
-            host.core.stored(99, host.now)
+            host.core.on_stored(99, host.now)
     effects = host.core.take_effects(host.now)
     assert effects.stop_host is StopReason.LEASE_LOST
     assert not any(isinstance(message, Heartbeat) for _, message in effects.messages_now)
@@ -301,7 +301,7 @@ def test_a_deposed_host_helps_nobody_until_its_server_function_has_unwound():
     assert host.stops == [StopReason.HIGHER_TERM] and host.core.term == 3
     host.get(B, vote(3, (2, 2)))
     assert not host.last(VoteResponse).granted, "B would host beside it"
-    host.core.host_stopped(host.now)
+    host.core.on_host_stopped(host.now)
     host.get(B, vote(3, (2, 2)))
     assert host.last(VoteResponse).granted
 
@@ -322,11 +322,11 @@ def test_who_was_deposed_does_not_stand_while_its_server_function_unwinds():
     host = Bench(A).lead()
     host.host_is_slow = True
     host.get(B, HeartbeatResponse(Term(9), 1, 0.0, 1))
-    assert host.core.leader_role is None and not host.core.host_is_stopped
-    lease_ends = host.core.promise.unwinding_until
+    assert host.core._leader_role is None and not host.core._state.host_is_stopped
+    lease_ends = host.core._state.promise.unwinding_until
     assert lease_ends > host.now
     host.sent.clear()
-    host.core.candidate_role._due = host.now - 1.0  # whatever it was waiting for is over
+    host.core._candidate_role._due = host.now - 1.0  # whatever it was waiting for is over
     assert not host.at(lease_ends - 0.001).take(PreVoteRequest)
     assert host.at(lease_ends + 1.0).take(PreVoteRequest)
 
@@ -349,5 +349,5 @@ def test_a_ceiling_of_zero_can_be_raised():
     promise = Promise(0.0, Term(1), restarted_at=0.0)
     assert promise.raise_ceiling(0.075, 1.5)
     assert promise.grant(Term(1), 0.075, 0.0) == 0.0, "nothing is promised before the ceiling is durable"
-    promise.ceiling_is_durable()
+    promise.on_ceiling_stored()
     assert promise.grant(Term(1), 0.075, 0.0) == 0.075

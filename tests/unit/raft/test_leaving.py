@@ -37,12 +37,12 @@ def plays_on(simulation: CoreSimulation) -> None:
 def close(simulation: CoreSimulation, member: SimulatedMember) -> None:
     """As a member closes: hand over, give up the vote, tell the leader, go."""
     core = member.core
-    core.is_leaving = True
+    core.set_leaving(True)
 
     def may_go() -> bool:
-        if core.leader_role is None:
-            return not core.candidate_role.is_needed(member.clock())
-        if not core.leader_role.succession.has_somebody(member.clock()):
+        if core._leader_role is None:
+            return not core._candidate_role.is_vote_needed(member.clock())
+        if not core._leader_role.policy.has_successor(member.clock()):
             return True
         core.hand_over(None, member.clock())
         member.round()
@@ -75,7 +75,7 @@ def test_players_who_leave_at_the_same_time_leave_a_game_that_goes_on(seed):
     simulation = game(7, seed)
     leavers = up(simulation)[: 2 + seed % 3]
     for member in leavers:
-        member.core.is_leaving = True
+        member.core.set_leaving(True)
     for member in leavers:
         close(simulation, member)
     plays_on(simulation)
@@ -172,10 +172,10 @@ TWO = Membership(frozenset((A, B)))
 
 def closing(commit: int) -> Bench:
     """B of two closes; its log holds the membership without it, committed up to here."""
-    joint = TWO.entering((A,), (B,))
+    joint = TWO.enter_joint((A,), (B,))
     log = [*log_of(1, membership=TWO)]
     member = Bench(B, log=log).oversleep(FAR).get(A, beat(2))
-    member.core.is_leaving = True
+    member.core.set_leaving(True)
     entries = (entry(2, 2, membership=joint), entry(3, 2, membership=ONLY_A))
     return member.get(A, AppendEntries(Term(2), LogIndex(1), Term(1), entries, LogIndex(commit)))
 
@@ -183,21 +183,21 @@ def closing(commit: int) -> Bench:
 def test_who_closes_waits_until_the_membership_without_it_is_committed():
     """Else the leader may crash before that is on its disk, and come back needing the one that is gone."""
     member = closing(commit=2)
-    assert member.core.candidate_role.is_needed(member.now)
-    assert not member.get(A, CommitNotice(Term(2), LogIndex(3))).core.candidate_role.is_needed(member.now)
+    assert member.core._candidate_role.is_vote_needed(member.now)
+    assert not member.get(A, CommitNotice(Term(2), LogIndex(3))).core._candidate_role.is_vote_needed(member.now)
 
 
 def test_who_leads_is_not_waited_for_it_hands_over():
-    assert not Bench(A).lead().core.candidate_role.is_needed(0.0)
+    assert not Bench(A).lead().core._candidate_role.is_vote_needed(0.0)
 
 
 def test_who_has_no_log_has_no_vote():
-    assert not Bench(D, log=[]).core.candidate_role.is_needed(0.0)
+    assert not Bench(D, log=[]).core._candidate_role.is_vote_needed(0.0)
 
 
 def test_who_closes_waits_for_no_leader_that_is_gone():
     member = closing(commit=2)
-    assert not member.oversleep(FAR + TIMING.promise_max_s + 0.1).core.candidate_role.is_needed(member.now)
+    assert not member.oversleep(FAR + TIMING.promise_max_s + 0.1).core._candidate_role.is_vote_needed(member.now)
 
 
 @pytest.mark.parametrize("seed", by_tier(3, range(20)))
@@ -206,7 +206,7 @@ def test_of_two_one_closes_and_the_other_crashes_meanwhile_and_plays_on_when_it_
     simulation = game(2, seed)
     host = simulation.host()
     other = next(member for member in up(simulation) if member is not host)
-    other.core.is_leaving = True
+    other.core.set_leaving(True)
     simulation.run_until(lambda: host.core.log.membership.is_joint, 2.0)
     host.stall_disk(0.05)
     simulation.run(0.002 * seed)
@@ -224,7 +224,7 @@ def test_of_two_one_closes_and_the_other_crashes_meanwhile_and_plays_on_when_it_
 def test_who_is_to_lose_its_vote_may_stand_until_that_is_committed():
     """Raft dissertation, 4.2.2 and figure 4.6: it may be the only one with the entry that says so."""
     member = closing(commit=2)
-    member.core.is_leaving = False
+    member.core.set_leaving(False)
     member.sent.clear()
     assert member.at(FAR + 1).take(PreVoteRequest, A)
     member.get(A, CommitNotice(Term(2), LogIndex(3)))
@@ -237,16 +237,16 @@ def test_a_voter_that_became_one_of_one_and_crashed_is_elected_by_those_who_know
 
     a and b have the longer log and no vote, c has a vote and the shorter log: nobody was left to elect.
     """
-    joint = THREE.entering((C,), (A, B))
+    joint = THREE.enter_joint((C,), (A, B))
     alone = Membership(frozenset((C,)), learners=frozenset((A, B)))
     knows = Bench(A, log=[*log_of(1), entry(2, 1, membership=joint), entry(3, 1, membership=alone)])
-    knows.core.commit(LogIndex(2))
+    knows.core._state.commit(LogIndex(2))
     knows.win((C,))
-    assert knows.core.leader_role is not None and not knows.hosted, "it leads, and does not host"
+    assert knows.core._leader_role is not None and not knows.hosted, "it leads, and does not host"
     knows.answer_heartbeats(B, C).answer_appends(B, C)
     assert not knows.hosted
     knows.keep_lease(0.3, B, C)
-    assert knows.core.leader_role is None or knows.core.leader_role.pending_hand_over.target == C
+    assert knows.core._leader_role is None or knows.core._leader_role.transfer.target == C
 
 
 def test_who_lost_its_vote_in_an_entry_that_its_heir_lost_stands_after_a_restart_too():
@@ -254,20 +254,20 @@ def test_who_lost_its_vote_in_an_entry_that_its_heir_lost_stands_after_a_restart
 
     b needs a's vote by its shorter log, a has no vote by its longer one. What is committed nobody knows any more.
     """
-    joint, alone = TWO.entering((B,), (A,)), Membership(frozenset((B,)), learners=frozenset((A,)))
+    joint, alone = TWO.enter_joint((B,), (A,)), Membership(frozenset((B,)), learners=frozenset((A,)))
     log = [*log_of(1, membership=TWO), entry(2, 1, membership=joint), entry(3, 1, membership=alone)]
     knows = Bench(A, log=log, ceiling=0.8)
     assert knows.core.commit_index == 0
     knows.win((B,))
-    assert knows.core.leader_role is not None
+    assert knows.core._leader_role is not None
     knows.answer_heartbeats(B).answer_appends(B)
     assert knows.core.commit_index >= 3
     knows.keep_lease(0.3, B)
-    assert knows.core.leader_role is None or knows.core.leader_role.pending_hand_over.target == B
+    assert knows.core._leader_role is None or knows.core._leader_role.transfer.target == B
 
 
 def test_who_lost_its_vote_long_ago_does_not_stand_after_a_restart():
-    joint, alone = TWO.entering((B,), (A,)), Membership(frozenset((B,)), learners=frozenset((A,)))
+    joint, alone = TWO.enter_joint((B,), (A,)), Membership(frozenset((B,)), learners=frozenset((A,)))
     later = alone.with_learners((A, C))
     log = [*log_of(1, membership=TWO), entry(2, 1, membership=joint)]
     log += [entry(3, 1, membership=alone), entry(4, 1, membership=later)]
@@ -277,7 +277,7 @@ def test_who_lost_its_vote_long_ago_does_not_stand_after_a_restart():
 def test_a_leader_without_a_vote_hands_over():
     leader = Bench(A).lead()
     learner = Membership(frozenset((B, C)), learners=frozenset((A,)))
-    leader.core.leader_role._append(b"", THREE.entering((B, C), (A,)))
+    leader.core._leader_role._append(b"", THREE.enter_joint((B, C), (A,)))
     leader.round().answer_appends(B, C).answer_appends(B, C)
     leader.keep_lease(0.3, B, C)
     assert leader.core.log.membership == learner and leader.stops
@@ -291,8 +291,8 @@ def test_a_learner_that_needed_only_a_snapshot_is_promoted():
     membership = Membership(frozenset((A, B)), learners=frozenset((D,)))
     leader = Bench(A, log=log_of(1, membership=membership)).lead((B,))
     last = leader.core.log.last_index
-    progress = leader.core.leader_role.replication.progress[D]
-    progress.needs_snapshot(last, leader.core.term, leader.now)
+    progress = leader.core._leader_role.replication.progress[D]
+    progress.begin_snapshot(last, leader.core.term, leader.now)
     leader.get(D, HeartbeatResponse(leader.core.term, 1, 0.075, last))
     leader.get(D, AppendResponse(leader.core.term, True, last))
     leader.keep_lease(1.0, B, D)

@@ -6,9 +6,9 @@ from harness import A, B, Bench, C, D, entry, log_of, vote
 
 from failover.ids import LogIndex, Term
 from failover.raft.effects import StopReason
-from failover.raft.member_state import Role
 from failover.raft.membership import Membership
 from failover.raft.messages import AppendEntries, AppendResponse, HandOver, Heartbeat, HeartbeatResponse, Release
+from failover.raft.status import Role
 from tests.core_simulation.simulation import CoreSimulation
 
 WITNESSED = Membership(frozenset((A, B, C)), witnesses=frozenset((C,)))
@@ -29,7 +29,7 @@ def test_a_witness_brings_the_other_player_up_to_date_and_hands_over():
     assert not witness.take(HandOver), "its own no-op is not committed"
     assert witness.answer_appends(B).take(HandOver, B) == [HandOver(Term(2), Release(C, Term(2)))]
     witness.get(B, vote(3, (9, 9), Release(C, Term(2))))
-    assert witness.core.role is Role.FOLLOWER and witness.core.voted_for == B
+    assert witness.core.role is Role.FOLLOWER and witness.core._state.voted_for == B
 
 
 def test_a_witness_hands_over_to_whoever_is_there_first():
@@ -54,9 +54,9 @@ def test_a_witness_tries_another_player_when_the_first_goes_silent():
     witness.get(A, AppendResponse(Term(2), True, witness.core.log.last_index))
     assert witness.take(HandOver, A)
     witness.at(witness.now + 0.16)
-    assert witness.core.leader_role is None, "released, so it cannot lead on"
+    assert witness.core._leader_role is None, "released, so it cannot lead on"
     witness.win((A, B)).answer_heartbeats(A, B).answer_appends(A, B)
-    assert witness.take(HandOver, A) == [] and witness.core.leader_role.pending_hand_over.target == B
+    assert witness.take(HandOver, A) == [] and witness.core._leader_role.transfer.target == B
 
 
 def test_a_witness_promotes_a_warm_player_where_no_player_votes_any_more():
@@ -66,7 +66,7 @@ def test_a_witness_promotes_a_warm_player_where_no_player_votes_any_more():
     for _ in range(3):
         witness.keep_lease(0.05, B, D).answer_appends(B, D)
     assert D in witness.core.log.membership.voters
-    assert witness.core.leader_role.pending_hand_over.target == D
+    assert witness.core._leader_role.transfer.target == D
 
 
 # --- a leader without a vote ---
@@ -77,9 +77,9 @@ def test_a_leader_whose_vote_goes_with_the_change_it_completes_makes_way():
     joint = Membership(frozenset((B, C, D)), outgoing=frozenset((A, B, C)), learners_next=frozenset((A,)))
     leader = Bench(A, log=[*log_of(1), entry(2, 1, membership=joint)]).win((B, C, D))
     leader.answer_heartbeats(B, C, D).answer_appends(B, C, D)
-    assert leader.core.log.membership == joint.leaving()
+    assert leader.core.log.membership == joint.leave_joint()
     leader.answer_appends(B, C, D)
-    assert leader.core.leader_role.pending_hand_over.stopped and leader.take(HandOver)
+    assert leader.core._leader_role.transfer.stopped and leader.take(HandOver)
 
 
 # --- a server function that never ends ---
@@ -105,7 +105,7 @@ def test_a_leader_whose_server_function_never_ends_hands_over_so_that_there_is_a
 
 def test_a_leader_whose_server_function_ends_in_time_hosts():
     leader = stuck_leader()
-    leader.keep_lease(0.9, B, C).core.host_stopped(leader.now)
+    leader.keep_lease(0.9, B, C).core.on_host_stopped(leader.now)
     leader.round().keep_lease(1.0, B, C)
     assert leader.hosted == [2, leader.core.term] and not leader.take(HandOver)
 
@@ -116,7 +116,7 @@ def test_a_leader_whose_server_function_never_ends_stays_when_nobody_else_could_
     alone.at(alone.core.lease_until).win((C,)).answer_heartbeats(C).answer_appends(C)
     alone.keep_lease(3.0, C)
     assert alone.core.role is Role.LEADER and not alone.take(HandOver)
-    alone.core.host_stopped(alone.now)
+    alone.core.on_host_stopped(alone.now)
     assert alone.round().hosted == [2, alone.core.term]
 
 
@@ -134,7 +134,7 @@ def test_who_still_unwinds_stands_last():
 def answer_without_entries(leader: Bench, seconds: float, *, reaches: int) -> Bench:
     """B and C renew the lease, and say that their logs reach so far."""
     until = leader.now + seconds
-    while leader.now < until and leader.core.leader_role is not None:
+    while leader.now < until and leader.core._leader_role is not None:
         leader.at(leader.now + 0.02)
         beats = [m for _, m in leader.sent if isinstance(m, Heartbeat)]
         leader.sent.clear()
@@ -151,7 +151,7 @@ def test_a_leader_whose_entries_never_arrive_makes_way():
     answer_without_entries(leader, 4.5, reaches=2)
     assert leader.core.role is Role.LEADER, "a slow link may take so long"
     answer_without_entries(leader, 1.0, reaches=2)
-    assert leader.core.leader_role is None and leader.stops == [StopReason.LEASE_LOST]
+    assert leader.core._leader_role is None and leader.stops == [StopReason.LEASE_LOST]
 
 
 def test_a_leader_whose_followers_wait_for_their_disks_stays():
@@ -164,7 +164,7 @@ def test_a_leader_whose_followers_wait_for_their_disks_stays():
 def test_a_leader_whose_follower_takes_a_snapshot_stays():
     leader = Bench(A).lead()
     leader.propose()
-    leader.core.leader_role.replication.progress[B].needs_snapshot(LogIndex(2), Term(2), leader.now)
+    leader.core._leader_role.replication.progress[B].begin_snapshot(LogIndex(2), Term(2), leader.now)
     answer_without_entries(leader, 30.0, reaches=0)
     assert leader.core.role is Role.LEADER
 

@@ -30,7 +30,7 @@ def simple(draw) -> Membership:
 def joint(draw) -> Membership:
     voters, before = draw(voter_groups), draw(simple())
     assume(voters - before.witnesses)
-    return before.entering(voters, draw(groups) - voters)
+    return before.enter_joint(voters, draw(groups) - voters)
 
 
 memberships = simple() | joint()
@@ -75,7 +75,7 @@ def test_any_two_quorums_of_one_membership_share_a_voter(membership):
 @given(joint())
 def test_quorums_before_and_after_a_change_meet_those_of_the_joint_membership(membership):
     """Raft, 6: at no moment can the old and the new voters decide apart from each other."""
-    before, after = Membership(membership.outgoing), membership.leaving()
+    before, after = Membership(membership.outgoing), membership.leave_joint()
     for together in quorums_of(membership):
         assert all(together & chosen & membership.outgoing for chosen in quorums_of(before))
         assert all(together & chosen & membership.voters for chosen in quorums_of(after))
@@ -101,20 +101,20 @@ def test_agreed_is_the_largest_value_that_a_quorum_has_reached(membership, numbe
     def reached_by_quorum(value: int) -> bool:
         return membership.has_quorum([member for member in PEOPLE if values[member] >= value])
 
-    assert membership.agreed(values.__getitem__) == max(filter(reached_by_quorum, range(10)))
+    assert membership.quorum_value(values.__getitem__) == max(filter(reached_by_quorum, range(10)))
 
 
 @given(simple(), voter_groups, groups)
 def test_entering_keeps_everybody_until_leaving_and_ends_exactly_as_asked(before, voters, learners):
     learners = learners - voters
     assume(voters - before.witnesses)
-    during = before.entering(voters, learners)
+    during = before.enter_joint(voters, learners)
     assert during.is_joint
     assert (during.voters, during.outgoing) == (voters, before.voters)
     assert during.members == before.voters | voters | learners
     assert during.all_voters == before.voters | voters
     assert not during.learners & during.all_voters, "who still votes is no learner yet"
-    after = during.leaving()
+    after = during.leave_joint()
     assert not after.is_joint
     assert (after.voters, after.learners) == (voters, learners)
     assert after.learners_next == after.outgoing == frozenset()
@@ -123,7 +123,7 @@ def test_entering_keeps_everybody_until_leaving_and_ends_exactly_as_asked(before
 @given(joint(), voter_groups, groups, people)
 def test_a_second_change_waits_for_the_end_of_the_first(membership, voters, learners, member):
     with pytest.raises(AssertionError):
-        membership.entering(voters, learners - voters)
+        membership.enter_joint(voters, learners - voters)
     with pytest.raises(AssertionError):
         membership.with_learners({member})
 
@@ -143,8 +143,8 @@ def test_learners_come_and_go_without_touching_the_quorums(membership, member):
 def test_a_member_is_a_witness_from_its_first_membership_to_its_last(before, voters, learners, new_witnesses):
     learners = learners - voters
     assume(voters - before.witnesses - (new_witnesses - before.members))
-    during = before.entering(voters, learners, new_witnesses)
-    after = during.leaving()
+    during = before.enter_joint(voters, learners, new_witnesses)
+    after = during.leave_joint()
     expected = before.witnesses | (new_witnesses - before.members)
     for membership in (during, after):
         assert membership.witnesses == expected & membership.members
@@ -160,9 +160,9 @@ def test_there_is_always_a_voter_that_may_host(membership):
 
 @given(simple())
 def test_a_membership_that_is_not_joint_has_nothing_to_leave(membership):
-    assert membership.halves() == (membership.voters,)
+    assert membership.voter_sets() == (membership.voters,)
     with pytest.raises(AssertionError):
-        membership.leaving()
+        membership.leave_joint()
 
 
 A, B = frozenset(PEOPLE[:1]), frozenset(PEOPLE[1:2])

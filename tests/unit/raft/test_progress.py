@@ -24,7 +24,7 @@ def message(after: int, number: int = 1) -> AppendEntries:
 
 def replicating(at: int = 0) -> Progress:
     progress = Progress(TIMING, LogIndex(at))
-    progress.matched(LogIndex(at), 0.0)
+    progress.record_match(LogIndex(at), 0.0)
     assert progress.sending is Sending.REPLICATE
     return progress
 
@@ -32,7 +32,7 @@ def replicating(at: int = 0) -> Progress:
 def test_a_probe_sends_one_message_and_waits():
     progress = Progress(TIMING, LogIndex(5))
     assert progress.may_send()
-    progress.sent(message(5, 0), 0.0)
+    progress.record_sent(message(5, 0), 0.0)
     assert not progress.may_send()
 
 
@@ -40,15 +40,15 @@ def test_the_window_counts_messages():
     progress = replicating()
     for n in range(4):
         assert progress.may_send()
-        progress.sent(message(n), 0.0)
+        progress.record_sent(message(n), 0.0)
     assert not progress.may_send()
-    progress.matched(LogIndex(1), 0.1)
+    progress.record_match(LogIndex(1), 0.1)
     assert progress.may_send()
 
 
 def test_the_window_counts_bytes():
     progress = replicating()
-    progress.sent(message(0, 20), 0.0)
+    progress.record_sent(message(0, 20), 0.0)
     assert not progress.may_send()
 
 
@@ -60,22 +60,22 @@ def test_windows_never_leak_and_indexes_never_fall(steps):
         now += 0.01
         match what:
             case "send" if progress.may_send():
-                progress.sent(message(progress.next_index - 1), now)
+                progress.record_sent(message(progress.next_index - 1), now)
             case "match" if number < progress.next_index:
-                progress.matched(LogIndex(number), now)
+                progress.record_match(LogIndex(number), now)
             case "refuse":
-                progress.refused(LogIndex(number), LogIndex(number // 2 + 1))
+                progress.record_rejection(LogIndex(number), LogIndex(number // 2 + 1))
             case "late":
-                progress.took_too_long(LogIndex(0))
+                progress.on_timeout(LogIndex(0))
             case "snapshot":
-                progress.needs_snapshot(LogIndex(3), Term(1), now)
-                progress.snapshot_failed(LogIndex(10))
+                progress.begin_snapshot(LogIndex(3), Term(1), now)
+                progress.end_snapshot(LogIndex(10))
         assert match <= progress.match_index < progress.next_index
         match = progress.match_index
-    progress.took_too_long(LogIndex(0))
-    progress.matched(LogIndex(progress.next_index - 1), now)
+    progress.on_timeout(LogIndex(0))
+    progress.record_match(LogIndex(progress.next_index - 1), now)
     assert progress.may_send(), "all was answered: the window is empty"
-    assert progress.repeat_at == float("inf")
+    assert progress.retransmit_at == float("inf")
 
 
 @pytest.mark.parametrize("sign_of_life", ["an append is answered", "a heartbeat is answered"])
@@ -83,41 +83,41 @@ def test_the_first_sign_of_life_ends_the_patience_with_a_silent_follower(sign_of
     """Symptom: the state of the back-off was cleared in one of two places (databendlabs/openraft#1723)."""
     progress = replicating()
     for n in range(10):
-        progress.sent(message(0), float(n))
-        progress.took_too_long(LogIndex(0))
-    progress.sent(message(0, 0), 10.0)
-    assert progress.repeat_at - 10.0 > 0.5
+        progress.record_sent(message(0), float(n))
+        progress.on_timeout(LogIndex(0))
+    progress.record_sent(message(0, 0), 10.0)
+    assert progress.retransmit_at - 10.0 > 0.5
     if sign_of_life == "an append is answered":
         for n in range(1, 60):  # the first one is measured as slow, and it takes a while to be forgotten
-            progress.matched(LogIndex(n), 10.1 + 0.01 * n)
-            progress.sent(message(n), 10.1 + 0.01 * n)
-        assert progress.repeat_at - (10.1 + 0.01 * 59) < 0.1
+            progress.record_match(LogIndex(n), 10.1 + 0.01 * n)
+            progress.record_sent(message(n), 10.1 + 0.01 * n)
+        assert progress.retransmit_at - (10.1 + 0.01 * 59) < 0.1
     else:
-        progress.is_alive_again(10.1)
-        assert progress.repeat_at - 10.1 < 0.1
+        progress.record_contact(10.1)
+        assert progress.retransmit_at - 10.1 < 0.1
 
 
 def test_a_spell_of_errors_does_not_slow_down_what_comes_after_it():
     """Symptom: 200 ms more for every message, for ever (databendlabs/openraft#1723)."""
     progress = replicating()
     for n in range(8):
-        progress.sent(message(0), float(n))
-        progress.took_too_long(LogIndex(0))
-    progress.is_alive_again(9.0)
-    progress.matched(LogIndex(1), 9.0)
-    progress.sent(message(1), 10.0)
-    slow = progress.repeat_at - 10.0
+        progress.record_sent(message(0), float(n))
+        progress.on_timeout(LogIndex(0))
+    progress.record_contact(9.0)
+    progress.record_match(LogIndex(1), 9.0)
+    progress.record_sent(message(1), 10.0)
+    slow = progress.retransmit_at - 10.0
     for n in range(2, 60):
-        progress.matched(LogIndex(n), 10.0 + n * 0.01 + 0.002)
-        progress.sent(message(n), 10.0 + n * 0.01 + 0.01)
-    assert progress.repeat_at - 10.6 < min(slow, 0.5)
+        progress.record_match(LogIndex(n), 10.0 + n * 0.01 + 0.002)
+        progress.record_sent(message(n), 10.0 + n * 0.01 + 0.01)
+    assert progress.retransmit_at - 10.6 < min(slow, 0.5)
 
 
 def test_caught_up_means_close_and_in_the_flow():
     progress = replicating(100)
     assert progress.is_caught_up(LogIndex(100 + CAUGHT_UP_ENTRIES - 1))
     assert not progress.is_caught_up(LogIndex(100 + CAUGHT_UP_ENTRIES))
-    progress.took_too_long(LogIndex(0))
+    progress.on_timeout(LogIndex(0))
     assert not progress.is_caught_up(LogIndex(100))
 
 

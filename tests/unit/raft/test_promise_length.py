@@ -12,7 +12,7 @@ from failover.errors import BadSettings
 from failover.ids import Term
 from failover.raft.membership import Membership
 from failover.raft.messages import Heartbeat, HeartbeatResponse, PreVoteResponse, VoteResponse
-from failover.raft.promise_length import BACKOFF_HALF_LIFE_S, PromiseLength
+from failover.raft.policy.promise_length import BACKOFF_HALF_LIFE_S, PromiseLength
 from failover.raft.timing import LEASE_FRACTION, Timing
 
 DEFAULT = Timing()
@@ -70,7 +70,7 @@ def test_an_outage_that_no_promise_could_outlast_does_not_lengthen_promises():
     cluster.run(1.0).isolate(host.me)
     cluster.run(5.0).cut.clear()
     cluster.until(lambda: host.core.leader is not None)
-    assert host.core.promise_length.seconds(0.0, cluster.now) == DEFAULT.promise_s
+    assert host.core._state.policy.promise_length.seconds(0.0, cluster.now) == DEFAULT.promise_s
 
 
 def test_stalls_longer_than_the_lease_stop_moving_the_host():
@@ -89,9 +89,9 @@ def test_a_hand_over_does_not_lengthen_promises():
     leader = Bench(A).lead()
     leader.core.hand_over(B, leader.now)
     leader.round().at(leader.now + 1.0)
-    assert leader.core.leader_role is None
+    assert leader.core._leader_role is None
     leader.get(B, beat(3))
-    assert leader.core.promise_length.seconds(0.0, leader.now) == TIMING.promise_s
+    assert leader.core._state.policy.promise_length.seconds(0.0, leader.now) == TIMING.promise_s
 
 
 def test_a_lease_does_not_begin_with_a_promise_that_ends_before_the_next_heartbeat():

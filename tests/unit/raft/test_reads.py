@@ -46,7 +46,7 @@ def test_a_read_does_not_wait_for_the_next_regular_heartbeat():
 def test_an_answer_to_an_older_heartbeat_confirms_nothing():
     """Symptom: old delayed heartbeat answers confirmed a retried read (etcd-io/etcd#20418, etcd-io/raft#397)."""
     leader = host()
-    older = leader.core.leader_role.lease.round
+    older = leader.core._leader_role.lease.round
     ask(leader)
     for follower in (B, C):
         leader.get(follower, HeartbeatResponse(Term(2), older, 0.075, LogIndex(2)))
@@ -70,7 +70,7 @@ def test_questions_that_come_during_a_round_share_the_next_one():
     leader.take(Heartbeat)
     later = [ask(leader) for _ in range(50)]
     assert not leader.take(Heartbeat), "a round is under way"
-    round_ = leader.core.leader_role.lease.round
+    round_ = leader.core._leader_role.lease.round
     leader.get(B, HeartbeatResponse(Term(2), round_, 0.075, LogIndex(2)))
     assert [number for number, _ in answers(leader)] == [first]
     assert len(leader.sent) == 2, "one heartbeat to each of two followers, for fifty questions"
@@ -168,7 +168,7 @@ def test_a_release_refuses_all_that_wait_and_all_that_come():
 def test_an_answer_of_an_earlier_leadership_confirms_nothing_in_a_later_one():
     leader = host()
     leader.keep_lease(0.5, B, C)
-    late = HeartbeatResponse(Term(2), leader.core.leader_role.lease.round, 0.075, LogIndex(2))
+    late = HeartbeatResponse(Term(2), leader.core._leader_role.lease.round, 0.075, LogIndex(2))
     leader.at(leader.now + 0.2).win().answer_heartbeats(B, C).answer_appends(B, C)
     leader.sent.clear()
     assert ask(leader) is not None

@@ -59,7 +59,7 @@ def test_a_notice_that_reaches_only_one_member_is_forwarded():
     cluster.crash(A)
     notify(cluster[E])
     assert time_to_host(cluster) < 0.01
-    assert all(cluster[name].core.crashed_term == 2 for name in (B, C, D, E))
+    assert all(cluster[name].core._state.crashed_term == 2 for name in (B, C, D, E))
 
 
 def test_a_member_that_does_not_know_notices_votes_for_the_first_candidate():
@@ -94,10 +94,10 @@ def test_a_notice_that_is_replayed_after_a_restart_does_not_depose_the_new_proce
     cluster.with_host()
     cluster.restart(A)
     assert cluster.run(2.0)[B].core.hand_over(A, cluster.now)
-    term = cluster.run(1.0)[A].core.tenure
+    term = cluster.run(1.0)[A].core.host_term
     assert term is not None and not notify(cluster[B]) and not notify(cluster[C])
     cluster[B].get(C, ReleaseNotice(Term(2), crashed=True))
-    assert cluster.run(2.0)[A].core.tenure == term
+    assert cluster.run(2.0)[A].core.host_term == term
 
 
 def test_a_heartbeat_that_the_notice_overtook_renews_no_promise():
@@ -136,15 +136,15 @@ def test_a_leader_that_resigns_releases_everybody_once_its_server_function_has_s
     assert cluster.run(0.3).host is None
     cluster[A].host_stopped()
     assert time_to_host(cluster) < 0.01
-    assert cluster.host.me == B and cluster[C].core.crashed_term == 0
+    assert cluster.host.me == B and cluster[C].core._state.crashed_term == 0
 
 
 def test_the_candidate_waits_for_the_vote_of_a_distant_leader_that_resigned():
     cluster = hosted_by_a(A, B, delay_s=0.05)
-    cluster[A].core.resign(cluster.now, stand_again_after_s=9.0)
+    cluster[A].core.resign(cluster.now, campaign_after_s=9.0)
     cluster[A].round()
-    cluster.until(lambda: cluster.host or cluster[B].core.candidate_role.quorum_is_lost)
-    assert cluster[B].core.tenure == 3
+    cluster.until(lambda: cluster.host or cluster[B].core._candidate_role.quorum_loss)
+    assert cluster[B].core.host_term == 3
 
 
 @pytest.mark.parametrize("delay_s", [0.02, 0.05, 0.2])
@@ -157,10 +157,10 @@ def test_a_silent_leader_is_replaced_without_a_split_vote_on_a_slow_link(delay_s
 
 def test_a_candidate_that_cannot_win_delays_the_others_only_once():
     member = Bench(B, timing=DEFAULT).stand()
-    assert member.get(A, pre_vote(2)).core.election is None
+    assert member.get(A, pre_vote(2)).core._candidate_role.election is None
     for _ in range(20):
         member.get(A, pre_vote(2)).at(member.now + 0.05)
-    assert member.core.election is not None
+    assert member.core._candidate_role.election is not None
 
 
 # --- closing ---
@@ -174,11 +174,11 @@ def test_a_closing_learner_is_dismissed_only_if_no_promotion_is_in_flight():
         cluster = Cluster(*(Bench(name, log=log_of(1, membership=PAIR), timing=DEFAULT) for name in (A, B)))
         cluster.delay_s = 0.03
         guest = cluster.run(closes_at / 100)[B]
-        guest.core.is_leaving = True
-        had_vote = guest.core.candidate_role.has_vote()
-        guest.core.follower_role.tell_of_closing()
+        guest.core.set_leaving(True)
+        had_vote = guest.core._candidate_role.has_vote()
+        guest.core._follower_role.announce_closing()
         guest.round()
-        cluster.until(lambda guest=guest: guest.core.follower_role.is_dismissed).crash(B)
+        cluster.until(lambda guest=guest: guest.core._follower_role.is_dismissed).crash(B)
         promoted += not had_vote and guest.core.log.membership_index > 1
         assert not cluster.run(2.0)[A].stops and cluster[A].core.log.membership == PAIR
     assert promoted, "in some of the runs, the promotion and the goodbye must cross"
@@ -189,7 +189,7 @@ def test_a_response_that_the_goodbye_overtook_does_not_take_it_back():
     earlier = leader.last(Heartbeat)
     leader.get(B, HeartbeatResponse(earlier.term, 0, 0.0, LogIndex(2), is_leaving=True))
     leader.get(B, HeartbeatResponse(earlier.term, earlier.round, 0.8, LogIndex(2)))
-    assert leader.core.leader_role.has_closed(B)
+    assert B in leader.core.status(leader.now).closing
 
 
 def test_responses_to_earlier_heartbeats_do_not_acknowledge_a_new_commitment():
@@ -202,6 +202,6 @@ def test_responses_to_earlier_heartbeats_do_not_acknowledge_a_new_commitment():
 def test_responses_to_earlier_heartbeats_do_not_acknowledge_for_a_restarted_member():
     leader = Bench(A, timing=DEFAULT)
     leader.core.set_exit_commitment(DIGEST)
-    leader.lead().core.member_restarted(B)
+    leader.lead().core.on_member_restarted(B)
     leader.answer_heartbeats(B, B, B).sent.clear()
     assert leader.at(leader.now + 2 * DEFAULT.heartbeat_s).take(ExitCommitment, B)

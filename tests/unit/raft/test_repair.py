@@ -78,8 +78,8 @@ def test_another_gap_is_another_loss(leader):
 
 
 def round_trip_of(leader: Bench) -> float:
-    assert leader.core.leader_role is not None
-    return leader.core.leader_role.replication.progress[B]._append_round_trip.smoothed_s
+    assert leader.core._leader_role is not None
+    return leader.core._leader_role.replication.progress[B]._append_round_trip.smoothed_s
 
 
 def test_a_repair_is_not_measured_as_a_slow_answer(leader):
@@ -110,8 +110,8 @@ def test_what_was_overtaken_by_a_hair_is_given_time():
         leader.propose(command)
         leader.oversleep(leader.now + 1e-6)
     end = leader.core.log.last_index
-    assert leader.core.leader_role is not None
-    leader.core.leader_role.replication.progress[B]._append_round_trip.deviation_s = 0.002
+    assert leader.core._leader_role is not None
+    leader.core._leader_role.replication.progress[B]._append_round_trip.deviation_s = 0.002
     leader.sent.clear()
     refuses(leader, at=end - 1, log_ends=end - 2)
     assert leader.take(AppendEntries, B) == []
@@ -138,16 +138,16 @@ def test_a_conflicting_tail_is_backed_up_over_and_not_repaired():
     end = leader.core.log.last_index
     term = leader.core.term
     leader.get(B, AppendResponse(term, False, LogIndex(end - 1), LogIndex(end - 2), type(term)(term - 1)))
-    assert leader.core.leader_role is not None
-    assert leader.core.leader_role.replication.progress[B].sending is Sending.PROBE
+    assert leader.core._leader_role is not None
+    assert leader.core._leader_role.replication.progress[B].sending is Sending.PROBE
 
 
 def test_a_late_refusal_of_what_has_come_since_stops_no_pipeline(leader):
     end, term = leader.core.log.last_index, leader.core.term
     leader.get(B, AppendResponse(term, True, LogIndex(end - 1)))
     refuses(leader, at=end, log_ends=end - 3)
-    assert leader.core.leader_role is not None
-    assert leader.core.leader_role.replication.progress[B].sending is Sending.REPLICATE
+    assert leader.core._leader_role is not None
+    assert leader.core._leader_role.replication.progress[B].sending is Sending.REPLICATE
 
 
 def test_what_travels_as_a_transfer_looks_after_itself():
@@ -168,7 +168,7 @@ def test_what_is_compacted_meanwhile_cannot_be_sent_again():
         leader.oversleep(leader.now + 0.001)
     leader.answer_appends(C).sent.clear()
     assert leader.snapshots_taken == 1
-    leader.core.snapshot_stored(snapshot_of(leader), leader.now)
+    leader.core.on_snapshot_stored(snapshot_of(leader), leader.now)
     leader.round()
     assert leader.core.log.base_index > end
     refuses(leader, at=end + 2, log_ends=end)

@@ -13,7 +13,7 @@ from failover.raft.effects import SnapshotMeta
 from failover.raft.log import Log
 from failover.raft.membership import Membership
 from failover.raft.messages import AppendEntries, AppendResponse, CommitNotice, InstallSnapshot
-from failover.raft.progress import PATIENCE_MAX_S
+from failover.raft.progress import RETRANSMIT_MAX_S
 from failover.raft.timing import Timing
 
 SMALL = replace(TIMING, snapshot_entries=10, kept_entries=3)
@@ -25,7 +25,7 @@ def install(term: int, index: int, last_term: int, membership: Membership = THRE
 
 
 def finish_install(bench: Bench) -> Bench:
-    bench.core.snapshot_installed(bench.now)
+    bench.core.on_snapshot_installed(bench.now)
     return bench.round()
 
 
@@ -45,7 +45,7 @@ def take_snapshot(bench: Bench) -> SnapshotMeta:
     log, index = bench.core.log, bench.core.applied_index
     at = log.membership_at(index)
     made = meta(index, log.term_at(index), at.membership, at.index)
-    bench.core.snapshot_stored(made, bench.now)
+    bench.core.on_snapshot_stored(made, bench.now)
     bench.round()
     return made
 
@@ -57,7 +57,7 @@ def refuse(leader: Bench, follower, at: int, hint: tuple[int, int] = (0, 0)) -> 
 
 def probe_behind(leader: Bench) -> Bench:
     """C refuses the probe that it was sent: its log ends at 1."""
-    at = leader.core.leader_role.replication.progress[C].next_index - 1
+    at = leader.core._leader_role.replication.progress[C].next_index - 1
     return refuse(leader, C, at, (1, 1))
 
 
@@ -89,11 +89,11 @@ def test_the_lost_word_that_a_snapshot_was_installed_is_asked_for_again():
     """Symptom: a follower stays behind for as long as the leader leads (seed 44)."""
     leader = probe_behind(compacted_leader())
     leader.sent.clear()
-    leader.keep_lease(PATIENCE_MAX_S + 0.05, B)
+    leader.keep_lease(RETRANSMIT_MAX_S + 0.05, B)
     probes = leader.take(AppendEntries, C)
     assert probes and probes[-1].prev_log_index == leader.core.log.base_index
     leader.get(C, AppendResponse(leader.core.term, True, leader.core.log.base_index))
-    assert leader.core.leader_role.replication.progress[C].match_index == leader.core.log.base_index
+    assert leader.core._leader_role.replication.progress[C].match_index == leader.core.log.base_index
 
 
 def test_a_snapshot_that_was_overtaken_by_compaction_is_followed_by_the_next():
@@ -118,7 +118,7 @@ def test_a_refusal_that_shows_the_overtaken_snapshot_leads_to_the_next():
     leader.answer_appends(B)
     take_snapshot(leader)
     refuse(leader, C, leader.core.log.base_index, (first, leader.core.term))
-    at = leader.core.leader_role.replication.progress[C].next_index - 1
+    at = leader.core._leader_role.replication.progress[C].next_index - 1
     refuse(leader, C, at, (first, leader.core.term))
     assert leader.snapshots_sent == [C, C]
 
@@ -133,7 +133,7 @@ def test_a_follower_that_was_busy_with_an_older_snapshot_gets_the_new_one_afterw
 
 def test_a_failed_transfer_is_tried_again():
     leader = probe_behind(compacted_leader())
-    leader.core.transfer_ended(C, leader.now, arrived=False)
+    leader.core.on_snapshot_sent(C, leader.now, arrived=False)
     leader.round()
     probe_behind(leader)
     assert leader.snapshots_sent == [C, C]
@@ -142,11 +142,11 @@ def test_a_failed_transfer_is_tried_again():
 def test_a_follower_that_crashed_before_the_snapshot_was_stored_gets_it_again():
     """All had arrived, so the transfer was no failure: the leader would wait for its word for ever."""
     leader = probe_behind(compacted_leader())
-    leader.core.transfer_ended(C, leader.now, arrived=True)
+    leader.core.on_snapshot_sent(C, leader.now, arrived=True)
     base = leader.core.log.base_index
     refuse(leader, C, base, (1, 1))
     assert leader.snapshots_sent == [C], "it was asked before all had arrived"
-    leader.keep_lease(PATIENCE_MAX_S + 0.05, B)
+    leader.keep_lease(RETRANSMIT_MAX_S + 0.05, B)
     refuse(leader, C, base, (1, 1))
     probe_behind(leader)
     assert leader.snapshots_sent == [C, C]
@@ -155,7 +155,7 @@ def test_a_follower_that_crashed_before_the_snapshot_was_stored_gets_it_again():
 def test_a_follower_that_refuses_while_the_snapshot_is_on_its_way_is_sent_no_other():
     leader = probe_behind(compacted_leader())
     for _ in range(5):
-        leader.keep_lease(PATIENCE_MAX_S + 0.05, B)
+        leader.keep_lease(RETRANSMIT_MAX_S + 0.05, B)
         refuse(leader, C, leader.core.log.base_index, (1, 1))
     assert leader.snapshots_sent == [C]
 
@@ -167,7 +167,7 @@ def test_transfers_that_always_fail_are_tried_ever_more_rarely():
     while leader.now < began + 30:
         if len(leader.snapshots_sent) > len(failed_at):
             failed_at.append(leader.now)
-            leader.core.transfer_ended(C, leader.now, arrived=False)
+            leader.core.on_snapshot_sent(C, leader.now, arrived=False)
             leader.round()
         leader.keep_lease(0.02, B, C)
         for probe in leader.take(AppendEntries, C):
@@ -180,7 +180,7 @@ def test_transfers_that_always_fail_are_tried_ever_more_rarely():
 def test_answers_from_before_the_snapshot_do_not_end_its_transfer():
     """Symptom: a follower thought ready while its snapshot is on the way (etcd-io/raft#31)."""
     leader = probe_behind(compacted_leader())
-    leader.core.leader_role.replication.progress[C].match_index = LogIndex(1)
+    leader.core._leader_role.replication.progress[C].match_index = LogIndex(1)
     leader.sent.clear()
     leader.get(C, AppendResponse(leader.core.term, True, LogIndex(1)))
     assert not leader.take(AppendEntries, C) and leader.snapshots_sent == [C]
@@ -217,7 +217,9 @@ def test_a_snapshot_waits_until_what_it_covers_is_durable():
     for _ in range(12):
         leader.propose()
     leader.answer_appends(B, C)
-    assert leader.core.applied_index > leader.core.durable_index and not leader.snapshots_taken
+    assert (
+        leader.core.applied_index > leader.core._state.disk_progress.durable_index and not leader.snapshots_taken
+    )
     leader.finish_writes()
     assert leader.snapshots_taken == 1
 
@@ -228,14 +230,14 @@ def test_a_snapshot_that_failed_is_asked_for_again():
     for _ in range(12):
         leader.propose()
     leader.answer_appends(B)
-    leader.core.snapshot_stored(None, leader.now)
+    leader.core.on_snapshot_stored(None, leader.now)
     leader.round()
     assert leader.snapshots_taken == 2
 
 
 def test_a_snapshot_has_the_committed_membership_and_not_a_newer_one():
     """Symptoms: canonical/raft#250, #323; ClickHouse#105784; matrixone#23281; openraft#1808."""
-    joint = THREE.entering((A, B), ())
+    joint = THREE.enter_joint((A, B), ())
     log = Log(None, [*log_of(1, 1, 1), entry(4, 1, membership=joint), entry(5, 1)])
     assert log.membership == joint
     at = log.membership_at(LogIndex(3))
@@ -244,7 +246,7 @@ def test_a_snapshot_has_the_committed_membership_and_not_a_newer_one():
 
 def test_a_joint_membership_survives_a_snapshot_and_a_restart():
     """Symptoms: lost on restore (etcd-io/raft e515a67); data loss after a restart in it (openraft 6c0ccaf3)."""
-    joint = THREE.entering((A,), ())
+    joint = THREE.enter_joint((A,), ())
     member = Bench(A, log=[], term=5, snapshot=meta(10, 3, joint, 7)).at(FAR)
     assert member.core.log.membership == joint and member.core.log.membership_index == 7
     assert not member.hosted, "alone it is no quorum of the outgoing half"
@@ -257,7 +259,7 @@ def test_a_useful_snapshot_is_installed_and_answered():
     assert follower.last(AppendResponse, A) == AppendResponse(Term(3), True, LogIndex(50))
     core = follower.core
     assert core.log.base_index == core.log.last_index == core.commit_index == core.applied_index == 50
-    assert core.durable_index == 50
+    assert core._state.disk_progress.durable_index == 50
 
 
 def test_a_snapshot_that_arrives_late_changes_nothing():
@@ -323,7 +325,7 @@ def test_ones_own_late_snapshot_does_not_go_back_behind_a_leaders():
     follower.get(A, append(2, (1, 1), *[2] * 12, commit=13))
     assert follower.snapshots_taken == 1
     finish_install(follower.get(A, install(2, 50, 2)))
-    follower.core.snapshot_stored(meta(13, 2), follower.now)
+    follower.core.on_snapshot_stored(meta(13, 2), follower.now)
     follower.round()
     assert follower.core.log.snapshot_index == 50 and follower.core.log.base_index == 50
 
@@ -363,7 +365,7 @@ def test_an_append_from_before_the_snapshot_is_taken_as_far_as_it_is_news():
 @pytest.mark.parametrize("upto", [3, 4, 5])
 def test_compaction_keeps_the_membership_that_is_in_force(upto):
     """Symptom: rollback of a membership whose predecessor was compacted (canonical/raft#354)."""
-    joint = THREE.entering((A, B), ())
+    joint = THREE.enter_joint((A, B), ())
     log = Log(None, [*log_of(1, 1, 1, 1, 1), entry(6, 1, membership=joint)])
     log.snapshot = meta(5, 1)
     log.compact_to(LogIndex(upto))
@@ -379,6 +381,6 @@ def test_few_large_entries_stay_behind_a_snapshot():
         leader.propose("x" * 1_000)
         leader.answer_appends(B, C)
     index = leader.core.applied_index
-    leader.core.snapshot_stored(meta(index, leader.core.term), leader.now)
+    leader.core.on_snapshot_stored(meta(index, leader.core.term), leader.now)
     leader.round()
     assert index - leader.core.log.base_index == 4

@@ -13,38 +13,38 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from failover.ids import MemberId
-from failover.raft.host_ranking import Seen
 from failover.raft.membership import Membership
+from failover.raft.policy.ranking import MemberHealth
+from failover.raft.policy.voter_selection import VOTERS_MAX, fitness_swap, fitter_host, voters_wanted
 from failover.raft.quorum import majority, survivable
-from failover.raft.voter_choice import VOTERS_MAX, fitness_swap, fitter_host, voters_wanted
 
 AS_IT_IS = ""
 
 
-def cluster(text: str) -> tuple[Membership, MemberId, dict[MemberId, Seen]]:
+def cluster(text: str) -> tuple[Membership, MemberId, dict[MemberId, MemberHealth]]:
     voters, learners, seen, me = set(), set(), {}, None
     for word in text.split():
         letter, marks, hint = re.fullmatch(r"(\w)([*~?!+-]*)(\d*)", word).groups()
         member = MemberId(letter.lower().encode())
         (voters if letter.isupper() else learners).add(member)
         me = member if "*" in marks else me
-        seen[member] = Seen(
+        seen[member] = MemberHealth(
             member=member,
             hint=int(hint or 0),
             is_witness="+" in marks,
             is_ready="?" not in marks,
             is_steady="?" not in marks and "~" not in marks,
-            is_gone="~" in marks,
+            has_failed="~" in marks,
             is_leaving="-" in marks,
-            stands_last="!" in marks,
+            is_deprioritized="!" in marks,
         )
     return Membership(frozenset(voters), learners=frozenset(learners)), me, seen
 
 
 def decide(text: str, *, may_swap: bool = False, kept: int = 1) -> str:
     membership, me, seen = cluster(text)
-    swap = fitness_swap(membership, me=me, seen=seen, margin=48) if may_swap else None
-    wanted = voters_wanted(membership, me=me, seen=seen, swap=swap, kept=kept)
+    swap = fitness_swap(membership, me=me, health=seen, margin=48) if may_swap else None
+    wanted = voters_wanted(membership, me=me, health=seen, swap=swap, kept=kept)
     return AS_IT_IS if wanted is None else " ".join(sorted(member.decode().upper() for member in wanted))
 
 
@@ -188,13 +188,13 @@ def test_a_swap_for_mere_fitness_needs_a_margin_and_two_hints(before, voters):
 )
 def test_only_a_well_voter_that_is_clearly_fitter_is_worth_a_change_of_host(members, fitter):
     membership, me, seen = cluster(members)
-    assert fitter_host(membership, me=me, seen=seen, margin=64) == (fitter and fitter.encode())
+    assert fitter_host(membership, me=me, health=seen, margin=64) == (fitter and fitter.encode())
 
 
 def test_nothing_is_decided_while_a_change_is_in_progress():
     membership, me, seen = cluster("A* B C~ d")
-    joint = membership.entering(frozenset((b"a", b"b", b"d")), frozenset((b"c",)))
-    assert voters_wanted(joint, me=me, seen=seen) is None
+    joint = membership.enter_joint(frozenset((b"a", b"b", b"d")), frozenset((b"c",)))
+    assert voters_wanted(joint, me=me, health=seen) is None
 
 
 def test_four_players_survive_two_crashes_one_after_the_other():
@@ -240,8 +240,8 @@ def after(membership: Membership, voters: frozenset[MemberId]) -> Membership:
     return Membership(voters, learners=membership.members - voters)
 
 
-def here(membership: Membership, me: MemberId, seen: dict[MemberId, Seen]) -> set[MemberId]:
-    there = {m for m in membership.members if not (seen[m].is_gone or seen[m].is_leaving)}
+def here(membership: Membership, me: MemberId, seen: dict[MemberId, MemberHealth]) -> set[MemberId]:
+    there = {m for m in membership.members if not (seen[m].has_failed or seen[m].is_leaving)}
     return {m for m in there if m in membership.voters or seen[m].is_steady} | {me}
 
 
@@ -249,8 +249,8 @@ def here(membership: Membership, me: MemberId, seen: dict[MemberId, Seen]) -> se
 @settings(max_examples=600)
 def test_no_decision_lets_fewer_failures_be_survived(text, may_swap):
     membership, me, seen = cluster(text)
-    swap = fitness_swap(membership, me=me, seen=seen, margin=48) if may_swap else None
-    wanted = voters_wanted(membership, me=me, seen=seen, swap=swap)
+    swap = fitness_swap(membership, me=me, health=seen, margin=48) if may_swap else None
+    wanted = voters_wanted(membership, me=me, health=seen, swap=swap)
     if wanted is not None:
         there = here(membership, me, seen)
         assert survivable(wanted, there) >= survivable(membership.voters, there)
@@ -260,7 +260,7 @@ def test_no_decision_lets_fewer_failures_be_survived(text, may_swap):
 @settings(max_examples=600)
 def test_nobody_is_removed_and_the_leader_stays(text):
     membership, me, seen = cluster(text)
-    wanted = voters_wanted(membership, me=me, seen=seen)
+    wanted = voters_wanted(membership, me=me, health=seen)
     if wanted is not None:
         assert me in wanted
         assert wanted <= membership.members
@@ -275,28 +275,28 @@ def test_decisions_come_to_an_end_and_then_nothing_changes(text, may_swap):
     membership, me, seen = cluster(text)
     decided = []
     while True:
-        swap = fitness_swap(membership, me=me, seen=seen, margin=48) if may_swap else None
-        wanted = voters_wanted(membership, me=me, seen=seen, swap=swap)
+        swap = fitness_swap(membership, me=me, health=seen, margin=48) if may_swap else None
+        wanted = voters_wanted(membership, me=me, health=seen, swap=swap)
         if wanted is None:
             break
         assert wanted not in (membership.voters, *decided), "it goes round in circles"
         decided.append(wanted)
         membership = after(membership, wanted)
         assert len(decided) <= 10
-    assert voters_wanted(membership, me=me, seen=seen) is None
+    assert voters_wanted(membership, me=me, health=seen) is None
 
 
 @given(clusters())
 @settings(max_examples=300)
 def test_a_structural_change_takes_one_decision(text):
     membership, me, seen = cluster(text)
-    wanted = voters_wanted(membership, me=me, seen=seen)
+    wanted = voters_wanted(membership, me=me, health=seen)
     if wanted is not None:
-        assert voters_wanted(after(membership, wanted), me=me, seen=seen) is None
+        assert voters_wanted(after(membership, wanted), me=me, health=seen) is None
 
 
 @given(clusters(), st.permutations(range(10)))
 def test_the_order_of_looking_means_nothing(text, order):
     membership, me, seen = cluster(text)
     shuffled = dict(sorted(seen.items(), key=lambda item: order[item[0][0] - 97]))
-    assert voters_wanted(membership, me=me, seen=shuffled) == voters_wanted(membership, me=me, seen=seen)
+    assert voters_wanted(membership, me=me, health=shuffled) == voters_wanted(membership, me=me, health=seen)

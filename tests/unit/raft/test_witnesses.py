@@ -8,9 +8,9 @@ import pytest
 from harness import FAR, TIMING, A, B, Bench, C, D, append, beat, log_of, meta
 
 from failover.ids import LogIndex, Term
-from failover.raft.member_state import Role
 from failover.raft.membership import Membership
 from failover.raft.messages import AppendResponse, HandOver, InstallSnapshot, PreVoteRequest, Release
+from failover.raft.status import Role
 
 WITNESSED = Membership(frozenset((A, B, C)), witnesses=frozenset((C,)))
 """A and B are players; C is a witness."""
@@ -29,7 +29,7 @@ def host() -> Bench:
 def test_a_witness_that_leads_never_hosts():
     leader = bench(C).win((A, B)).answer_heartbeats(A, B).answer_appends(A, B)
     leader.keep_lease(1.0, A, B)
-    assert not leader.hosted and leader.core.tenure is None
+    assert not leader.hosted and leader.core.host_term is None
     assert leader.propose() is None
 
 
@@ -45,7 +45,7 @@ def test_nobody_hands_over_to_a_witness():
     leader = host()
     assert not leader.core.hand_over(C, leader.now)
     leader.core.hand_over(None, leader.now)
-    assert leader.round().take(HandOver, C) == [] and leader.core.leader_role.pending_hand_over.target == B
+    assert leader.round().take(HandOver, C) == [] and leader.core._leader_role.transfer.target == B
 
 
 def test_a_lone_player_cannot_hand_over_to_its_witness():
@@ -96,7 +96,7 @@ def test_the_last_voter_that_may_host_cannot_be_removed():
     assert leader.core.change_membership((A, C), (), b"", leader.now) is None
 
 
-@pytest.mark.parametrize("membership", [WITNESSED, WITNESSED.entering((A, C, D), (B,), (D,))])
+@pytest.mark.parametrize("membership", [WITNESSED, WITNESSED.enter_joint((A, C, D), (B,), (D,))])
 def test_witnesses_survive_a_snapshot_and_a_restart(membership):
     member = Bench(B, log=(), snapshot=meta(5, 2, membership))
     assert member.core.log.membership.witnesses == membership.witnesses
@@ -128,7 +128,7 @@ def test_a_witness_keeps_the_leaders_snapshot_and_cuts_its_log_short():
     member = witness_with_log().get(A, announced(15))
     assert [kept.last_index for kept in member.keeps] == [15] and not member.installs
     assert member.core.log.base_index == 0, "not before it is durable"
-    member.core.snapshot_stored(member.keeps[0], member.now)
+    member.core.on_snapshot_stored(member.keeps[0], member.now)
     member.round()
     assert (member.core.log.snapshot_index, member.core.log.base_index) == (15, 11)
     assert member.core.applied_index == 21, "and nothing is applied again"
@@ -142,14 +142,14 @@ def test_a_witness_goes_on_answering_while_it_stores_a_snapshot():
 def test_a_witness_says_how_far_its_snapshot_reaches():
     member = witness_with_log().get(A, announced(15))
     assert member.get(A, append(2, (21, 2), 2)).last(AppendResponse).hint_index == 0
-    member.core.snapshot_stored(member.keeps[0], member.now)
+    member.core.on_snapshot_stored(member.keeps[0], member.now)
     assert member.round().get(A, append(2, (22, 2), 2)).last(AppendResponse).hint_index == 15
 
 
 def test_a_witness_stores_one_snapshot_at_a_time_and_no_older_one():
     member = witness_with_log().get(A, announced(15), announced(18))
     assert len(member.keeps) == 1
-    member.core.snapshot_stored(member.keeps[0], member.now)
+    member.core.on_snapshot_stored(member.keeps[0], member.now)
     member.round().get(A, announced(12), announced(15))
     assert len(member.keeps) == 1
     assert len(member.get(A, announced(18)).keeps) == 2
@@ -166,7 +166,7 @@ def host_with_snapshot() -> Bench:
         leader.propose()
     leader.answer_appends(B, C)
     assert leader.snapshots_taken
-    leader.core.snapshot_stored(meta(12, 2, WITNESSED), leader.now)
+    leader.core.on_snapshot_stored(meta(12, 2, WITNESSED), leader.now)
     return leader.round()
 
 
@@ -184,7 +184,7 @@ def test_a_leader_sends_its_witness_each_newer_snapshot_once():
     holds(leader, C, 12)
     assert leader.snapshots_sent == [C]
     leader.answer_appends(B)
-    leader.core.snapshot_stored(meta(20, 2, WITNESSED), leader.now)
+    leader.core.on_snapshot_stored(meta(20, 2, WITNESSED), leader.now)
     holds(leader.round(), C, 12)
     assert leader.snapshots_sent == [C, C]
 
@@ -198,7 +198,7 @@ def test_a_witness_takes_one_snapshot_at_a_time():
     """The bytes of the second would be taken for those of the first."""
     witness = witness_with_log().get(A, announced(15), announced(90))
     assert [kept.last_index for kept in witness.keeps] == [15] and not witness.installs
-    witness.core.snapshot_stored(witness.keeps[0], witness.now)
+    witness.core.on_snapshot_stored(witness.keeps[0], witness.now)
     witness.round().get(A, announced(90))
     assert [installed.last_index for installed in witness.installs] == [90]
 
@@ -207,8 +207,8 @@ def test_a_witness_takes_one_snapshot_at_a_time():
 def test_a_snapshot_that_does_not_reach_the_witness_is_sent_again_ever_more_rarely():
     leader = holds(host_with_snapshot(), C)
     for _ in range(400):
-        if leader.core.leader_role.replication.progress[C].supplied_index:
-            leader.core.transfer_ended(C, leader.now, arrived=False)
+        if leader.core._leader_role.replication.progress[C].offered_index:
+            leader.core.on_snapshot_sent(C, leader.now, arrived=False)
         leader.keep_lease(0.1, B, C)
         holds(leader, C)
     assert 8 <= len(leader.snapshots_sent) <= 13

@@ -177,7 +177,7 @@ def apply(
     replica: Replica, index: int, session: int, at: int, key: bytes, body: bytes, asked: bytes | None = None
 ):
     record = KeyedCommand(index, Caller(A, session, at, at), mark(key, body if asked is None else asked), body)
-    return replica.apply(Entry(LogIndex(index), Term(1), RECORDS.encode(record))).reply
+    return replica.apply(Entry(LogIndex(index), Term(1), RECORDS.encode(record)))
 
 
 def test_a_later_session_gets_the_reply_of_the_first_and_nothing_is_done():

@@ -17,8 +17,8 @@ from failover.ids import ClusterId, Generation, LogIndex, MemberId, Term
 from failover.messages import WIRE, JoinAccepted
 from failover.net.crypto.noise import public_key
 from failover.net.secrets import Secrets
-from failover.node.joining.startup import NOTE_CLUSTER, NOTE_PORT, NOTE_TICKET
-from failover.node.joining.storage_copies import NOTE_MET
+from failover.node.bootstrap.startup import NOTE_CLUSTER, NOTE_PORT, NOTE_TICKET
+from failover.node.bootstrap.storage_copies import NOTE_MET
 from failover.raft.effects import HardState, SnapshotMeta, Write
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry

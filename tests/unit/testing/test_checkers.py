@@ -212,7 +212,7 @@ class TestMemberships:
         return rules
 
     def test_voters_change_through_a_joint_membership(self):
-        rules = self.rules(entry(3, 2, JOINT), entry(4, 2, JOINT.leaving()))
+        rules = self.rules(entry(3, 2, JOINT), entry(4, 2, JOINT.leave_joint()))
         rules.applied([entry(3, 2, JOINT)])  # by another member
         rules.snapshot(A, SnapshotMeta(LogIndex(3), Term(2), JOINT, LogIndex(3)))
 
@@ -239,8 +239,8 @@ class TestMemberships:
             self.rules(entry(3, 3, THREE.with_learners({D})))
 
     def test_a_snapshot_holds_what_was_committed_there(self):
-        rules = self.rules(entry(3, 2, JOINT), entry(4, 2, JOINT.leaving()))
-        for membership, at in ((THREE, 1), (JOINT.leaving(), 4), (JOINT, 2)):
+        rules = self.rules(entry(3, 2, JOINT), entry(4, 2, JOINT.leave_joint()))
+        for membership, at in ((THREE, 1), (JOINT.leave_joint(), 4), (JOINT, 2)):
             with pytest.raises(Violation):
                 rules.snapshot(A, SnapshotMeta(LogIndex(3), Term(2), membership, LogIndex(at)))
 

@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
 
 from failover.ids import LogIndex, Term
-from failover.raft.apply_progress import ENTRIES_AT_ONCE, ApplyProgress
-from failover.raft.log import Log, entry_size
+from failover.raft.apply_progress import APPLY_BATCH_SIZE, ApplyProgress
+from failover.raft.log import Log, total_size
 from failover.raft.messages import Entry
 
 SMALL = replace(TIMING, snapshot_entries=20, snapshot_bytes=4000, kept_entries=5)
@@ -43,13 +43,11 @@ class AgainstWholeLog(RuleBasedStateMachine):
             entry = Entry(LogIndex(len(self.entries) + 1), Term(1), b"x" * size)
             self.entries.append(entry)
             self.log.append(entry)
-            self.apply_progress.appended(entry)
 
     @rule(back=st.integers(0, 4))
     def a_leader_drops_the_end(self, back):
         index = max(self.commit + 1, len(self.entries) - back)
         if index <= len(self.entries):
-            self.apply_progress.dropped(self.log.between(LogIndex(index - 1), self.log.last_index))
             self.log.truncate_from(LogIndex(index))
             del self.entries[index - 1 :]
 
@@ -61,15 +59,15 @@ class AgainstWholeLog(RuleBasedStateMachine):
     def hand_out(self):
         before = self.last_handed_out
         given = self.apply_progress.next_entries(LogIndex(self.commit))
-        upto = min(self.commit, before + ENTRIES_AT_ONCE)
+        upto = min(self.commit, before + APPLY_BATCH_SIZE)
         assert list(given) == self.entries[before:upto], "the next ones, once, and not too many"
         self.handed_out += [entry.index for entry in given]
-        self.bytes += sum(map(entry_size, given))
+        self.bytes += total_size(given)
 
     @rule(share=st.floats(0, 1))
     def the_machine_applied(self, share):
         self.applied += round(share * (self.last_handed_out - self.applied))
-        self.apply_progress.applied(LogIndex(self.applied))
+        self.apply_progress.on_applied(LogIndex(self.applied))
 
     @rule(count=st.integers(15, 40))
     def play_goes_on(self, count):
@@ -87,7 +85,7 @@ class AgainstWholeLog(RuleBasedStateMachine):
         grown = self.applied - self.log.snapshot_index
         is_large = grown >= SMALL.snapshot_entries or (grown > 0 and self.bytes >= SMALL.snapshot_bytes)
         expected = is_large and durable >= self.applied and self.asked_at is None
-        assert self.apply_progress.snapshot_is_due(LogIndex(durable)) == expected
+        assert self.apply_progress.begin_snapshot(LogIndex(durable)) == expected
         if expected:
             self.asked_at, self.bytes = self.applied, 0
 
@@ -97,7 +95,7 @@ class AgainstWholeLog(RuleBasedStateMachine):
         asked_at, self.asked_at = self.asked_at, None
         assert asked_at is not None
         base, snapshot = self.log.base_index, self.log.snapshot_index
-        upto = self.apply_progress.snapshot_stored(None if failed else meta(asked_at, 1))
+        upto = self.apply_progress.on_snapshot_stored(None if failed else meta(asked_at, 1))
         if failed or asked_at <= snapshot:  # or overtaken by one from a leader
             assert upto is None and (self.log.base_index, self.log.snapshot_index) == (base, snapshot)
         else:
@@ -111,7 +109,7 @@ class AgainstWholeLog(RuleBasedStateMachine):
         self.log.restore(meta(index, 1))
         while len(self.entries) < index:
             self.entries.append(Entry(LogIndex(len(self.entries) + 1), Term(1)))
-        self.apply_progress.restored(index)
+        self.apply_progress.on_restored(index)
         self.commit = max(self.commit, index)
         self.applied, self.bytes, self.handed_out = index, 0, [index]
 
@@ -122,13 +120,13 @@ class AgainstWholeLog(RuleBasedStateMachine):
             if self.handed_out
             else True
         )
-        assert self.apply_progress.has_more(LogIndex(self.commit)) == (self.last_handed_out < self.commit)
+        assert self.apply_progress.handed_out == self.last_handed_out
         assert self.apply_progress.applied_index == self.applied <= self.last_handed_out
 
     @invariant()
     def the_uncommitted_tail_is_counted_exactly(self):
         """Neither a leak, by which proposals are refused for ever, nor a gap, by which memory is unbounded."""
-        assert self.apply_progress.uncommitted_bytes == sum(map(entry_size, self.entries[self.last_handed_out :]))
+        assert self.apply_progress.backlog_bytes == total_size(self.entries[self.last_handed_out :])
 
 
 def test_each_committed_entry_is_handed_out_once_and_the_tail_is_counted_exactly():

@@ -15,6 +15,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from failover.ids import LogIndex, Term
 from failover.raft.disk_progress import DiskProgress
 from failover.raft.effects import HardState, Write
+from failover.raft.log import Log
 from failover.raft.messages import Entry
 
 
@@ -23,7 +24,8 @@ class AgainstDisk(RuleBasedStateMachine):
 
     def __init__(self) -> None:
         super().__init__()
-        self.disk_progress = DiskProgress(LogIndex(0))
+        self.real_log = Log(None, ())
+        self.disk_progress = DiskProgress(self.real_log)
         self.log: list[Entry] = []
         self.disk: list[Entry] = []
         self.under_way: list[tuple[Write, float]] = []
@@ -38,24 +40,25 @@ class AgainstDisk(RuleBasedStateMachine):
             self.made += 1
             entry = Entry(LogIndex(len(self.log) + 1), Term(self.made), b"%d" % self.made)
             self.log.append(entry)
-            self.disk_progress.append(entry)
+            self.real_log.append(entry)
 
     @precondition(lambda self: self.log)
     @rule(back=st.integers(0, 4))
     def truncate(self, back):
         index = max(1, len(self.log) - back)
         del self.log[index - 1 :]
+        self.real_log.truncate_from(LogIndex(index))
         self.disk_progress.truncate_from(LogIndex(index))
 
     @rule()
     def vote(self):
         self.hard_state = replace(self.hard_state, term=Term(self.hard_state.term + 1))
-        self.disk_progress.hard_state_changed()
+        self.disk_progress.on_vote_changed()
 
     @rule()
     def raise_ceiling(self):
         self.hard_state = replace(self.hard_state, promise_ceiling_s=2 * self.hard_state.promise_ceiling_s)
-        self.disk_progress.ceiling_changed()
+        self.disk_progress.on_ceiling_changed()
 
     @rule(passes=st.sampled_from((0.0, 0.1)))
     def hand_out(self, passes):
@@ -78,7 +81,7 @@ class AgainstDisk(RuleBasedStateMachine):
                 assert entry.index == len(self.disk) + 1, "entries follow on what is stored"
                 self.disk.append(entry)
             self.hard_state_on_disk = write.hard_state or self.hard_state_on_disk
-        self.disk_progress.stored(done[-1][0].number)
+        self.disk_progress.on_stored(done[-1][0].number)
 
     @invariant()
     def durable_is_exactly_what_disk_and_memory_agree_on(self):
@@ -98,7 +101,7 @@ class AgainstDisk(RuleBasedStateMachine):
     @invariant()
     def the_disk_hangs_when_its_oldest_write_is_old(self):
         oldest = self.under_way[0][1] if self.under_way else self.now
-        assert self.disk_progress.hangs(self.now, 0.25) == (self.now - oldest > 0.25)
+        assert self.disk_progress.is_stalled(self.now, 0.25) == (self.now - oldest > 0.25)
 
     def teardown(self):
         """When all is written, all is durable."""

@@ -16,7 +16,7 @@ from hypothesis.stateful import (
 
 from failover.ids import LogIndex, Term
 from failover.raft.effects import SnapshotMeta
-from failover.raft.log import Log, MembershipAt, entry_size
+from failover.raft.log import Log, MembershipAt, total_size
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
 
@@ -157,7 +157,7 @@ class AgainstHistory(RuleBasedStateMachine):
     def a_batch_is_the_longest_that_fits_or_one_entry(self, size_max, start):
         index = self.base + 1 + round(start * (self.last - self.base))
         rest = self.history[index - 1 :]
-        fits = [n for n in range(len(rest) + 1) if sum(map(entry_size, rest[:n])) <= size_max]
+        fits = [n for n in range(len(rest) + 1) if total_size(rest[:n]) <= size_max]
         expected = rest[: max([1, *fits])]
         assert list(self.log.from_index(LogIndex(index), size_max)) == expected
 
@@ -165,7 +165,7 @@ class AgainstHistory(RuleBasedStateMachine):
     def backing_up_finds_the_last_place_of_no_later_term(self, index, term):
         places = [p for p in range(self.base, min(index, self.last) + 1) if self.term(p) <= term]
         found = max(places, default=self.base)
-        assert self.log.back_up(LogIndex(index), Term(term)) == (found, self.term(found))
+        assert self.log.find_conflict(LogIndex(index), Term(term)) == (found, self.term(found))
 
     @rule(index=st.integers(0, 60), term=st.integers(0, 20))
     def up_to_date_is_decided_by_term_and_then_by_length(self, index, term):

@@ -63,7 +63,7 @@ class EveryPromise(RuleBasedStateMachine):
 
     @rule()
     def the_write_is_done(self):
-        self.promise.ceiling_is_durable()
+        self.promise.on_ceiling_stored()
         self.durable_s = self.promise.ceiling_written_s
 
     @rule()
@@ -94,7 +94,7 @@ groups = st.frozensets(st.sampled_from(FIVE), min_size=1)
 def electorates(draw) -> Membership:
     """With A among the voters, joint or not: A leads."""
     before = Membership(draw(groups) | {A})
-    return before.entering(draw(groups) | {A}, ()) if draw(st.booleans()) else before
+    return before.enter_joint(draw(groups) | {A}, ()) if draw(st.booleans()) else before
 
 
 answers = st.lists(
@@ -116,7 +116,7 @@ def test_the_lease_lasts_as_long_as_the_cut_promises_of_a_quorum(membership, giv
         return membership.has_quorum({A} | {member for member, end in backed if end >= moment})
 
     for member, number, granted in given_answers:
-        sent = lease.answered(member, number, granted)
+        sent = lease.record_promise(member, number, granted)
         assert sent == (times[number] if number else None), "round 0 was never sent"
         if number and granted:
             backed.append((member, times[number] + LEASE_FRACTION * granted))
@@ -129,8 +129,8 @@ def test_an_answer_to_a_round_that_is_forgotten_counts_for_nothing():
     lease, membership = Lease(A, Timing(), first_due=0.0), Membership(frozenset((A, B)))
     for n in range(ROUNDS_KEPT + 1):
         lease.begin_round(float(n))
-    assert lease.answered(B, 1, 1.0) is None and lease.until(membership) == -math.inf
-    assert lease.answered(B, 2, 1.0) == 1.0
+    assert lease.record_promise(B, 1, 1.0) is None and lease.until(membership) == -math.inf
+    assert lease.record_promise(B, 2, 1.0) == 1.0
 
 
 @given(st.lists(st.tuples(st.floats(0, 0.1), st.booleans()), min_size=1, max_size=30))
@@ -143,10 +143,10 @@ def test_a_leader_is_given_one_promise_of_time_and_then_only_what_its_lease_says
         now += passes
         number = lease.begin_round(now)
         if answered:
-            lease.answered(B, number, timing.promise_s)
+            lease.record_promise(B, number, timing.promise_s)
         usable = lease.until(membership) - timing.margin_s
         was_held = was_held or usable > now
-        assert lease.lost_at(membership, now) == (usable if was_held else max(usable, timing.promise_s))
+        assert lease.expires_at(membership, now) == (usable if was_held else max(usable, timing.promise_s))
 
 
 FIRST_ROUND_S = 100.0
@@ -170,7 +170,7 @@ def free_before_the_lease_ends(membership, said, clock_rates) -> set[bytes]:
     for member, sent, travels, asked_s in sorted(said, key=lambda each: each[1]):
         number = lease.begin_round(sent * rate[A])
         granted = promises[member].grant(Term(1), asked_s, (sent + travels) * rate[member])
-        lease.answered(member, number, granted)
+        lease.record_promise(member, number, granted)
     until = lease.until(membership)
     if not math.isfinite(until):
         return set()

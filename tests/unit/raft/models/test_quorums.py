@@ -40,8 +40,8 @@ def can_decide_apart(one: Membership, other: Membership) -> bool:
 def test_neighbouring_memberships_cannot_decide_apart(old, new, shared):
     """Raft, 6: old and joint, joint and new, and each with itself."""
     before = Membership(people(range(old)))
-    during = before.entering(people(range(old - shared, old - shared + new)), ())
-    after = during.leaving()
+    during = before.enter_joint(people(range(old - shared, old - shared + new)), ())
+    after = during.leave_joint()
     for one, other in ((before, before), (before, during), (during, during), (during, after), (after, after)):
         assert not can_decide_apart(one, other)
 
@@ -70,16 +70,16 @@ voters = st.sets(st.integers(0, 9), min_size=1, max_size=5)
 def test_what_a_joint_membership_agrees_on_is_held_by_a_quorum_of_old_and_of_new(old, new, values):
     """For indexes and for times alike: the largest value that enough members of both halves have reached."""
     old_ids, new_ids = (frozenset(MemberId(bytes([n])) for n in numbers) for numbers in (old, new))
-    during = Membership(old_ids).entering(new_ids, ())
+    during = Membership(old_ids).enter_joint(new_ids, ())
     by_member = {MemberId(bytes([n])): value for n, value in enumerate(values)}
 
     def held(value: int, half: set[int]) -> bool:
         return 2 * sum(values[n] >= value for n in half) > len(half)
 
-    agreed = during.agreed(by_member.__getitem__)
+    agreed = during.quorum_value(by_member.__getitem__)
     assert held(agreed, old) and held(agreed, new)
     assert not (held(agreed + 1, old) and held(agreed + 1, new))
-    assert agreed == min(Membership(half).agreed(by_member.__getitem__) for half in (old_ids, new_ids))
+    assert agreed == min(Membership(half).quorum_value(by_member.__getitem__) for half in (old_ids, new_ids))
 
 
 @given(voters, st.sets(st.integers(0, 9)))

@@ -11,9 +11,9 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
 
 from failover.ids import LogIndex, Term
-from failover.raft.log import entry_size
+from failover.raft.log import total_size
 from failover.raft.messages import AppendEntries
-from failover.raft.progress import PATIENCE_MAX_S, Progress, Sending
+from failover.raft.progress import RETRANSMIT_MAX_S, Progress, Sending
 
 SMALL = replace(TIMING, window_messages=4, window_bytes=1000)
 LAST = 400
@@ -47,8 +47,8 @@ class EveryMessage(RuleBasedStateMachine):
         if self.sending is Sending.REPLICATE and not count:
             return  # an empty append is a probe
         entries = tuple(entry(after + n, 1, b"x" * 50) for n in range(1, count + 1))
-        self.progress.sent(AppendEntries(Term(1), LogIndex(after), Term(1), entries, LogIndex(0)), self.now)
-        self.under_way.append((after + count, sum(map(entry_size, entries))))
+        self.progress.record_sent(AppendEntries(Term(1), LogIndex(after), Term(1), entries, LogIndex(0)), self.now)
+        self.under_way.append((after + count, total_size(entries)))
         expected = after + 1 + (count if self.sending is Sending.REPLICATE else 0)
         assert self.progress.next_index == expected, "only a pipeline moves on before the answer"
 
@@ -56,7 +56,7 @@ class EveryMessage(RuleBasedStateMachine):
     def the_follower_matches(self, more):
         """Up to somewhere between what is known and the end; answers come late, twice, and out of order."""
         index = min(self.match + more, self.progress.next_index - 1)
-        is_news = self.progress.matched(LogIndex(index), self.now)
+        is_news = self.progress.record_match(LogIndex(index), self.now)
         assert is_news == (index > self.match)
         if self.sending is not Sending.REPLICATE:
             self.doubt(Sending.REPLICATE)
@@ -65,7 +65,7 @@ class EveryMessage(RuleBasedStateMachine):
 
     @rule(back=st.integers(1, 20))
     def an_old_answer_comes(self, back):
-        assert not self.progress.matched(LogIndex(self.match - back), self.now)
+        assert not self.progress.record_match(LogIndex(self.match - back), self.now)
 
     @rule(at=st.integers(0, 60), hint=st.integers(0, LAST))
     def the_follower_refuses(self, at, hint):
@@ -74,7 +74,7 @@ class EveryMessage(RuleBasedStateMachine):
             if self.sending is Sending.REPLICATE
             else self.sending is Sending.PROBE and at == self.progress.next_index - 1
         )
-        assert self.progress.refused(LogIndex(at), LogIndex(hint + 1)) == is_current
+        assert self.progress.record_rejection(LogIndex(at), LogIndex(hint + 1)) == is_current
         if is_current:
             self.doubt(Sending.PROBE)
             assert self.progress.next_index == max(self.match, hint) + 1
@@ -82,19 +82,19 @@ class EveryMessage(RuleBasedStateMachine):
     @precondition(lambda self: self.sending is not Sending.SNAPSHOT)
     @rule(base=st.integers(0, 20))
     def it_took_too_long(self, base):
-        self.progress.took_too_long(LogIndex(base))
+        self.progress.on_timeout(LogIndex(base))
         self.doubt(Sending.PROBE)
         assert self.progress.next_index > base
 
     @rule()
     def a_snapshot_is_sent(self):
-        self.progress.needs_snapshot(LogIndex(LAST), Term(1), self.now)
+        self.progress.begin_snapshot(LogIndex(LAST), Term(1), self.now)
         self.doubt(Sending.SNAPSHOT)
 
     @precondition(lambda self: self.sending is Sending.SNAPSHOT)
     @rule()
     def the_snapshot_failed(self):
-        self.progress.snapshot_failed(LogIndex(LAST))
+        self.progress.end_snapshot(LogIndex(LAST))
         self.doubt(Sending.PROBE)
 
     @invariant()
@@ -117,9 +117,9 @@ class EveryMessage(RuleBasedStateMachine):
     def what_waits_for_an_answer_is_repeated_some_time(self):
         """No follower is ever forgotten, and none is waited for without an end."""
         if self.under_way or self.sending is Sending.SNAPSHOT:
-            assert self.progress.repeat_at <= self.now + PATIENCE_MAX_S
+            assert self.progress.retransmit_at <= self.now + RETRANSMIT_MAX_S
         elif self.sending is Sending.REPLICATE:
-            assert self.progress.repeat_at == math.inf
+            assert self.progress.retransmit_at == math.inf
 
 
 def test_windows_hold_what_is_under_way_and_nothing_else():

@@ -7,7 +7,6 @@ from cluster import cluster_of
 from harness import FAR, TIMING, A, B, Bench, C, append, beat, log_of, pre_vote
 
 from failover.ids import LogIndex, Term
-from failover.raft.member_state import Role
 from failover.raft.messages import (
     AppendEntries,
     AppendResponse,
@@ -18,6 +17,7 @@ from failover.raft.messages import (
     PreVoteResponse,
     VoteRequest,
 )
+from failover.raft.status import Role
 from failover.raft.timing import LEASE_FRACTION
 
 # --- 3.10: leadership transfer ---
@@ -27,7 +27,7 @@ def test_the_target_leads_after_one_round_of_votes_and_the_old_leader_follows():
     table = cluster_of(A, B, C)
     old = table.with_host()
     table.run(0.1).said.clear()
-    target = max(table.benches.keys() - {old.core.me})
+    target = max(table.benches.keys() - {old.core._state.me})
     began = table.now
     assert old.core.hand_over(target, old.now)
     old.round()
@@ -55,7 +55,7 @@ def test_a_target_that_fails_leaves_a_cluster_that_elects():
     table = cluster_of(A, B, C)
     old = table.with_host()
     table.run(0.1)
-    target = max(table.benches.keys() - {old.core.me})
+    target = max(table.benches.keys() - {old.core._state.me})
     table.crash(target)
     assert old.core.hand_over(target, old.now)
     old.round()
@@ -109,7 +109,7 @@ def test_a_member_that_comes_back_from_a_partition_makes_nobody_step_down():
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.run(0.1)
-    alone = max(table.benches.keys() - {host.core.me})
+    alone = max(table.benches.keys() - {host.core._state.me})
     table.isolate(alone)
     table.run(5.0)
     assert table[alone].core.term == host.core.term
@@ -148,7 +148,7 @@ def test_the_leader_sends_at_once_and_writes_meanwhile():
     leader.sent.clear()
     made = leader.propose()
     assert {to for to, m in leader.sent if isinstance(m, AppendEntries) and made in m.entries} == {B, C}
-    assert leader.core.durable_index < made.index
+    assert leader.core._state.disk_progress.durable_index < made.index
 
 
 def test_proposals_follow_each_other_without_waiting_for_answers():

@@ -8,7 +8,6 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from failover.ids import LogIndex, Term
-from failover.raft.member_state import Role
 from failover.raft.messages import (
     AppendEntries,
     AppendResponse,
@@ -20,6 +19,7 @@ from failover.raft.messages import (
     VoteRequest,
     VoteResponse,
 )
+from failover.raft.status import Role
 
 # --- State ---
 
@@ -27,7 +27,7 @@ from failover.raft.messages import (
 def test_the_first_entry_has_index_one_and_a_new_member_has_none():
     """State: the first index is 1; term, vote and commit index begin at nothing."""
     core = Bench(B, log=[], term=0).core
-    assert (core.term, core.voted_for, core.commit_index, core.applied_index, core.log.last_index) == (
+    assert (core.term, core._state.voted_for, core.commit_index, core.applied_index, core.log.last_index) == (
         0,
         None,
         0,
@@ -40,7 +40,7 @@ def test_the_first_entry_has_index_one_and_a_new_member_has_none():
 def test_a_restarted_member_knows_its_term_vote_and_log_and_takes_nothing_for_committed():
     """State: persistent on all, volatile on all."""
     core = Bench(B, log=log_of(1, 2, 2), term=5, voted_for=C).core
-    assert (core.term, core.voted_for, core.log.last_index, core.commit_index, core.applied_index) == (
+    assert (core.term, core._state.voted_for, core.log.last_index, core.commit_index, core.applied_index) == (
         5,
         C,
         3,
@@ -70,7 +70,7 @@ def test_term_and_indexes_never_fall_whatever_is_heard(heard: list[tuple[Message
     for message, later in heard:
         # One leader for each term, as Raft would have it: A says all that leaders say.
         member.at(member.now + later)
-        if member.core.leader_role is None:
+        if member.core._leader_role is None:
             member.get(A, message)
         core = member.core
         seen.append((core.term, core.commit_index, core.applied_index))
@@ -82,7 +82,7 @@ def test_term_and_indexes_never_fall_whatever_is_heard(heard: list[tuple[Message
 def test_the_vote_belongs_to_one_term_and_a_new_term_begins_with_none():
     """State: votedFor is the candidate voted for in the current term, or null."""
     member = Bench(B, term=4, voted_for=A).oversleep(FAR).get(C, append(5, (1, 1)))
-    assert (member.core.term, member.core.voted_for) == (5, None)
+    assert (member.core.term, member.core._state.voted_for) == (5, None)
     stored = member.writes[-1].hard_state
     assert stored is not None and (stored.term, stored.voted_for) == (5, None)
 
@@ -95,7 +95,7 @@ def test_a_new_leader_knows_nothing_of_its_followers_and_guesses_the_end_of_its_
     assert leader.core.role is not Role.LEADER
     last = leader.core.log.last_index
     leader.win()
-    progress = leader.core.leader_role.replication.progress
+    progress = leader.core._leader_role.replication.progress
     assert {(p.match_index, p.next_index) for p in progress.values()} == {(0, last + 1)}
 
 
@@ -133,7 +133,7 @@ def test_a_vote_request_of_an_older_term_is_refused_with_the_newer_term():
     """RequestVote, receiver 1."""
     member = Bench(B, term=7).oversleep(FAR).get(A, vote(6))
     assert member.last(VoteResponse) == VoteResponse(Term(7), Term(6), False)
-    assert member.core.voted_for is None
+    assert member.core._state.voted_for is None
 
 
 def test_a_vote_request_says_where_the_candidates_log_ends():
@@ -162,7 +162,7 @@ def test_giving_a_vote_puts_off_ones_own_candidacy():
     due = member.effects.deadline
     member.get(A, vote(2))
     assert member.last(VoteResponse).granted
-    assert member.effects.deadline >= 0.10 + member.core.timing.promise_s > due
+    assert member.effects.deadline >= 0.10 + member.core._state.timing.promise_s > due
 
 
 def test_a_refused_vote_puts_nothing_off():
@@ -181,9 +181,9 @@ def test_an_idle_leader_repeats_its_heartbeats():
     table.said.clear()
     table.run(2.0)
     beats = [said.to for said in table.said if isinstance(said.message, Heartbeat)]
-    others = table.benches.keys() - {host.core.me}
-    assert all(beats.count(other) >= 2.0 / host.core.timing.heartbeat_s - 2 for other in others)
-    assert len(beats) <= 2 * (2.0 / host.core.timing.heartbeat_s + 2), "once each, as they are answered"
+    others = table.benches.keys() - {host.core._state.me}
+    assert all(beats.count(other) >= 2.0 / host.core._state.timing.heartbeat_s - 2 for other in others)
+    assert len(beats) <= 2 * (2.0 / host.core._state.timing.heartbeat_s + 2), "once each, as they are answered"
     assert table.host is host and host.hosted == [host.core.term]
 
 
@@ -198,7 +198,7 @@ def test_a_leader_sends_what_a_follower_lacks_from_its_next_index_on():
 def test_a_success_moves_next_and_match_index():
     """Leaders: if successful, update nextIndex and matchIndex."""
     leader = Bench(A).win().answer_appends(B)
-    progress = leader.core.leader_role.replication.progress[B]
+    progress = leader.core._leader_role.replication.progress[B]
     assert (progress.match_index, progress.next_index) == (2, 3)
 
 

@@ -7,7 +7,6 @@ from cluster import cluster_of
 from harness import FAR, THREE, A, B, Bench, C, D, E, append, beat, vote
 
 from failover.ids import LogIndex, Term
-from failover.raft.member_state import Role
 from failover.raft.messages import (
     AppendEntries,
     AppendResponse,
@@ -21,6 +20,7 @@ from failover.raft.messages import (
     VoteRequest,
     VoteResponse,
 )
+from failover.raft.status import Role
 
 
 def candidate() -> Bench:
@@ -80,7 +80,7 @@ def test_a_split_vote_leaves_its_term_without_a_leader_and_the_next_one_comes_so
             table[one].get(voter, PreVoteResponse(Term(1), Term(2), True))
         assert table[one].core.role is Role.CANDIDATE
         table[choice].oversleep(FAR).get(one, vote(2))
-        assert table[choice].core.voted_for == one != other
+        assert table[choice].core._state.voted_for == one != other
     table.now = max(bench.now for bench in table.benches.values())
     host = table.with_host(1.0)
     assert host.core.term == 3
@@ -136,9 +136,9 @@ def test_a_request_with_an_old_term_is_rejected_and_changes_nothing(message):
     due = member.effects.deadline
     member.get(A, message)
     core = member.core
-    assert (core.term, core.role, core.leader, core.voted_for) == (5, Role.FOLLOWER, None, None)
-    assert (core.log.last_index, core.commit_index, core.installing) == (1, 0, None)
-    assert core.promise.until() <= FAR and member.effects.deadline == due
+    assert (core.term, core.role, core.leader, core._state.voted_for) == (5, Role.FOLLOWER, None, None)
+    assert (core.log.last_index, core.commit_index, core._state.installing) == (1, 0, None)
+    assert core._state.promise.until() <= FAR and member.effects.deadline == due
     answers = [m for _, m in member.sent if isinstance(m, AppendResponse | HeartbeatResponse | VoteResponse)]
     assert all(m.term == 5 for m in answers)
     assert bool(answers) == (not isinstance(message, CommitNotice | HandOver)), "these two are not answered, ever"

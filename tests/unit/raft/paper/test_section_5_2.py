@@ -12,7 +12,6 @@ from harness import FAR, TIMING, A, B, Bench, C, append, beat, log_of
 from failover.ids import Term
 from failover.raft.core import Core
 from failover.raft.effects import HardState
-from failover.raft.member_state import Role
 from failover.raft.messages import (
     AppendResponse,
     Heartbeat,
@@ -21,6 +20,7 @@ from failover.raft.messages import (
     VoteRequest,
     VoteResponse,
 )
+from failover.raft.status import Role
 
 
 def candidate(me=A) -> Bench:
@@ -41,7 +41,7 @@ def test_a_leader_sends_its_heartbeats_to_all_and_at_regular_times():
     host = table.with_host()
     table.run(0.1).said.clear()
     table.run(1.0)
-    for other in table.benches.keys() - {host.core.me}:
+    for other in table.benches.keys() - {host.core._state.me}:
         at = [said.at for said in table.said if isinstance(said.message, Heartbeat) and said.to == other]
         assert [later - before for before, later in pairwise(at)] == pytest.approx(
             [TIMING.heartbeat_s] * 49, abs=1e-6
@@ -106,10 +106,10 @@ def first_stand_after_a_lost_round(dice) -> float:
         hard_state=HardState(Term(1), None, 0.1),
         snapshot=None,
         entries=log_of(1),
-        dice=dice,
+        rng=dice,
         now=0.0,
     )
-    core.fitness.rank = 0  # else it would wait for those of better rank, too
+    core._state.policy.fitness.rank = 0  # else it would wait for those of better rank, too
     core.tick(FAR)
     assert core.role is Role.PRE_CANDIDATE
     for voter in (B, C):
@@ -128,9 +128,9 @@ def test_one_of_those_who_miss_the_leader_stands_first_and_wins_at_once():
     """Ours: not by lot but by rank, so that the first round decides."""
     table = cluster_of(A, B, C, b"d", b"e")
     first = table.with_host()
-    table.run(1.0).crash(first.core.me)
+    table.run(1.0).crash(first.core._state.me)
     term, table.said = first.core.term, []
     host = table.with_host(1.0)
     assert host.core.term == term + 1
     stood = {said.sender for said in table.said if isinstance(said.message, VoteRequest)}
-    assert stood == {host.core.me}
+    assert stood == {host.core._state.me}

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from failover.ids import LogIndex, Term
 from failover.raft.membership import Membership
 from failover.raft.messages import AppendEntries, AppendResponse, CommitNotice, Heartbeat
-from failover.raft.progress import PATIENCE_MAX_S
+from failover.raft.progress import RETRANSMIT_MAX_S
 
 
 def test_a_command_is_appended_and_sent_to_each_follower_before_anything_else():
@@ -40,14 +40,14 @@ def test_a_silent_follower_is_sent_what_it_lacks_for_ever():
     """Even after the command was applied and answered; here with growing patience, but never above a bound."""
     table = cluster_of(A, B, C)
     host = table.with_host()
-    silent = max(table.benches.keys() - {host.core.me})
+    silent = max(table.benches.keys() - {host.core._state.me})
     table.crash(silent)
     host.propose()
     table.run(30.0)
     assert host.core.applied_index == host.core.log.last_index and table.host is host
     at = [said.at for said in table.said if isinstance(said.message, AppendEntries) and said.to == silent]
-    assert max(later - before for before, later in pairwise(at)) <= PATIENCE_MAX_S + 0.01
-    assert table.now - at[-1] <= PATIENCE_MAX_S
+    assert max(later - before for before, later in pairwise(at)) <= RETRANSMIT_MAX_S + 0.01
+    assert table.now - at[-1] <= RETRANSMIT_MAX_S
 
 
 def test_commits_go_on_at_full_speed_beside_a_silent_and_a_slow_member():
@@ -114,7 +114,7 @@ def test_a_leader_takes_no_special_steps_when_it_comes_to_power():
     logs = {name: [entry(1, 1, membership=members), *log[1:]] for name, log in logs.items()}
     table = cluster_of(*logs, logs=logs, term=3)
     host = table.with_host()
-    assert host.core.me == A
+    assert host.core._state.me == A
     table.run(0.5)
     assert table.entries(A) == table.entries(B) == table.entries(C)
     assert [e.term for e in table.entries(A)] == [1, 1, 1, 3, 3, 4]

@@ -10,9 +10,9 @@ from harness import FAR, TIMING, A, B, Bench, C, D, E, append, beat, entry, log_
 
 from failover.errors import BadSettings
 from failover.ids import LogIndex, Term
-from failover.raft.member_state import Role
 from failover.raft.membership import Membership
 from failover.raft.messages import AppendEntries, AppendResponse, Heartbeat, HeartbeatResponse, VoteResponse
+from failover.raft.status import Role
 from failover.raft.timing import Timing
 
 FIVE = Membership(frozenset((A, B, C, D, E)))
@@ -25,17 +25,17 @@ def test_who_lacks_a_committed_entry_is_not_elected_though_it_stands_first():
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.run(0.1)
-    others = sorted(table.benches.keys() - {host.core.me})
+    others = sorted(table.benches.keys() - {host.core._state.me})
     behind, ahead = others
     table.isolate(behind)
     host.propose("kept")
     table.run(0.02)
     kept = host.core.commit_index
     assert host.core.log.term_at(kept) is not None and table[ahead].core.log.last_index == kept
-    table.crash(host.core.me)
+    table.crash(host.core._state.me)
     table.cut.clear()
     new = table.with_host()
-    assert new.core.me == ahead
+    assert new.core._state.me == ahead
     table.run(0.2)
     assert table[behind].applied == new.applied and b"kept" in [e.command for e in new.applied]
 
@@ -127,7 +127,7 @@ def test_who_crashes_and_comes_back_gets_what_it_missed(who):
     table.run(5.0)
     table.restart(name)
     table.run(1.5)
-    assert table.entries(name) == table.entries(table.with_host().core.me)
+    assert table.entries(name) == table.entries(table.with_host().core._state.me)
     assert len([e for e in table[name].applied if e.command]) == 30
 
 
@@ -154,7 +154,7 @@ def test_answers_that_come_ever_so_late_break_nothing():
     leader.get(B, AppendResponse(Term(2), True, LogIndex(3))).get(
         B, HeartbeatResponse(Term(2), 1, 1.0, LogIndex(3))
     )
-    assert leader.core.role is Role.FOLLOWER and leader.core.tenure is None
+    assert leader.core.role is Role.FOLLOWER and leader.core.host_term is None
     assert leader.core.commit_index <= 3 and leader.hosted == [2]
     voter = Bench(B, term=8, voted_for=C).oversleep(600.0)
     assert not voter.get(A, vote(8)).last(VoteResponse).granted
@@ -169,23 +169,26 @@ def test_the_round_trip_must_fit_into_the_promise_or_the_settings_are_refused():
 def test_promises_grow_with_the_measured_round_trip():
     """The same inequality, kept while the link gets slower: ours is measured, not configured."""
     leader = Bench(A).lead()
-    short = leader.core.leader_role.promise_s(leader.now)
+    short = leader.core._leader_role.promise_s(leader.now)
     for until_next_s in (0.031, 0.017, 0.017, 0.017, 0.017):
         leader.sent.clear()
         newest = leader.at(leader.now + until_next_s).last(Heartbeat)
         leader.oversleep(leader.now + 0.014).get(
             B, HeartbeatResponse(Term(2), newest.round, newest.promise_s, LogIndex(2))
         )
-    longer = leader.core.leader_role.promise_s(leader.now)
+    longer = leader.core._leader_role.promise_s(leader.now)
     assert longer > short and longer > TIMING.promise_s + 0.005
 
 
 def test_a_longer_promise_is_asked_for_but_never_above_the_bound_of_the_cluster():
     timing = replace(TIMING, promise_max_s=0.2)
     leader = Bench(A, timing=timing).lead()
-    leader.core.leader_role.replication.progress[B].heartbeat_round_trip.add(5.0)
-    assert leader.core.leader_role.promise_s(leader.now) == 0.2
+    leader.core._leader_role.replication.progress[B].heartbeat_round_trip.add(5.0)
+    assert leader.core._leader_role.promise_s(leader.now) == 0.2
     assert (
-        Bench(B, timing=timing, ceiling=0.2).oversleep(FAR).get(A, beat(2, promise=9.0)).core.promise.until()
+        Bench(B, timing=timing, ceiling=0.2)
+        .oversleep(FAR)
+        .get(A, beat(2, promise=9.0))
+        .core._state.promise.until()
         == FAR + 0.2
     )

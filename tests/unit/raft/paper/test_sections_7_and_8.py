@@ -55,7 +55,7 @@ def test_nothing_is_deleted_before_the_snapshot_that_covers_it_is_durable():
     assert leader.snapshots_taken == 1
     assert leader.core.log.base_index == 0 and all(write.compact_to is None for write in leader.writes)
     index = leader.core.applied_index
-    leader.core.snapshot_stored(meta(index, 2), leader.now)
+    leader.core.on_snapshot_stored(meta(index, 2), leader.now)
     leader.round()
     assert leader.core.log.base_index == index and leader.writes[-1].compact_to == index
 
@@ -64,7 +64,7 @@ def test_a_snapshot_of_the_own_past_covers_a_prefix_and_the_rest_stays():
     """A retransmission, or a mistake: what follows it is valid still."""
     member = Bench(B, log=log_of(*[1] * 9)).oversleep(FAR)
     member.get(A, InstallSnapshot(Term(2), LogIndex(5), Term(1), THREE, LogIndex(1), 0))
-    member.core.snapshot_installed(member.now)
+    member.core.on_snapshot_installed(member.now)
     member.round()
     assert (member.core.log.base_index, member.core.log.last_index) == (5, 9)
 
@@ -75,7 +75,7 @@ def test_the_state_and_the_membership_become_those_of_the_snapshot():
     member = Bench(B, log=log_of(1, 1, 2)).oversleep(FAR)
     member.get(A, InstallSnapshot(Term(4), LogIndex(50), Term(3), four, LogIndex(30), 0))
     assert member.installs == [meta(50, 3, four, 30)]
-    member.core.snapshot_installed(member.now)
+    member.core.on_snapshot_installed(member.now)
     member.round()
     core = member.core
     assert (core.log.membership, core.log.membership_index) == (four, 30)
@@ -112,7 +112,7 @@ def test_the_leader_is_known_to_those_who_hear_it():
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.run(0.1)
-    assert {bench.core.leader for bench in table.benches.values()} == {host.core.me}
+    assert {bench.core.leader for bench in table.benches.values()} == {host.core._state.me}
 
 
 def test_a_new_leader_learns_what_is_committed_by_its_no_op():
@@ -130,7 +130,7 @@ def test_a_leader_that_was_replaced_answers_no_read():
     old = table.with_host()
     table.run(0.1)
     assert old.core.read_index(old.now) is not None
-    table.isolate(old.core.me)
+    table.isolate(old.core._state.me)
     while table.host is None or table.host is old:
         table.run(0.001)
         assert old.core.read_index(old.now) is None or table.host in (None, old)

@@ -1,0 +1,226 @@
+"""How the machines of a group talk before they are in a cluster, until there is one for each of them."""
+
+from __future__ import annotations
+
+import logging
+import math
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from typing import NoReturn
+
+import trio
+
+from failover.errors import FoundedElsewhere, MalformedBytes, UsageError
+from failover.ids import ClusterId, Generation, MemberId, SecretKey, Term
+from failover.net.addresses import Address
+from failover.net.crypto.noise import public_key
+from failover.net.host_names import HostName
+from failover.net.secrets import Secrets
+from failover.net.sockets import Transport
+from failover.net.tickets import Ticket
+from failover.node.bootstrap.group import (
+    NONCE_SIZE,
+    SAID,
+    Founded,
+    Group,
+    Hello,
+    KeepsApart,
+    NoHost,
+    Seal,
+    Welcome,
+)
+from failover.node.bootstrap.group_start import GroupStart
+from failover.node.bootstrap.joint_founding import JointFounding
+from failover.node.runtime.surroundings import Surroundings
+from failover.node.runtime.trio_tools import open_hidden_nursery
+from failover.raft.effects import HardState
+from failover.state.log_records import MemberInfo, Versions
+from failover.storage.contract import Identity, Storage
+
+log = logging.getLogger("failover")
+
+LOOK_S = 0.1
+TELL_S = 10.0
+"""Between two lines in the log about what this machine waits for."""
+RESOLVE_S = 5.0
+NAMED_MAX = 16
+"""Addresses of one name."""
+ADDRESSES_MAX = 2
+"""Of each machine; its member says the others later."""
+FOUNDED_SIZE_MAX = 1_100
+"""Of the message, so that it fits into a datagram."""
+TOLD_TIMES = 3
+NO_HOST_S = 5.0
+"""After a member said that there is a cluster, which has no host, nobody founds another one."""
+NOTE_FOUNDING = "founding"
+NOT_STARTED = "(not started yet)"
+
+
+class GroupLine:
+    """Talks with the machines of the group, on the socket of a member."""
+
+    def __init__(self, group: Group, transport: Transport, surroundings: Surroundings) -> None:
+        if not isinstance(transport, KeepsApart):
+            raise UsageError("an own transport carries members alone: leave `group` or `transport` out")
+        self.group = group
+        self._transport = transport
+        self.surroundings = surroundings
+        self._seal = Seal(group.secret)
+        self._named: dict[str, tuple[str, ...]] = {}
+        self._told: set[object] = set()
+
+    def send(self, message: object, address: Address) -> None:
+        """To one machine."""
+        self._transport.send(self._seal.close(message, self.surroundings.entropy(NONCE_SIZE)), address)
+
+    def send_to_all(self, message: object) -> None:
+        """To all addresses of the group; this machine hears itself."""
+        for place in self.group.places():
+            for ip in self._named.get(place.host, ()) if isinstance(place, HostName) else (place.ip,):
+                self.send(message, Address(ip, place.port))
+
+    async def keep_resolving(self) -> NoReturn:
+        """Ask for the names in the group, again and again: a service's name appears with its first machine."""
+        while True:
+            for place in self.group.places():
+                if isinstance(place, HostName):
+                    with trio.move_on_after(RESOLVE_S), suppress(OSError, UnicodeError):
+                        found = await self.surroundings.resolve(place.host)
+                        self._named[place.host] = tuple(dict.fromkeys(found))[:NAMED_MAX]
+            await trio.sleep(RESOLVE_S)
+
+    def take_in(self) -> None:
+        """Read the socket while no member does; what is said to one is too early, or too late."""
+        while self._transport.receive_nowait() is not None:
+            pass
+
+    def received(self) -> Iterator[tuple[object, Address]]:
+        """What has arrived, as far as it can be read."""
+        while self._transport.of_group:
+            datagram, source = self._transport.of_group.popleft()
+            try:
+                message = self._seal.open_untrusted(datagram)
+            except MalformedBytes as error:
+                self.tell_once((source.ip, "seal"), f"{source} says what this machine cannot read: {error}")
+                continue
+            if isinstance(message, Hello) and message.group != self.group.digest():
+                self.tell_once((source.ip, "group"), f"{source} names other machines as its group")
+                continue
+            yield message, source
+
+    def tell_once(self, what: object, words: str) -> None:
+        """A line in the log."""
+        if what not in self._told and len(self._told) < 1000:
+            self._told.add(what)
+            log.warning("%s; all machines need the same addresses and secret", words)
+
+
+class FirstContact:
+    """A machine that is in no cluster yet: founds one with the others, or gets a ticket."""
+
+    def __init__(
+        self, line: GroupLine, storage: Storage, name: str, addresses: tuple[str, ...], versions: Versions
+    ) -> None:
+        self._line, self._storage = line, storage
+        self._clock, self._entropy = line.surroundings.clock, line.surroundings.entropy
+        self._private_key = self._entropy(32)
+        me = MemberId(public_key(self._private_key))
+        self._info = MemberInfo(me, name, addresses[:ADDRESSES_MAX], versions).shown()
+        self._start = GroupStart(me, line.group.machines, self._clock())
+        self._places: dict[MemberId, str] = {}
+        """Where each was heard, this one too: it says hello to itself. That is where the others reach it."""
+        self._may_found_at = -math.inf
+        self._tell_at = self._clock() + TELL_S
+
+    async def run(self, promise_ceiling_s: float) -> str | None:
+        """Wait until there is a cluster.
+
+        Returns:
+            The ticket to join it with; None if this machine is one of its founders, and the storage says so.
+
+        Raises:
+            FoundedElsewhere: this was interrupted in this storage before.
+        """
+        if self._storage.identity() is not None:
+            raise FoundedElsewhere("founding or joining was interrupted in this storage: use a new one")
+        async with open_hidden_nursery() as nursery:
+            nursery.start_soon(self._line.keep_resolving)
+            ticket = await self._contact(promise_ceiling_s)
+            nursery.cancel_scope.cancel()
+        return ticket
+
+    async def _contact(self, promise_ceiling_s: float) -> str | None:
+        while True:
+            self._line.take_in()
+            for message, source in self._line.received():
+                match message:
+                    case Hello():
+                        self._places[message.member] = str(source)
+                        self._start.heard(message, self._clock())
+                    case Founded(founding) if self._info.member in {each.member for each in founding.members}:
+                        self._found(founding, promise_ceiling_s)
+                        return None
+                    case Welcome(member, ticket) if member == self._info.member:
+                        self._join(Ticket.parse(ticket), promise_ceiling_s)
+                        return ticket
+                    case NoHost():
+                        self._may_found_at = self._clock() + NO_HOST_S
+                    case _:
+                        pass
+            founders = self._start.founders(self._clock())
+            if founders is not None and self._clock() >= self._may_found_at:
+                founding = self._agreed(founders)
+                for _ in range(TOLD_TIMES):
+                    self._line.send_to_all(Founded(founding))
+                self._found(founding, promise_ceiling_s)
+                return None
+            self._say_hello()
+            await trio.sleep(LOOK_S)
+
+    def _say_hello(self) -> None:
+        info, group, now = self._info, self._line.group, self._clock()
+        hears, supports = self._start.hears(now), bytes(self._start.supports)
+        self._line.send_to_all(
+            Hello(info.member, group.digest(), info.name, info.addresses, info.versions, hears, supports)
+        )
+        if now >= self._tell_at:
+            self._tell_at = now + TELL_S
+            has_cluster = now < self._may_found_at
+            why = "there is a cluster, which has no host" if has_cluster else "more than half must be here"
+            here = 1 + len(self._start.others(now))
+            if here > group.machines:
+                why = "they are more than the cluster file says"
+            log.warning("%d of %d machines of the group are here; waiting: %s", here, group.machines, why)
+
+    def _agreed(self, founders: list[Hello]) -> JointFounding:
+        """A new cluster of all machines; those that are not here yet have a place each, for the majority."""
+        infos = [self._info, *(MemberInfo(h.member, h.name, h.addresses, h.versions) for h in founders)]
+        infos = [replace(info, addresses=self._reachable(info)) for info in infos]
+        while len(infos) < self._line.group.machines:
+            nobody = MemberId(public_key(self._entropy(32)))
+            infos.append(MemberInfo(nobody, NOT_STARTED, (), self._info.versions))
+        founding = JointFounding(
+            ClusterId(self._entropy(16)),
+            Generation(self._entropy(16)),
+            Secrets(1, SecretKey(self._entropy(32)), SecretKey(self._entropy(32))),
+            Term(max(1, int(self._line.surroundings.unix_time()))),
+            tuple(infos),
+        )
+        if len(SAID.encode(Founded(founding))) > FOUNDED_SIZE_MAX:  # seven machines with long names and IPv6
+            short = (replace(info, name=info.name[:8], addresses=info.addresses[:1]) for info in infos)
+            founding = replace(founding, members=tuple(short))
+        return founding
+
+    def _reachable(self, info: MemberInfo) -> tuple[str, ...]:
+        heard = self._places.get(info.member)
+        return tuple(dict.fromkeys((*((heard,) if heard else ()), *info.addresses)))[:ADDRESSES_MAX]
+
+    def _found(self, founding: JointFounding, promise_ceiling_s: float) -> None:
+        self._storage.set_note(NOTE_FOUNDING, SAID.encode(Founded(founding)))
+        founding.write_to(self._storage, self._private_key, promise_ceiling_s)
+
+    def _join(self, ticket: Ticket, promise_ceiling_s: float) -> None:
+        """Be the member that the others know already."""
+        identity = Identity(self._info.member, self._private_key, ticket.cluster)
+        self._storage.found(identity, HardState(Term(0), None, promise_ceiling_s))

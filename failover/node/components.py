@@ -1,0 +1,182 @@
+"""Creates the components of one running member, in the order of their dependencies."""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import fields, replace
+
+import trio
+
+from failover.encoding.bounds import INT_MAX
+from failover.errors import FailoverError, MalformedBytes, StorageCorrupt
+from failover.ids import LogIndex
+from failover.net.lan.zeroconf_board import ZeroconfBoard
+from failover.net.peers import Peers
+from failover.net.sockets import CountsLosses, UdpTransport
+from failover.node.bootstrap.startup import Opened
+from failover.node.bootstrap.storage_copies import RunNotes
+from failover.node.discovery.dns_cache import DnsCache
+from failover.node.discovery.lan_search import LanSearch, lan_side
+from failover.node.discovery.short_codes import OwnShortCode
+from failover.node.hosting.host_changes import HostChanges
+from failover.node.hosting.server_runner import Serve, ServerRunner
+from failover.node.membership.invites import Invites
+from failover.node.membership.join_approval import JoinApproval
+from failover.node.membership.joiners import Joiners
+from failover.node.membership.own_address import OwnAddress
+from failover.node.membership.peer_directory import PeerDirectory
+from failover.node.recovery.divergence import DivergenceCheck
+from failover.node.recovery.generations import Generations
+from failover.node.recovery.snapshots import Snapshots
+from failover.node.requests.client import RequestClient
+from failover.node.requests.reads import ReadBarriers
+from failover.node.requests.unreliable import UnreliableMessages
+from failover.node.runtime.context import Lifecycle, NodeContext
+from failover.node.runtime.engine import Engine
+from failover.node.runtime.event_queue import EventQueue
+from failover.node.runtime.fitness import Fitness, FitnessWatch
+from failover.node.runtime.main_loop import MainLoop
+from failover.node.runtime.opened_transport import OpenedTransport
+from failover.node.runtime.surroundings import Surroundings
+from failover.node.runtime.trio_tools import unbroken
+from failover.raft.core import Core
+from failover.raft.timing import Timing
+from failover.settings import Settings
+from failover.state.replica import Replica
+from failover.state.state_machine import StateMachine
+from failover.storage.contract import Storage
+
+log = logging.getLogger("failover")
+
+
+@unbroken
+class Components:
+    """The components of one member. `Node` starts and stops them, and `Dispatcher` feeds them."""
+
+    def __init__(
+        self,
+        *,
+        opened: Opened,
+        storage: Storage,
+        transport: OpenedTransport,
+        machine: StateMachine,
+        settings: Settings,
+        serve: Serve | None,
+        fitness: Fitness | None,
+        surroundings: Surroundings,
+        events: EventQueue,
+        nursery: trio.Nursery,
+    ) -> None:
+        self.opened = opened
+        self.transport = transport
+        me, clock, real = opened.identity.member, surroundings.clock, transport.real
+        stored = storage.load()
+        self.replica = Replica(machine, surroundings.level)
+        if stored.snapshot is not None:
+            _restore(self.replica, stored.snapshot.last_index, storage)
+        core = Core(
+            me,
+            timing=_with_integer_counts(settings.timing),
+            hard_state=stored.hard_state,
+            snapshot=stored.snapshot,
+            entries=stored.entries,
+            rng=surroundings.dice,
+            now=clock(),
+        )
+        opened.peers.unreliable.limit(settings.unreliable_peer_bytes_per_s, settings.unreliable_bytes_per_s)
+        self.engine = engine = Engine(core, opened.peers, transport.transport, clock)
+        self.loop = loop = MainLoop(me, engine, transport.transport, clock)
+        self.lifecycle = Lifecycle(events)
+        self.context = context = NodeContext(
+            me, loop, self.replica, storage, settings, surroundings, nursery, events, self.lifecycle
+        )
+        engine.writer = surroundings.open_writer(
+            storage, loop.on_stored, self.failed, self.lifecycle.disk_troubled
+        )
+        self.run_notes = RunNotes(context)
+
+        # Membership and discovery.
+        names = DnsCache(surroundings.resolve, clock, allow_loopback=transport.is_on_loopback)
+        self.requests = RequestClient(context, opened.incarnation)
+        self.directory = PeerDirectory(context, opened, stored.entries, names)
+        self.own_address = OwnAddress(context, opened, real, self.requests)
+        self.joiners = Joiners(context, self.requests)
+        self.own_short_code = OwnShortCode(surroundings, nursery, lan_side(real))
+        self.lan_search = self._lan_search()
+
+        # The replicated state.
+        self.reads = ReadBarriers(context)
+        self.snapshots = Snapshots(context)
+        self.invites = Invites(context, self.requests, self.reads, self.directory, self.own_address)
+        self.divergence = DivergenceCheck(context)
+        self.generations = Generations(context, self.requests, self.directory, self.divergence)
+
+        # Hosting.
+        self.host_changes = HostChanges(context, self.directory.info)
+        self.unreliable = UnreliableMessages(context)
+        self.approval = JoinApproval(context)
+        self.server = ServerRunner(context, self.approval, self.unreliable, serve)
+        self.fitness = FitnessWatch(
+            own=fitness,
+            look=surroundings.look_at_computer,
+            round_trips_s=self.round_trips_s,
+            set_hint=lambda hint: engine.with_core(lambda core, _: core.set_fitness(hint)),
+        )
+        self.lifecycle.closed_first = (engine.stop, self.server.stop, self.requests.close, self.unreliable.stop)
+
+    def _lan_search(self) -> LanSearch | None:
+        """How this member looks for others on its LAN; not at all over a game's own network."""
+        context = self.context
+        open_board = context.surroundings.open_board
+        if open_board is None and isinstance(self.transport.real, UdpTransport):
+            open_board = ZeroconfBoard
+        if open_board is None or not context.settings.lan_discovery:
+            return None
+        lan_search = LanSearch(
+            context, self.transport, open_board, lambda: self.directory.active, self.directory.retry
+        )
+        self.directory.heard_at = lan_search.addresses_of
+        return lan_search
+
+    def failed(self, error: BaseException) -> None:
+        """Something went wrong that the member cannot go on with."""
+        if not isinstance(error, FailoverError):
+            log.error("member %s stops: %r", self.context.me.hex()[:8], error, exc_info=error)
+        self.lifecycle.stop(error)
+
+    def dropped(self) -> dict[str, int]:
+        """What the net dropped and the transport lost, by reason."""
+        transport = self.transport.transport
+        lost = dict(transport.counters) if isinstance(transport, CountsLosses) else {}
+        found = dict(self.lan_search.dropped) if self.lan_search is not None else {}
+        return (
+            dict(self.engine.counters)
+            | lost
+            | dict(self.own_short_code.dropped)
+            | found
+            | self.transport.dropped()
+        )
+
+    def round_trips_s(self) -> list[float]:
+        """Return the latency to each connected member that has been measured."""
+        members = sorted(self.engine.view.members)
+
+        def latencies(peers: Peers, now: float) -> list[float | None]:
+            return [peers.latency_s(member) for member in members if peers.is_connected(member)]
+
+        return [latency for latency in self.engine.with_peers(latencies) if latency is not None]
+
+
+def _restore(replica: Replica, index: LogIndex, storage: Storage) -> None:
+    try:
+        replica.restore(index, storage.read_snapshot())
+    except MalformedBytes as error:
+        raise StorageCorrupt(
+            f"the storage's snapshot cannot be read ({error}); nothing was changed. Join again with a new storage"
+        ) from None
+
+
+def _with_integer_counts(timing: Timing) -> Timing:
+    """Convert counts and sizes to integers. They may be given as `8e6` or `math.inf`, but some index the log."""
+    whole = [each.name for each in fields(timing) if isinstance(each.default, int)]
+    return replace(timing, **{name: int(min(getattr(timing, name), INT_MAX)) for name in whole})

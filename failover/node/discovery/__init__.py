@@ -1,0 +1,1 @@
+"""Finds other members by DNS name, by mDNS, or by a short code."""

@@ -1,0 +1,191 @@
+"""Routes the engine's output to the components of a member, and applies the committed entries."""
+
+from __future__ import annotations
+
+from failover.errors import MachineFailed
+from failover.events import MemberJoined, MemberLeft, VersionRaised
+from failover.ids import MemberId
+from failover.messages import (
+    Answer,
+    AnswerReadIndex,
+    Ask,
+    AskHandOver,
+    AskIntroduction,
+    AskReadIndex,
+    DigestReport,
+    Farewell,
+    Introduction,
+    JoinRequest,
+    KeyedAsk,
+    Lineage,
+)
+from failover.node.components import Components
+from failover.node.runtime.trio_tools import unbroken
+from failover.raft.effects import Effects
+from failover.raft.messages import Entry
+from failover.raft.status import CoreView
+from failover.state.cluster_info import ClusterInfo
+from failover.state.log_records import Admit, AdmitWitness, Caller, Depart, SystemAction
+
+
+@unbroken
+class Dispatcher:
+    """The engine's `Listener`."""
+
+    def __init__(self, parts: Components) -> None:
+        self._parts = parts
+        self._me = parts.context.me
+        self._emit = parts.context.events.put
+        self._view: CoreView | None = None
+        self._version = parts.opened.known.version
+        """The version of the game's rules that the application last learned of."""
+        parts.replica.on_action = self._on_action
+
+    def on_view(self, view: CoreView, previous_contact: tuple[float, float]) -> None:
+        """See `Listener.on_view`."""
+        parts, before, self._view = self._parts, self._view, view
+        if before is None or (view.leader, view.term) != (before.leader, before.term):
+            parts.requests.set_host(view.host, view.term)
+            parts.unreliable.set_leader(view.leader, view.term)
+            parts.lifecycle.changed.unpark_all()
+        parts.host_changes.on_view(view, previous_contact)
+        if before is None or view.membership is not before.membership:
+            parts.directory.sync()
+
+    def on_effects(self, effects: Effects, received_snapshot: object) -> None:
+        """See `Listener.on_effects`."""
+        parts = self._parts
+        if effects.stop_host is not None:
+            parts.host_changes.on_stop_host(effects.stop_host)
+            parts.server.stop(effects.stop_host)
+        if effects.apply:
+            try:
+                self._apply(effects.apply)
+            except MachineFailed as error:
+                parts.lifecycle.stop(error)
+                raise
+            parts.loop.on_applied(effects.apply[-1].index)
+        if effects.install_snapshot is not None:
+            parts.snapshots.install(effects.install_snapshot, received_snapshot, self._on_restored)
+        if effects.keep_snapshot is not None:
+            parts.snapshots.keep(effects.keep_snapshot, received_snapshot)
+        for member in effects.send_snapshot:
+            assert self._view is not None
+            parts.snapshots.send(member, self._view.term)
+        if effects.take_snapshot:
+            parts.snapshots.take()
+        if effects.become_host is not None:
+            parts.server.begin(effects.become_host)
+        if effects.reads:
+            parts.reads.on_confirmed(effects.reads)
+
+    def after_iteration(self) -> None:
+        """See `Listener.after_iteration`."""
+        if (changes := self._parts.server.changes) is not None:
+            changes.advance()
+
+    # --- entries ---
+
+    def _apply(self, entries: tuple[Entry, ...]) -> None:
+        parts, replica, divergence = self._parts, self._parts.replica, self._parts.divergence
+        session, cluster_info, has_membership = parts.server.session, replica.cluster_info, False
+        commits = session.commits if session is not None else {}
+        for entry, record in zip(entries, replica.kinds.records_of(entries), strict=True):
+            reply = replica.apply(entry, record)
+            if (caller := getattr(record, "caller", None)) is not None:
+                self._answer(caller, reply)
+            if entry.index in commits:
+                commits.pop(entry.index)(reply)
+            if entry.index >= divergence.next_index:
+                divergence.on_applied(entry.index, is_host=session is not None)
+            has_membership = has_membership or entry.membership is not None
+        replica.refresh_view()
+        if session is not None and session.progressed:
+            session.progressed.unpark_all()
+        if has_membership or replica.cluster_info is not cluster_info:
+            parts.directory.sync()  # once per batch, since the memberships in between do not matter
+            parts.generations.on_applied()
+            self._report_version()
+        if entries[-1].term > parts.host_changes.term and replica.cluster_info is not None:
+            parts.host_changes.on_new_term_applied(replica.cluster_info, entries[-1].term)
+        if parts.lifecycle.changed:
+            parts.lifecycle.changed.unpark_all()
+
+    def _answer(self, caller: Caller, reply: bytes | None) -> None:
+        if caller.member == self._me and reply is not None:
+            self._parts.requests.on_applied(caller, reply)
+        if (session := self._parts.server.session) is not None:
+            session.answer(caller, reply)
+
+    def _on_action(self, action: SystemAction, before: ClusterInfo, after: ClusterInfo) -> None:
+        if isinstance(action, Admit) and action.info.member in after.members:
+            name = after.members[action.info.member].name
+            self._emit(MemberJoined(action.info.member, name, isinstance(action, AdmitWitness)))
+        elif isinstance(action, Depart):
+            self._parts.lifecycle.was_removed |= action.member == self._me
+            self._emit(MemberLeft(action.member, before.name_of(action.member), action.is_removal))
+
+    def _on_restored(self) -> None:
+        self._parts.directory.sync()
+        self._report_version()
+        self._parts.lifecycle.changed.unpark_all()
+
+    def _report_version(self) -> None:
+        cluster_info = self._parts.replica.cluster_info
+        if cluster_info is not None and cluster_info.version > self._version:
+            self._version = cluster_info.version
+            self._emit(VersionRaised(cluster_info.version))
+
+    # --- messages ---
+
+    def on_message(self, sender: MemberId, message: object) -> None:
+        """See `Listener.on_message`. The sender may be this member itself."""
+        parts = self._parts
+        match message:
+            case _ if sender in parts.engine.departed:
+                self._on_departed_message(sender, message)
+            case Ask() | KeyedAsk():
+                parts.server.on_request(sender, message)
+            case Answer():
+                parts.requests.on_answer(sender, message)
+            case AskReadIndex():
+                parts.reads.on_request(sender, message.number)
+            case AnswerReadIndex():
+                parts.reads.on_response(sender, message)
+            case AskHandOver(target):
+                parts.loop.command(lambda core, now: core.hand_over(target, now))
+            case DigestReport() if not parts.replica.is_witness:
+                parts.divergence.compare(sender, message)
+            case Farewell():
+                self._on_removed(message.index)
+            case AskIntroduction():
+                parts.loop.send(sender, parts.directory.introduction())
+                if parts.server.changes is not None:
+                    parts.server.changes.on_member_without_host(sender)
+            case Introduction():
+                parts.directory.on_introduction(message.members)
+
+    def on_joiner_message(self, sender: MemberId, message: object) -> None:
+        """See `Listener.on_joiner_message`."""
+        if isinstance(message, JoinRequest):
+            self._parts.joiners.on_request(sender, message)
+        elif isinstance(message, Lineage) and self._parts.generations.is_relative(sender):
+            self._parts.generations.on_lineage(sender, message)
+        else:  # a late response from this member's own joining, or a lineage from a mere ticket holder
+            self._parts.engine.counters["guest: message not allowed"] += 1
+
+    def _on_departed_message(self, sender: MemberId, message: object) -> None:
+        if isinstance(message, AskIntroduction):
+            self._parts.directory.notify_removed(sender)
+        else:
+            self._parts.engine.counters["departed: message not allowed"] += 1
+
+    def _on_removed(self, index: int) -> None:
+        """Stop, because a member that has applied everything up to `index` reports that this one was removed."""
+        parts, cluster_info = self._parts, self._parts.replica.cluster_info
+        if index <= parts.replica.applied_index and cluster_info is not None and self._me in cluster_info.members:
+            return  # the notice is older than what this member knows
+        if not parts.lifecycle.was_removed:
+            self._emit(MemberLeft(self._me, cluster_info.name_of(self._me) if cluster_info is not None else ""))
+        parts.lifecycle.was_removed = True
+        parts.lifecycle.stop(None)

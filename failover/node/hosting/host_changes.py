@@ -1,0 +1,100 @@
+"""Turns changes of the core's view into `HostChanged`, `QuorumLost` and `QuorumRegained` events."""
+
+from __future__ import annotations
+
+import logging
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from failover.events import HostChanged, QuorumLost, QuorumRegained
+from failover.ids import Epoch, MemberId, Term
+from failover.node.runtime.context import NodeContext
+from failover.raft.effects import StopReason
+from failover.raft.status import CoreView, Role
+from failover.state.cluster_info import ClusterInfo
+from failover.state.log_records import MemberInfo
+
+log = logging.getLogger("failover.raft")
+
+TIMELINE_MAX = 8
+
+
+@dataclass(frozen=True, slots=True)
+class Change:
+    """One line of the timeline: a change of host, as this member saw it."""
+
+    at: float
+    """On this member's clock."""
+    event: HostChanged
+
+
+class HostChanges:
+    """Observes host migrations from this member. `info` looks up what is known about a member."""
+
+    def __init__(self, context: NodeContext, info: Callable[[MemberId], MemberInfo]) -> None:
+        self._clock, self._emit, self._info = context.loop.clock, context.events.put, info
+        self._heartbeat_s = context.settings.timing.heartbeat_s
+        self._view = context.loop.engine.view
+        self.term = Term(0)
+        """The term of the last host that was reported."""
+        self._election: tuple[float, float, float] | None = None
+        """When this member first noticed the current election, when it had last heard the old host, and the length
+        of its last promise to that host."""
+        self._own_end: StopReason | None = None
+        """Why this member stopped hosting, until the next host is reported."""
+        self._is_quorum_lost = False
+        self.timeline: deque[Change] = deque(maxlen=TIMELINE_MAX)
+
+    def on_view(self, view: CoreView, previous_contact: tuple[float, float]) -> None:
+        """Track elections and the loss of the quorum."""
+        before, self._view = self._view, view
+        if view is before or (view.role, view.term) != (before.role, before.term):
+            log.debug("%s in term %d", view.role.value, view.term)
+        if view.term != before.term or view.role in (Role.PRE_CANDIDATE, Role.CANDIDATE):
+            self._election = self._election or (self._clock(), *previous_contact)
+        elif view.leader is not None and view.term == self.term:
+            self._election = None
+        if view.quorum_loss is not None and not self._is_quorum_lost:
+            self._is_quorum_lost = True
+            names = (self._info(member).shown().name for member in sorted(view.quorum_loss.missing))
+            voters = len(view.membership.voters) if view.membership else 0
+            self._emit(QuorumLost(view.quorum_loss.reachable, voters, tuple(name for name in names if name)))
+        elif view.quorum_loss is None and view.host is not None:
+            self._regain_quorum()  # the host and the term may be unchanged, if only this member was cut off
+
+    def on_stop_host(self, reason: StopReason) -> None:
+        """Record that this member has stopped hosting."""
+        self._own_end = reason
+
+    def on_new_term_applied(self, cluster_info: ClusterInfo, term: Term) -> None:
+        """Report the new host, now that an entry of its term has been applied."""
+        host, now = self._view.host, self._clock()
+        if host is None or term != self._view.term:
+            return
+        began_at, heard_at, promise_s = self._election or (now, now, 0.0)
+        silence_s = max(0.0, began_at - heard_at) if self.term else 0.0
+        cause = self._cause(silence_s, promise_s) if self.term else "founded"
+        if cause in ("crashed", "handed over"):  # the host was probably there until its next heartbeat was due
+            silence_s = max(0.0, silence_s - self._heartbeat_s)
+        reason = "silent" if cause == "crashed" else cause
+        self.term, self._election, self._own_end = term, None, None
+        epoch, name = Epoch(cluster_info.generation, term), cluster_info.name_of(host)
+        event = HostChanged(host, epoch, silence_s * 1_000, (now - began_at) * 1_000, reason, name, cause)
+        self.timeline.append(Change(now, event))
+        self._regain_quorum()
+        self._emit(event)
+
+    def _cause(self, silence_s: float, promise_s: float) -> str:
+        """Return why the host of `self.term` was replaced."""
+        if self._own_end is not None:  # the old host knows, and its own silence means nothing
+            return "handed over" if self._own_end == StopReason.HANDED_OVER else "silent"
+        if self._view.crashed_term == self.term:
+            return "crashed"
+        # Voters receive the release. Learners infer it from an election long before their promise has ended.
+        return "handed over" if self._view.released_term >= self.term or silence_s < promise_s / 2 else "silent"
+
+    def _regain_quorum(self) -> None:
+        if self._is_quorum_lost:
+            self._is_quorum_lost = False
+            self._emit(QuorumRegained())

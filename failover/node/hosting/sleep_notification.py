@@ -1,0 +1,178 @@
+"""Tells a member that the computer is about to sleep, so that it can hand over while the network is still up.
+
+The notification only makes failover faster. Without it, the other members replace a sleeping host after the usual
+timeout, so every failure in this module is logged and otherwise ignored.
+
+On Linux, each member has its own connection to logind (see `logind`). Windows and macOS call back on a system
+thread instead. There the process registers once and never unregisters, which rules out a late callback into freed
+memory, and the callback forwards each notification to all members that are open at the time.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import logging
+import math
+import os
+import sys
+import threading
+from collections.abc import Awaitable, Callable
+from concurrent.futures import Future, wait
+from contextlib import suppress
+
+import trio
+
+from failover.node.runtime.trio_tools import unbroken
+
+log = logging.getLogger("failover")
+
+WINDOWS_DELAY_S = 1.5
+"""Windows allows a program about two seconds to handle PBT_APMSUSPEND."""
+MACOS_DELAY_S = 5.0
+"""macOS would wait 30 seconds, which is too long to keep a closed laptop awake for a frozen game."""
+
+_SYSTEM_BUS = "/var/run/dbus/system_bus_socket"
+_DEVICE_NOTIFY_CALLBACK = 2
+_PBT_APMSUSPEND, _PBT_APMRESUMESUSPEND, _PBT_APMRESUMEAUTOMATIC = 0x4, 0x7, 0x12
+_CAN_SLEEP, _WILL_SLEEP, _WILL_NOT_SLEEP, _HAS_POWERED_ON = 0xE0000270, 0xE0000280, 0xE0000290, 0xE0000300
+
+OnChange = Callable[[bool], Awaitable[None]]
+"""Called with True before the computer sleeps, and with False after it wakes."""
+
+
+@unbroken
+async def watch_sleep(before_sleep: Callable[[], Awaitable[None]], after_wake: Callable[[], None]) -> None:
+    """Report sleep and wake-up until cancelled. Returns early if this system cannot report them.
+
+    Args:
+        before_sleep: awaited when the system is about to suspend. The suspend is delayed until it returns, but by
+            no more than a few seconds.
+        after_wake: called once after each `before_sleep`, when the system resumes or abandons the suspend.
+    """
+    is_asleep = False
+
+    async def on_change(will_sleep: bool) -> None:
+        nonlocal is_asleep
+        if will_sleep == is_asleep:  # Windows reports most resumes twice
+            return
+        is_asleep = will_sleep
+        try:
+            if will_sleep:
+                await before_sleep()
+            else:
+                after_wake()
+        except Exception:
+            log.exception("error while handling a sleep notification")
+
+    try:
+        await _watch(sys.platform, on_change)
+    except Exception as error:
+        log.debug("sleep notifications are unavailable: %r", error)
+    await on_change(False)  # no wake-up will be reported any more, and the member must not wait for one
+
+
+async def _watch(platform: str, on_change: OnChange) -> None:
+    if platform == "win32":
+        await _relay.watch(_register_with_windows, on_change)
+    elif platform == "darwin":
+        await _relay.watch(_register_with_macos, on_change)
+    elif platform == "linux" and (os.environ.get("DBUS_SYSTEM_BUS_ADDRESS") or os.access(_SYSTEM_BUS, os.F_OK)):
+        from failover.node.hosting import logind  # noqa: PLC0415 - do not load jeepney where there is no bus
+
+        await logind.watch(on_change)
+    else:
+        raise OSError("this system has no D-Bus system bus")
+
+
+class _Relay:
+    """Forwards notifications from a system thread to the trio task of each member in this process."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._registration: object = None
+        """The ctypes objects that the system points to. They must live as long as the process."""
+        self._members: dict[trio.MemorySendChannel[tuple[bool, Future[None]]], trio.lowlevel.TrioToken] = {}
+
+    async def watch(self, register: Callable[[_Relay], object], on_change: OnChange) -> None:
+        """Call `register` unless another member has, then pass notifications to `on_change` until cancelled."""
+        # The channel is never closed: an exception in a `run_sync_soon` callback would crash trio.
+        send, receive = trio.open_memory_channel[tuple[bool, Future[None]]](math.inf)
+        with self._lock:
+            if self._registration is None:
+                self._registration = register(self)
+            self._members[send] = trio.lowlevel.current_trio_token()
+        try:
+            async for will_sleep, handled in receive:
+                try:
+                    await on_change(will_sleep)
+                finally:
+                    handled.set_result(None)
+        finally:
+            with self._lock:
+                del self._members[send]
+
+    def announce(self, will_sleep: bool, timeout_s: float = 0.0) -> None:
+        """Notify all members, and block until they have handled it or the timeout expires."""
+        pending = []
+        with self._lock:
+            for send, token in self._members.items():
+                handled: Future[None] = Future()
+                with suppress(trio.RunFinishedError):
+                    token.run_sync_soon(send.send_nowait, (will_sleep, handled))
+                    pending.append(handled)
+        wait(pending, timeout_s)
+
+
+_relay = _Relay()
+
+
+def _register_with_windows(relay: _Relay) -> object:
+    """Subscribe with PowerRegisterSuspendResumeNotification, which needs no window or message loop."""
+
+    def on_power_event(_context: int | None, event: int, _setting: int | None) -> int:
+        if event == _PBT_APMSUSPEND:
+            relay.announce(True, WINDOWS_DELAY_S)
+        elif event in (_PBT_APMRESUMEAUTOMATIC, _PBT_APMRESUMESUSPEND):
+            relay.announce(False)
+        return 0
+
+    library, function_type = (getattr(ctypes, name) for name in ("WinDLL", "WINFUNCTYPE"))  # Windows only
+    callback = function_type(ctypes.c_uint32, ctypes.c_void_p, ctypes.c_uint32, ctypes.c_void_p)(on_power_event)
+    # DEVICE_NOTIFY_SUBSCRIBE_PARAMETERS consists of two pointers: the callback and its context.
+    parameters = (ctypes.c_void_p * 2)(ctypes.cast(callback, ctypes.c_void_p), None)
+    register = library("powrprof").PowerRegisterSuspendResumeNotification
+    if status := register(_DEVICE_NOTIFY_CALLBACK, parameters, ctypes.pointer(ctypes.c_void_p())):
+        raise OSError(f"PowerRegisterSuspendResumeNotification failed with error {status}")
+    return callback, parameters
+
+
+def _register_with_macos(relay: _Relay) -> object:
+    """Subscribe with IORegisterForSystemPower, and serve it from a run loop on a thread of its own."""
+    iokit = ctypes.CDLL("/System/Library/Frameworks/IOKit.framework/IOKit")
+    core = ctypes.CDLL("/System/Library/Frameworks/CoreFoundation.framework/CoreFoundation")
+    iokit.IORegisterForSystemPower.restype = ctypes.c_uint32
+    iokit.IONotificationPortGetRunLoopSource.restype = core.CFRunLoopGetCurrent.restype = ctypes.c_void_p
+    mode = ctypes.c_void_p.in_dll(core, "kCFRunLoopDefaultMode")
+
+    def on_power_message(_context: int | None, _service: int, message: int, notification: int | None) -> None:
+        try:
+            if message == _WILL_SLEEP:
+                relay.announce(True, MACOS_DELAY_S)
+            elif message in (_HAS_POWERED_ON, _WILL_NOT_SLEEP):
+                relay.announce(False)
+        finally:
+            if message in (_CAN_SLEEP, _WILL_SLEEP):  # without an answer, macOS waits 30 seconds
+                iokit.IOAllowPowerChange(ctypes.c_uint32(connection), ctypes.c_void_p(notification))
+
+    def serve() -> None:
+        source = ctypes.c_void_p(iokit.IONotificationPortGetRunLoopSource(port))
+        core.CFRunLoopAddSource(ctypes.c_void_p(core.CFRunLoopGetCurrent()), source, mode)
+        core.CFRunLoopRun()
+
+    signature = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_uint32, ctypes.c_uint32, ctypes.c_void_p)
+    callback, port, notifier = signature(on_power_message), ctypes.c_void_p(), ctypes.c_uint32()
+    connection = iokit.IORegisterForSystemPower(None, ctypes.pointer(port), callback, ctypes.pointer(notifier))
+    if not connection:
+        raise OSError("IORegisterForSystemPower failed")
+    threading.Thread(target=serve, name="failover sleep notifications", daemon=True).start()
+    return callback

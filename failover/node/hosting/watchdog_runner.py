@@ -1,0 +1,160 @@
+"""The member's side of the watchdog: starts it, publishes its commitment, and sends it the members' addresses.
+
+The watchdog only makes failover faster. Whatever goes wrong here, the other members fall back to the timeout.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import logging
+import os
+import socket
+import subprocess
+import sys
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from typing import Any, cast
+
+import trio
+
+from failover import inherited_files
+from failover.net.datagram import EXIT_NOTICE_HEADER
+from failover.net.sockets import Transport, UdpTransport
+from failover.node.hosting.watchdog_command import watchdog_command
+from failover.node.runtime.context import NodeContext
+from failover.node.runtime.surroundings import system_clock
+from failover.node.runtime.trio_tools import unbroken
+
+log = logging.getLogger("failover")
+
+POLL_INTERVAL_S = 0.25
+START_TIMEOUT_S = 30.0
+RESTART_DELAY_MIN_S = 0.5
+RESTART_DELAY_MAX_S = 60.0
+_REPLY_SIZE_MAX = 512
+
+
+@unbroken
+async def run_watchdog(context: NodeContext, transport: Transport) -> None:
+    """Keep a watchdog running until cancelled, from the moment that this member could become the others' host."""
+    if not context.settings.exit_notice or context.replica.is_witness:
+        return
+    if not isinstance(transport, UdpTransport) or context.loop.clock is not system_clock:
+        return  # a custom transport ends with the process, and a simulation must not start real ones
+    pid = os.getpid()
+    while not _may_host_others(context):  # noqa: ASYNC110  # cheaper than waking up for every applied entry
+        await trio.sleep(POLL_INTERVAL_S)
+    command = watchdog_command()
+    if command is None:
+        log.info("no exit notice: Python is embedded, or the game is frozen and did not call freeze_support()")
+        return
+    delay_s = RESTART_DELAY_MIN_S
+    while context.exit_notice.is_on and os.getpid() == pid:  # a forked child's exit would prove nothing
+        level = logging.WARNING if delay_s == RESTART_DELAY_MIN_S else logging.DEBUG
+        try:
+            await _run_once(command, context, transport)
+        except Exception as error:
+            # No retry: if the command is the game itself, every attempt might open another window.
+            log.log(
+                level, "cannot start the watchdog (%s); failover after a crash will wait for the timeout", error
+            )
+            return
+        if not context.exit_notice.is_on:
+            log.info("no exit notice: the server function relies on Host.lease_s")
+            return
+        log.log(level, "the watchdog process ended unexpectedly; restarting it")
+        await trio.sleep(delay_s)
+        delay_s = min(2 * delay_s, RESTART_DELAY_MAX_S)
+
+
+def _may_host_others(context: NodeContext) -> bool:
+    membership = context.loop.engine.view.membership
+    return membership is not None and context.me in membership.all_voters and len(membership.members) > 1
+
+
+async def _run_once(command: list[str], context: NodeContext, transport: UdpTransport) -> None:
+    """Start one watchdog and return when it has ended. Raises only if it did not start properly."""
+    async with _open_process(command, transport.fileno()) as process:
+        assert process.stdin is not None and process.stdout is not None
+        shared = _share_socket(transport.fileno(), process.pid)
+        await process.stdin.send_all(f"{os.getpid()} {EXIT_NOTICE_HEADER.hex()} {shared}\n".encode())
+        # The first addresses go ahead of the commitment, so a published commitment always has destinations.
+        sent = _destinations(context)
+        await process.stdin.send_all(sent)
+        commitment = await _receive_commitment(process.stdout)
+        context.exit_notice.watchdog = process
+        if not context.exit_notice.is_on:
+            return
+        context.loop.command(lambda core, _: core.set_exit_commitment(commitment))
+        with suppress(trio.BrokenResourceError):
+            while process.poll() is None:
+                if (current := _destinations(context)) != sent:
+                    await process.stdin.send_all(sent := current)
+                await trio.sleep(POLL_INTERVAL_S)
+
+
+@asynccontextmanager
+async def _open_process(command: list[str], socket_descriptor: int) -> AsyncIterator[trio.Process]:
+    """Start the watchdog detached from the terminal. On exit, kill and reap it, which frees the port."""
+    options: dict[str, Any]
+    if sys.platform == "win32":
+        options = {"creationflags": subprocess.CREATE_NO_WINDOW | subprocess.CREATE_NEW_PROCESS_GROUP}
+    else:
+        options = {"start_new_session": True, "pass_fds": [socket_descriptor]}
+    process = await trio.lowlevel.open_process(
+        command,
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.DEVNULL,
+        cwd=os.sep,  # the game's working directory must stay removable
+        **options,
+    )
+    assert process.stdio is not None
+    descriptors: list[int] = []
+    if sys.platform != "win32":
+        descriptors = [cast(trio.lowlevel.FdStream, pipe).fileno() for pipe in (process.stdin, process.stdout)]
+    for descriptor in descriptors:
+        inherited_files.keep_from_children(descriptor)
+    try:
+        yield process
+    finally:
+        process.kill()
+        for descriptor in descriptors:
+            inherited_files.is_closed(descriptor)
+        with trio.CancelScope(shield=True):
+            await process.stdio.aclose()
+            await process.wait()
+
+
+def _share_socket(descriptor: int, pid: int) -> str:
+    """Return the text from which the watchdog rebuilds the member's socket."""
+    if sys.platform == "win32":
+        borrowed = socket.socket(fileno=descriptor)
+        try:
+            return borrowed.share(pid).hex()
+        finally:
+            borrowed.detach()
+    else:
+        return str(descriptor)
+
+
+async def _receive_commitment(stream: trio.abc.ReceiveStream) -> bytes:
+    reply = b""
+    with trio.move_on_after(START_TIMEOUT_S):
+        async for data in stream:
+            reply += data
+            if b"\n" in reply or len(reply) > _REPLY_SIZE_MAX:
+                break
+    text = reply[:_REPLY_SIZE_MAX].decode("ascii", "replace").strip()
+    with suppress(ValueError):
+        if len(commitment := bytes.fromhex(text)) == hashlib.sha256().digest_size:
+            return commitment
+    raise ChildProcessError(f"it replied {text!r}" if text else "it did not reply")
+
+
+def _destinations(context: NodeContext) -> bytes:
+    """Encode the direct addresses of the other members. Voters come first, since they hold the election."""
+    membership = context.loop.engine.view.membership
+    members = [*sorted(membership.all_voters), *sorted(membership.learners)] if membership else []
+    addresses = context.loop.with_peers(lambda peers, _: [peers.address_of(member) for member in members])
+    return " ".join(f"{each.ip},{each.port}" for each in addresses if each is not None).encode() + b"\n"

@@ -1,0 +1,67 @@
+"""Opens invites, and writes the ticket for each."""
+
+from __future__ import annotations
+
+import math
+from typing import SupportsFloat
+
+import trio
+
+from failover.errors import OutcomeUnknown, Refused, UsageError
+from failover.net.crypto.handshake import INVITE_ID_SIZE
+from failover.node.membership.own_address import OwnAddress
+from failover.node.membership.peer_directory import PeerDirectory
+from failover.node.requests.client import RequestClient
+from failover.node.requests.reads import ReadBarriers
+from failover.node.runtime.context import NodeContext
+from failover.node.runtime.trio_tools import unbroken
+from failover.state.log_records import LIFETIME_MAX_S, USES_MAX, OpenInvite, OpenInviteFor
+
+INVITE_SECRET_SIZE = 32
+
+
+@unbroken
+class Invites:
+    """Those that this member opens."""
+
+    def __init__(
+        self,
+        context: NodeContext,
+        requests: RequestClient,
+        reads: ReadBarriers,
+        directory: PeerDirectory,
+        own_address: OwnAddress,
+    ) -> None:
+        self._context = context
+        self._requests = requests
+        self._reads = reads
+        self._directory = directory
+        self._own_address = own_address
+
+    async def open(self, uses: int, expires_s: float) -> str:
+        """Open one and return its ticket; see `Member.invite`."""
+        if not isinstance(uses, int) or not 1 <= uses <= USES_MAX:
+            raise UsageError(f"uses must be an integer from 1 to {USES_MAX}, got {uses!r}")
+        if expires_s and not (isinstance(expires_s, SupportsFloat) and 0 < expires_s <= LIFETIME_MAX_S):
+            raise UsageError(f"expires_s must be a positive number of seconds, or 0 for never, got {expires_s!r}")
+        entropy = self._context.surroundings.entropy
+        lifetime_s = max(1, math.ceil(expires_s)) if expires_s else 0
+        asked = OpenInviteFor(entropy(INVITE_ID_SIZE), entropy(INVITE_SECRET_SIZE), uses, lifetime_s)
+        invite = await self._ask(asked)
+        with trio.move_on_after(self._context.settings.request_timeout_s) as in_time:
+            await self._reads.barrier()  # a member that was just resumed does not know the others yet
+        if in_time.cancelled_caught:
+            raise OutcomeUnknown("no host in time; ask again")
+        cluster_info = self._context.replica.cluster_info
+        if cluster_info is not None:  # there it stands with the end that the host gave it
+            invite = cluster_info.invites.get(invite.invite, invite)
+        return self._directory.ticket(invite, self._own_address.info()).text()
+
+    async def _ask(self, asked: OpenInviteFor) -> OpenInvite:
+        """Have the host open it; returns it as it is by the clock of this member."""
+        invite = asked.from_now(self._context.surroundings.unix_time())
+        try:
+            await self._requests.act(asked)
+        except Refused:  # an older host knows only invites whose end is given
+            await self._requests.act(invite)
+        return invite

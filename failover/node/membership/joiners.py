@@ -1,0 +1,72 @@
+"""Forwards join requests to the host, and its decisions to the joiners."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from failover.errors import FailoverError, Refused
+from failover.ids import MemberId
+from failover.messages import WIRE, JoinAccepted, JoinAsWitness, JoinPending, JoinRefused, JoinRequest
+from failover.net.frames import MESSAGE_SIZE_MAX
+from failover.node.requests.client import RequestClient, Undecided
+from failover.node.runtime.context import NodeContext
+from failover.node.runtime.trio_tools import unbroken
+from failover.state.cluster_info import ClusterInfo
+from failover.state.log_records import Admit, AdmitWitness, MemberInfo
+
+JOINERS_MAX = 16
+REASON_SIZE_MAX = 200
+
+
+@unbroken
+class Joiners:
+    """Handles the joiners that contact this member."""
+
+    def __init__(self, context: NodeContext, requests: RequestClient) -> None:
+        self._context = context
+        self._requests = requests
+        self._pending: set[MemberId] = set()
+
+    def on_request(self, joiner: MemberId, request: JoinRequest) -> None:
+        """Handle a join request, which may be a retransmission."""
+        cluster_info = self._context.replica.cluster_info
+        if cluster_info is not None and joiner in cluster_info.members:
+            self._accept(joiner, cluster_info)
+        elif not self._context.loop.with_peers(lambda peers, _: peers.may_use(joiner, request.invite)):
+            self._send(joiner, JoinRefused("that is the invite of another ticket"))
+        elif joiner not in self._pending and len(self._pending) < JOINERS_MAX:
+            self._pending.add(joiner)
+            self._context.nursery.start_soon(self._forward_to_host, joiner, request)
+
+    async def _forward_to_host(self, joiner: MemberId, request: JoinRequest) -> None:
+        info = MemberInfo(joiner, request.name, request.addresses[:8], request.versions)
+        kind = AdmitWitness if isinstance(request, JoinAsWitness) else Admit
+        try:
+            await self._requests.act(kind(info, request.invite))
+        except Refused as error:
+            self._send(joiner, JoinRefused(str(error)[:REASON_SIZE_MAX]))
+        except Undecided:
+            self._send(joiner, JoinPending())
+        except FailoverError:
+            pass  # the joiner retries
+        else:
+            cluster_info = self._context.replica.cluster_info
+            if cluster_info is not None and joiner in cluster_info.members:
+                self._accept(joiner, cluster_info)
+        finally:
+            self._pending.discard(joiner)
+
+    def _accept(self, joiner: MemberId, cluster_info: ClusterInfo) -> None:
+        answer = JoinAccepted(
+            cluster_info.secrets[:1],
+            cluster_info.generation,
+            tuple(info for info in self._context.active_members().values() if info.member != joiner),
+            cluster_info.version,
+            cluster_info.level,
+        )
+        while len(WIRE.encode(answer)) > MESSAGE_SIZE_MAX:  # the log brings the others
+            answer = replace(answer, members=answer.members[:-1])
+        self._send(joiner, answer)
+
+    def _send(self, joiner: MemberId, message: object) -> None:
+        self._context.loop.with_peers(lambda peers, now: peers.send_to_guest(joiner, message, now))

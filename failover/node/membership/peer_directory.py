@@ -1,0 +1,387 @@
+"""Tracks the other members: tells the network which peers to accept and where they are, and builds tickets."""
+
+from __future__ import annotations
+
+import logging
+import math
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import NoReturn
+
+import trio
+
+from failover.ids import Generation, MemberId
+from failover.messages import INTRODUCED_MAX, WIRE, AskIntroduction, Farewell, Introduction, JoinAccepted
+from failover.net.addresses import ADDRESSES_MAX, Address
+from failover.net.host_names import HostName
+from failover.net.peers import Peers
+from failover.net.secrets import SECRETS_MAX, Secrets
+from failover.net.tickets import ADDRESSES_PER_CONTACT_MAX, Contact, Ticket
+from failover.node.bootstrap.newcomer import NOTE_CLUSTER
+from failover.node.bootstrap.startup import Opened
+from failover.node.discovery.dns_cache import DnsCache
+from failover.node.runtime.context import NodeContext
+from failover.node.runtime.trio_tools import unbroken
+from failover.raft.core import Core
+from failover.raft.messages import Entry
+from failover.raft.status import Role
+from failover.state.cluster_info import ClusterInfo
+from failover.state.log_records import (
+    Admit,
+    Ancestor,
+    Depart,
+    Founding,
+    MemberInfo,
+    NewGeneration,
+    NewSecrets,
+    OpenInvite,
+    SystemCommand,
+    is_of_application,
+)
+from failover.state.versions import Kinds
+
+log = logging.getLogger("failover")
+
+ASK_WHO_S = 0.5
+"""A member that hears no leader asks the others this often."""
+TRIED_MAX = 8
+TRIED_S = 3.0
+"""So many of those that another member introduces are tried, and for so long after it last did: their addresses
+may be of somebody who never asked for datagrams."""
+NOBODY_S = 10.0
+"""A member that has heard nobody for this long says in the log what may be the matter."""
+
+
+@unbroken
+class PeerDirectory:
+    """Keeps the net and the note in step with the cluster info and the membership in force."""
+
+    def __init__(self, context: NodeContext, opened: Opened, stored: Iterable[Entry], names: DnsCache) -> None:
+        self._context = context
+        self._id = context.me
+        self._opened = opened
+        self._loop = loop = context.loop
+        self._engine = loop.engine
+        self._replica = context.replica
+        self._set_note = context.storage.set_note
+        self._stored_records = StoredRecords.by(stored, self._replica.kinds)
+        """By the stored log, applied or not. The note may know less: it follows what is applied, and a crash may
+        come before it is written."""
+        self._cluster_info_seen: ClusterInfo | None = None
+        self._active_seen: dict[MemberId, MemberInfo] = {}
+        self._secrets_seen: tuple[Secrets, ...] = ()
+        self._members_seen: dict[MemberId, Addresses] = {}
+        self._departures = Departures(loop.clock)
+        founded = [each for each, founder in self._stored_records.founders.items() if founder == self._id]
+        self.begun = founded[-1] if founded and founded[-1] != opened.known.generation else None
+        """The generation that was begun here, if a crash came before it was noted."""
+        if self.begun is not None:
+            loop.with_peers(lambda peers, _: peers.set_generation(founded[-1]))
+        status = loop.engine.with_core(Core.status)
+        self._stored = status.last_index, status.last_term
+        """Up to this entry the cluster info goes through old times, when it is applied again."""
+        self._was_behind = False
+        self.names = names
+        self.heard_at: Callable[[MemberId], Addresses] = lambda member: ()
+        """Where the LAN says that a member is."""
+        self._introduced: dict[MemberId, MemberInfo] = {}
+        """Members that others told of, while no leader was heard: one of them may be the host."""
+        self._introduced_at = -math.inf
+
+    def sync(self) -> None:
+        """Tell the network which peers to accept, and store that for the next start."""
+        cluster_info = self._replica.cluster_info
+        is_replaying = cluster_info is None or self._id not in cluster_info.members
+        is_behind = self._was_behind = self._is_behind()
+        members = self._current_members(cluster_info, is_replaying=is_replaying)
+        just_departed = self._departures.follow(cluster_info, self._members_seen, members) if cluster_info else ()
+        self._members_seen, departed = members, self._departures.answered
+        former = {m: self._hints(info) for m, info in cluster_info.former.items()} if cluster_info else {}
+        self._engine.departed = frozenset(departed)
+        self._loop.with_peers(lambda peers, _: peers.set_members(members, departed, former))
+        if self._engine.view.role is Role.LEADER:
+            for member in just_departed:
+                self.notify_removed(member)
+        self._sync_secrets(cluster_info)
+        if cluster_info is None or is_replaying or is_behind:
+            return  # invites of old times may be closed by now, and the note knows better
+        active = self._context.active_members()
+        if cluster_info is self._cluster_info_seen and active == self._active_seen:
+            return
+        self._cluster_info_seen, self._active_seen = cluster_info, active
+        invites = {invite.invite: invite.secret for invite in cluster_info.invites.values()}
+        self._loop.with_peers(lambda peers, _: peers.set_invites(invites))
+        if cluster_info.generation != self._engine.generation:
+            return  # of old times, too
+        known = JoinAccepted(
+            self._secrets_seen,
+            cluster_info.generation,
+            tuple(info for info in active.values() if info.member != self._id),
+            cluster_info.version,
+            cluster_info.level,
+        )
+        note = partial(self._set_note, NOTE_CLUSTER, WIRE.encode(known))
+        self._engine.writer.run(note, lambda _: None)
+
+    def _current_members(
+        self, cluster_info: ClusterInfo | None, *, is_replaying: bool
+    ) -> dict[MemberId, Addresses]:
+        """Merge all sources of members. The applied state alone may be out of date, and omit the current host."""
+        infos = dict(cluster_info.members) if cluster_info else {}
+        if self._was_behind:  # the stored log already knows of later departures
+            infos = {member: info for member, info in infos.items() if member not in self._stored_records.departed}
+        if is_replaying:  # a joiner must keep the members that admitted it, or the rest of the log would not come
+            infos |= {info.member: info for info in self._opened.known.members}
+        infos = self._introduced_to(infos.keys()) | infos
+        members = {member: self._hints(info) for member, info in infos.items()}
+        if self._was_behind:  # the stored list of members is newer than a snapshot's
+            for noted in self._opened.known.members:
+                members[noted.member] = (*noted.parsed_addresses(), *members.get(noted.member, ()))[:ADDRESSES_MAX]
+        for member in self._engine.view.members:  # a membership is in force before its entry is applied
+            info = self._stored_records.infos.get(member)
+            members[member] = members.get(member) or (info.parsed_addresses() if info is not None else ())
+        members.pop(self._id, None)
+        return members
+
+    def connect(self, members: Iterable[MemberId]) -> None:
+        """Start a handshake with each of these members that has no channel."""
+
+        def connect_all(peers: Peers, now: float) -> None:
+            for member in members:
+                peers.connect(member, now)
+
+        self._loop.with_peers(connect_all)
+
+    def retry(self, member: MemberId) -> None:
+        """Try to reach a member now, because DNS or mDNS has found new addresses for it."""
+        self.sync()
+        self._loop.with_peers(lambda peers, now: peers.hurry(member, now))
+
+    def _sync_secrets(self, cluster_info: ClusterInfo | None) -> None:
+        """Have the net use the newest secrets that are known from anywhere.
+
+        A cluster info that is applied again goes through old times. With its secrets alone, members that are ahead
+        by more than the versions that stay good would not be heard any more, and the rest would never come.
+        """
+        known = {each.version: each for each in (self._stored_records.secrets if self._was_behind else ())}
+        known |= {each.version: each for each in self._opened.known.secrets}
+        known |= {each.version: each for each in (cluster_info.secrets if cluster_info is not None else ())}
+        newest = tuple(known[version] for version in sorted(known, reverse=True)[:SECRETS_MAX])
+        if newest != self._secrets_seen:
+            self._secrets_seen = newest
+            self._loop.with_peers(lambda peers, _: peers.set_secrets(newest))
+
+    def _hints(self, info: MemberInfo) -> Addresses:
+        """Where a member may be: what the LAN says is newer than what the log says."""
+        named = self.names.addresses_of(info.parsed_names())
+        newest_first = (*self.heard_at(info.member), *named, *info.parsed_addresses())
+        return tuple(dict.fromkeys(newest_first))[:ADDRESSES_MAX]
+
+    def names_of_missing(self) -> dict[MemberId, tuple[HostName, ...]]:
+        """The names of machines of members that are not heard."""
+        infos = {info.member: info for info in self._opened.known.members} | self._context.active_members()
+        missing = (info for info in infos.values() if not self._engine.is_connected(info.member))
+        return {info.member: info.parsed_names() for info in missing if info.member != self._id}
+
+    def _is_behind(self) -> bool:
+        """Whether the log that was stored at the start is not applied yet; a leader may have replaced its end."""
+        index, term = self._stored
+        is_unapplied = self._replica.applied_index < index
+        return is_unapplied and self._engine.with_core(lambda core, _: core.log.term_at(index)) == term
+
+    @property
+    def parents(self) -> dict[Generation, Ancestor]:
+        """Where the generations came from that began in the stored log."""
+        return self._stored_records.parents
+
+    def info(self, member: MemberId) -> MemberInfo:
+        """What is known of it here, with the address at which it is reached at this moment as the first."""
+        cluster_info = self._replica.cluster_info
+        address = self._engine.with_peers(lambda peers, _: peers.address_of(member))
+        known = {info.member: info for info in self._opened.known.members} | self._stored_records.infos
+        known |= {**cluster_info.former, **cluster_info.members} if cluster_info is not None else {}
+        info = known.get(member, MemberInfo(member, "", ()))
+        first = (str(address),) if address is not None else ()
+        return replace(info, addresses=tuple(dict.fromkeys((*first, *info.addresses)))[:ADDRESSES_MAX])
+
+    @property
+    def members(self) -> list[MemberId]:
+        """Everybody that the net takes for a member, by id."""
+        return sorted(self._members_seen)
+
+    @property
+    def active(self) -> list[MemberId]:
+        """Those of them that are looked for; an inactive member comes by itself."""
+        return sorted(self._members_seen.keys() - set(self._context.inactive_members()))
+
+    def notify_removed(self, member: MemberId) -> None:
+        """Tell a former member so, over a channel that is there: what waits for one may come too late."""
+        if self._engine.is_connected(member):
+            self._loop.send(member, Farewell(self._engine.with_core(Core.status).commit_index))
+
+    def introduction(self) -> Introduction:
+        """Who the members are, for one that hears no leader: first those by whom it may get one.
+
+        By the log, applied or not: after a restart nothing is applied until there is a leader.
+        """
+        view, is_here = self._engine.view, self._engine.is_connected
+        voters = view.membership.all_voters if view.membership else frozenset()
+        members = sorted(view.members - {self._id})
+        members.sort(key=lambda each: (each != view.leader, not is_here(each), each not in voters))
+        return Introduction(tuple(map(self.info, members[:INTRODUCED_MAX])))
+
+    def on_introduction(self, members: tuple[MemberInfo, ...]) -> None:
+        """Somebody says who the members are. A leader knows better, if one is heard."""
+        if self._engine.view.leader is not None:
+            return
+        cluster_info = self._replica.cluster_info
+        known = cluster_info.members if cluster_info else {info.member for info in self._opened.known.members}
+        departed = cluster_info.departed if cluster_info else ()
+        others = [info for info in members if info.member != self._id and info.member not in departed]
+        new = [info for info in others if info.member not in known][:TRIED_MAX]
+        self._introduced = {info.member: info for info in others if info.member in known or info in new}
+        self._introduced_at = self._loop.clock()
+        self.sync()
+        self.connect(self._introduced)
+
+    async def look_for_host(self) -> NoReturn:
+        """While no leader is heard, ask those that are: the host may have joined while this member was away."""
+        warns_at = self._loop.clock() + NOBODY_S
+        while True:
+            await trio.sleep(ASK_WHO_S)
+            if warns_at != math.inf and self._loop.clock() >= warns_at:
+                warns_at = math.inf
+                self._warn_if_nobody_answers()
+            if self._departures.answered or self._was_behind:
+                self.sync()  # their time, or that of the stored log, may be over
+            if self._engine.view.leader is None:
+                self._forget_silent_introduced()
+                for member in self.members:
+                    if self._engine.is_connected(member):
+                        self._loop.send(member, AskIntroduction(self._replica.applied_index))
+
+    def _forget_silent_introduced(self) -> None:
+        if self._introduced and self._loop.clock() - self._introduced_at > TRIED_S:
+            is_connected = self._engine.is_connected
+            self._introduced = {member: info for member, info in self._introduced.items() if is_connected(member)}
+            self.sync()
+
+    def _warn_if_nobody_answers(self) -> None:
+        """Those whose secrets are too old are not answered, and cannot be told why."""
+        if self.members and all(self._engine.last_heard(member) is None for member in self.members):
+            log.info(
+                "no other member has answered since the start; if they are playing, this one was away while more "
+                "than %d members went: open its storage with a new ticket",
+                SECRETS_MAX - 1,
+            )
+
+    def _introduced_to(self, known: Collection[MemberId]) -> dict[MemberId, MemberInfo]:
+        if self._engine.view.leader in known:
+            self._introduced.clear()  # the log tells the rest
+        return dict(self._introduced)
+
+    def ticket(self, invite: OpenInvite, me: MemberInfo) -> Ticket:
+        """The ticket for an open invite: this member first, then others who may be up when it is used."""
+        cluster_info = self._replica.cluster_info
+        assert cluster_info is not None
+        others = [
+            contact_of(info)
+            for info in self._context.active_members().values()
+            if info.member != self._id and (info.parsed_addresses() or info.parsed_names())
+        ]
+        return Ticket(
+            cluster=cluster_info.cluster,
+            contacts=(contact_of(me), *others[:3]),
+            entry_key=cluster_info.secrets[0].entry_key,
+            invite_id=invite.invite,
+            invite_secret=invite.secret,
+            expires_at=invite.expires_at,
+        )
+
+
+def contact_of(info: MemberInfo) -> Contact:
+    """What a ticket says of a member: its names first, they outlive addresses."""
+    names = info.parsed_names()
+    return Contact(info.member, info.parsed_addresses()[: ADDRESSES_PER_CONTACT_MAX - len(names)], names)
+
+
+@dataclass(slots=True)
+class StoredRecords:
+    """What the records of the stored log say of members and secrets."""
+
+    infos: dict[MemberId, MemberInfo] = field(default_factory=dict)
+    """Of members, in the entries by which they came in."""
+    departed: set[MemberId] = field(default_factory=set)
+    secrets: list[Secrets] = field(default_factory=list)
+    parents: dict[Generation, Ancestor] = field(default_factory=dict)
+    """Of the generations that began in them, the last one last."""
+    founders: dict[Generation, MemberId] = field(default_factory=dict)
+    """Who went on alone in each."""
+
+    @classmethod
+    def by(cls, entries: Iterable[Entry], kinds: Kinds) -> StoredRecords:
+        """Read them all. Raises WrongVersion for what only newer programs know."""
+        records = cls()
+        told = (entry.command for entry in entries if entry.command and not is_of_application(entry.command))
+        for record in map(kinds.record, told):
+            if isinstance(record, Founding):
+                records.infos[record.founder.member] = record.founder
+                records.secrets.append(record.secrets)
+            elif isinstance(record, NewGeneration):
+                records.parents[record.generation] = record.parent
+                records.founders[record.generation] = record.founder
+            elif isinstance(record, SystemCommand):
+                records._take(kinds.action(record.action))
+        return records
+
+    def _take(self, action: object) -> None:
+        match action:
+            case Admit():
+                self.infos[action.info.member] = action.info
+            case Depart():
+                self.departed.add(action.member)
+            case NewSecrets():
+                self.secrets.append(action.secrets)
+
+
+Addresses = tuple[Address, ...]
+FAREWELL_S = 600.0
+"""A laptop that was closed for this long still learns that its member was removed meanwhile."""
+ANSWERED_MAX = 16
+
+
+class Departures:
+    """The members that left lately: still answered, so that they hear of it though datagrams get lost.
+
+    A departure counts by the cluster info, which follows what is committed, and never by which members this one
+    happens to know: one that lags behind must not tell a living member that it has left. Nobody is told while the
+    log may still need its vote. From departed members only one question is taken: who the members are.
+    """
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock = clock
+        self._answered: dict[MemberId, tuple[float, Addresses]] = {}
+        """Until when, and where it was; the one that went last comes last."""
+
+    def follow(
+        self, cluster_info: ClusterInfo, before: Mapping[MemberId, Addresses], members: Collection[MemberId]
+    ) -> list[MemberId]:
+        """Take in what is applied by now; returns who has departed just now.
+
+        Args:
+            cluster info: the newest one.
+            before: who counted as a member until now, and where they were.
+            members: who counts as one now, by the cluster info or by the log.
+        """
+        now = self._clock()
+        newly = [member for member in cluster_info.departed if member in before and member not in members]
+        answered = {m: at for m, at in self._answered.items() if at[0] > now and m not in members}
+        answered |= {member: (now + FAREWELL_S, before[member]) for member in newly}
+        self._answered = dict(list(answered.items())[-ANSWERED_MAX:])
+        return newly
+
+    @property
+    def answered(self) -> dict[MemberId, Addresses]:
+        """Who is still answered, and where they were."""
+        return {member: addresses for member, (_, addresses) in self._answered.items()}

@@ -1,0 +1,1 @@
+"""Snapshots, divergence detection, and forced recovery after quorum loss."""

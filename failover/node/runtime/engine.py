@@ -1,0 +1,355 @@
+"""The engine: the only owner of a member's Raft core and its network.
+
+The engine is a monitor. Its methods take its private lock, and nothing runs under that lock that could take long
+or call the application. One `step` reads the socket, runs the timers, feeds the core, sends, and starts writes.
+Everything else that results, such as applying entries, is queued in `calls` for the main loop to run afterwards.
+Normally the main loop steps the engine. While the application blocks that thread, the heartbeat thread calls the
+same step, and the queue simply waits. Other code reads the immutable `view`, or passes a function to `with_core`
+or `with_peers`.
+"""
+
+from __future__ import annotations
+
+import math
+import threading
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Protocol, TypeVar
+
+from failover.ids import Generation, LogIndex, MemberId, Term
+from failover.messages import CORE_KINDS, WIRE
+from failover.net import message_log
+from failover.net.addresses import AnyAddress
+from failover.net.crypto.handshake import TYPE_INITIATION
+from failover.net.peers import Peers
+from failover.net.sockets import Transport
+from failover.node.runtime.disk_writer import Done, Job, Writer
+from failover.node.runtime.surroundings import Clock
+from failover.raft.core import Core
+from failover.raft.effects import Effects, Write
+from failover.raft.messages import InstallSnapshot, Message
+from failover.raft.status import CoreView
+
+_T = TypeVar("_T")
+Messages = tuple[tuple[MemberId, Message], ...]
+
+RECEIVE_BATCH_SIZE = 64
+"""Datagrams per step, so that a flood cannot delay the timers."""
+HANDSHAKES_MAX = 256
+HANDSHAKES_S = 0.003
+"""Handshake initiations are expensive, so they are queued and handled after the heartbeats, for this long per
+step. Those that do not fit into the queue are dropped."""
+TERMS_AHEAD_MAX = 2**32
+"""No member misses this many elections. A message with the largest possible term would prevent all later ones."""
+AWAITING_WRITE_MAX = 4096
+CALLS_MAX = 4096
+"""While this many calls wait for the main loop, incoming messages that are not for the core are dropped."""
+DEPRIORITIZED_S = 0.5
+"""A member whose application is busy campaigns after all others, and continues to do so for this long."""
+_CORE_KINDS = frozenset(CORE_KINDS.values())
+_INITIATION = bytes([TYPE_INITIATION])
+
+
+class Listener(Protocol):
+    """Receives the engine's output. These methods run in the main loop, in order and without the lock."""
+
+    def on_view(self, view: CoreView, previous_contact: tuple[float, float]) -> None:
+        """Handle a change of the view. `previous_contact` is `Core.leader_contact` from before it."""
+
+    def on_effects(self, effects: Effects, received_snapshot: object) -> None:
+        """Execute the effects other than messages and writes."""
+
+    def on_message(self, sender: MemberId, message: object) -> None:
+        """Handle a message that is not for the core, or that comes from a departed member."""
+
+    def on_joiner_message(self, sender: MemberId, message: object) -> None:
+        """Handle a message from a peer that is not a member of this generation."""
+
+    def after_iteration(self) -> None:
+        """Continue any work that was waiting for the core."""
+
+
+class Engine:
+    """Drives the core and the network. All methods are thread-safe."""
+
+    def __init__(self, core: Core, peers: Peers, transport: Transport, clock: Clock) -> None:
+        self._lock = threading.RLock()
+        self._core, self._peers, self._transport, self._clock = core, peers, transport, clock
+        self.writer: Writer
+        self.listener: Listener
+        """Both need the engine to be created, and are set before the first step."""
+        self.calls: deque[Callable[[], None]] = deque()
+        """Work for the main loop, which is the only thread that removes any."""
+        self.view = core.view()
+        self.lease: tuple[Term | None, float] = (None, -math.inf)
+        """The term in which this member is the host, and the end of its lease."""
+        self.deadline = -math.inf
+        """When the next step is due if no datagram arrives."""
+        self.counters = peers.counters
+        self.departed: frozenset[MemberId] = frozenset()
+        """Former members that still have a channel. Their messages never reach the core."""
+        self.is_stopped = False
+        self._core_deadline = -math.inf
+        self._leader_contact = (clock(), 0.0)
+        self._handshakes: deque[tuple[bytes, AnyAddress]] = deque()
+        self._written = self._stored = 0
+        self._is_writing = False
+        self._awaiting_write: deque[tuple[int, Messages]] = deque(maxlen=AWAITING_WRITE_MAX)
+        """Messages by the number of the write that they wait for. If the disk hangs, the oldest are dropped."""
+        self._stepped_at = clock()
+        self._busy_since: float | None = None
+
+    # --- access for other code ---
+
+    def with_core(self, function: Callable[[Core, float], _T]) -> _T:
+        """Call `function(core, now)` under the lock. It must not block or call the application."""
+        with self._lock:
+            now = self._clock()
+            result = function(self._core, now)
+            self._publish(now)
+            return result
+
+    def with_peers(self, function: Callable[[Peers, float], _T]) -> _T:
+        """Call `function(peers, now)` under the lock. It must not block or call the application."""
+        with self._lock:
+            result = function(self._peers, self._clock())
+            self.deadline = min(self.deadline, self._peers.deadline)
+            return result
+
+    def is_connected(self, member: MemberId) -> bool:
+        """Call `Peers.is_connected`."""
+        return self.with_peers(lambda peers, _: peers.is_connected(member))
+
+    def last_heard(self, member: MemberId) -> float | None:
+        """Call `Peers.last_heard`."""
+        return self.with_peers(lambda peers, _: peers.last_heard(member))
+
+    @property
+    def generation(self) -> Generation:
+        """The generation whose members the network accepts."""
+        return self.with_peers(lambda peers, _: peers.generation)
+
+    def run_on_disk(self, job: Job, done: Done) -> None:
+        """Like `Writer.run`, but call `done` under the lock, for objects that the network also uses."""
+        self.writer.run(job, lambda result: self.with_peers(lambda *_: done(result)))
+
+    def defer(self, counter: str, function: Callable[..., None], *arguments: object) -> None:
+        """Queue a call for the main loop. If too many are waiting, drop it and increment `counter`."""
+        if len(self.calls) < CALLS_MAX:
+            self.calls.append(partial(function, *arguments))
+        else:
+            self.counters[counter] += 1
+
+    def propose(self, command: bytes, now: float) -> tuple[LogIndex | None, bool]:
+        """Call `Core.propose`. Returns the entry's index, and whether it is the only uncommitted entry."""
+        with self._lock:
+            entry = self._core.propose(command, now)
+            if entry is None:
+                self._publish(now)  # the lease may just have expired
+                return None, False
+            return entry.index, entry.index == self._core.commit_index + 1
+
+    def on_applied(self, index: LogIndex) -> bool:
+        """Call `Core.on_applied`."""
+        with self._lock:
+            return self._core.on_applied(index, self._clock())
+
+    def on_stored(self, number: int) -> bool:
+        """Record that the writes up to `number` are durable, and return whether the main loop has work to do."""
+        with self._lock:
+            if self._is_writing:  # a synchronous writer, called from `_write`
+                self._stored = number
+            elif number > self._stored and not self.is_stopped:
+                self._stored, now = number, self._clock()
+                if self._release_stored(now):
+                    self._flush(now)
+                self.deadline = min(self._core_deadline, self._peers.deadline)
+                return True
+            return False
+
+    def discard_messages(self) -> None:
+        """Drop the messages that wait for the disk or the main loop, because their generation has ended."""
+        with self._lock:
+            self._awaiting_write.clear()
+            for call in list(self.calls):
+                if isinstance(call, partial) and call.func == self.listener.on_message:
+                    self.calls.remove(call)
+
+    def stop(self) -> None:
+        """Send, store and apply nothing from now on."""
+        with self._lock:
+            self.is_stopped, self.deadline = True, math.inf
+
+    # --- stepping ---
+
+    def step(self) -> None:
+        """Take one step for the main loop, which thereby also reports that the application is not busy."""
+        with self._lock:
+            now = self._stepped_at = self._clock()
+            if self._busy_since is not None:
+                self._busy_since = None
+                self._core.set_application_busy(False, now)
+            self._receive(now)
+            self._step(now)
+
+    def step_if_blocked(self, blocked_s: float, blocked_max_s: float) -> bool:
+        """Take one step if there is work and the main loop has not stepped for `blocked_s`, and return whether.
+
+        This stops after `blocked_max_s`, so that the other members replace a host whose application hangs.
+        """
+        if self._clock() - self._stepped_at < blocked_s:
+            return False
+        with self._lock:
+            now = self._clock()
+            busy_since = now if self._busy_since is None else self._busy_since
+            if self.is_stopped or now - self._stepped_at < blocked_s or now - busy_since > blocked_max_s:
+                return False
+            stored = self.writer.stored_number  # the writer's callback is waiting for the main loop
+            if not self._receive(now) and now < self.deadline and stored <= self._stored:
+                return False
+            self._busy_since = busy_since
+            self._core.set_application_busy(True, now)
+            if now > busy_since and self._core.leader != self._peers.member:  # one late step proves nothing
+                self._core.deprioritize(now + DEPRIORITIZED_S)
+            self.on_stored(stored)
+            self._step(self._clock())
+            return True
+
+    def flush(self) -> None:
+        """Execute the effects of earlier commands, without reading the socket or running timers."""
+        with self._lock:
+            if not self.is_stopped:
+                self._flush(self._clock())
+
+    def _receive(self, now: float) -> int:
+        receive, handle = self._transport.receive_nowait, self._peers.datagram_received
+        for count in range(RECEIVE_BATCH_SIZE):
+            datagram = receive()
+            if datagram is None:
+                return count
+            if datagram[0][:1] != _INITIATION:
+                handle(datagram[0], datagram[1], now)
+            elif len(self._handshakes) < HANDSHAKES_MAX:
+                self._handshakes.append(datagram)
+            else:
+                self.counters["initiation: too many wait"] += 1
+        return RECEIVE_BATCH_SIZE
+
+    def _step(self, now: float) -> None:
+        """Deliver the messages before running the timers, since after a pause they have waited in the socket."""
+        peers = self._peers
+        if self.is_stopped:
+            return
+        if now >= peers.deadline:
+            peers.tick(now)
+        is_due = now >= self._core_deadline
+        if peers.has_news or peers.restarted or is_due:
+            self._deliver(now)
+            if is_due:
+                self._core.tick(now)
+            self._flush(now)
+        else:  # only acknowledgements of chunks, or unreliable messages
+            self.deadline = min(self._core_deadline, peers.deadline)
+        if self._handshakes:
+            until = self._clock() + HANDSHAKES_S
+            while self._handshakes and (now := self._clock()) < until:
+                peers.datagram_received(*self._handshakes.popleft(), now)
+            self.deadline = now if self._handshakes or peers.has_news else min(self.deadline, peers.deadline)
+
+    def _deliver(self, now: float) -> None:
+        core, peers = self._core, self._peers
+        message: Any
+        for sender, message in peers.inbox:
+            if type(message) not in _CORE_KINDS or sender in self.departed:
+                self.defer("message: inbox full", self.listener.on_message, sender, message)
+            elif type(message) is InstallSnapshot:
+                self.counters["message: snapshot announced without its bytes"] += 1
+            elif message.term > core.term + TERMS_AHEAD_MAX:
+                self.counters["message: term far ahead"] += 1
+            else:
+                core.receive(sender, message, now)
+        peers.inbox.clear()
+        if peers.has_news or peers.restarted:
+            self._deliver_rare_inputs(now)
+
+    def _deliver_rare_inputs(self, now: float) -> None:
+        core, peers = self._core, self._peers
+        message: Any
+        for sender, message in _drain(peers.guest_inbox):
+            self.defer("message: inbox full", self.listener.on_joiner_message, sender, message)
+        for sender, message, received in _drain(peers.snapshot_inbox):
+            is_plausible = isinstance(message, InstallSnapshot) and message.term <= core.term + TERMS_AHEAD_MAX
+            if is_plausible and sender not in self.departed:
+                core.receive(sender, message, now)
+                self._flush(now, received)
+        for member, arrived in _drain(peers.snapshots_done):
+            core.on_snapshot_sent(member, now, arrived=arrived)
+        for secret in _drain(peers.exit_notices):  # after the messages, which may include the commitment
+            if not core.receive_exit_notice(secret, now):
+                self.counters["exit: not from the current host"] += 1
+        for member in _drain(peers.restarted):
+            core.on_member_restarted(member)
+
+    def _flush(self, now: float, received_snapshot: object = None) -> None:
+        deadline = self._core.idle_deadline(now)
+        if deadline is not None:
+            self._publish(now)
+        while deadline is None:
+            effects = self._core.take_effects(now)
+            if effects.stop_host is not None:
+                self.lease = (None, -math.inf)  # other threads must see this before any message leaves
+            self._send(effects.messages_now, now)
+            has_more = self._write(effects.write, effects.messages_after_store, now)
+            self._publish(now)
+            if effects.concerns_application:
+                self.calls.append(partial(self.listener.on_effects, effects, received_snapshot))
+            deadline = None if has_more else effects.deadline
+        self._core_deadline = deadline
+        self.deadline = min(deadline, self._peers.deadline)
+
+    def _publish(self, now: float) -> None:
+        core = self._core
+        self.lease = (core.host_term, core.lease_until)
+        view = core.view()
+        if view != self.view:
+            self.view = view
+            self.calls.append(partial(self.listener.on_view, view, self._leader_contact))
+        if view.leader is not None:
+            self._leader_contact = core.leader_contact(now)
+
+    def _write(self, write: Write | None, messages_after: Messages, now: float) -> bool:
+        """Start a write and queue the messages behind it. Returns whether it has already caused new effects."""
+        stored_before = self._stored
+        if write is not None:
+            self._written, self._is_writing = write.number, True
+            try:
+                self.writer.write(write)
+            finally:
+                self._is_writing = False
+        if messages_after and self._stored >= self._written and not self._awaiting_write:
+            self._send(messages_after, now)
+        elif messages_after:
+            if len(self._awaiting_write) == AWAITING_WRITE_MAX:
+                self.counters["send: waited too long for the disk"] += len(self._awaiting_write[0][1])
+            self._awaiting_write.append((self._written, messages_after))
+        return self._stored > stored_before and self._release_stored(now)
+
+    def _release_stored(self, now: float) -> bool:
+        while self._awaiting_write and self._awaiting_write[0][0] <= self._stored:
+            self._send(self._awaiting_write.popleft()[1], now)
+        return self._core.on_stored(self._stored, now)
+
+    def _send(self, messages: Messages, now: float) -> None:
+        previous, encoded = None, b""
+        for to, message in messages:
+            message_log.sent(to, message)
+            if message is not previous:  # a message for several followers is encoded once
+                previous, encoded = message, WIRE.encode(message)
+            self._peers.send_encoded(to, encoded, now)
+
+
+def _drain(items: list[_T]) -> list[_T]:
+    taken = items.copy()
+    items.clear()
+    return taken

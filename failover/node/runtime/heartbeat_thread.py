@@ -1,0 +1,108 @@
+"""A thread that steps the engine while the application blocks the main loop.
+
+The main loop shares its thread with the game. Without this thread, a game that spends a second generating a level
+would miss its heartbeats and lose the host role.
+"""
+
+from __future__ import annotations
+
+import logging
+import sys
+import sysconfig
+import threading
+import traceback
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+
+import trio
+
+from failover.node.runtime.main_loop import MainLoop
+from failover.node.runtime.process_timing import switch_threads_quickly
+
+log = logging.getLogger("failover")
+
+POLLS_PER_HEARTBEAT = 5
+"""A blocked host and a blocked follower together delay a heartbeat's round trip by at most five polls."""
+POLL_INTERVAL_MAX_S = 0.025
+PING_INTERVAL_S = 1.0
+PACKAGE = str(Path(__file__).parents[2])
+
+
+def poll_interval_s(heartbeat_s: float) -> float:
+    """Return how often to check the main loop, which is also how late it must be to count as blocked."""
+    return min(heartbeat_s / POLLS_PER_HEARTBEAT, POLL_INTERVAL_MAX_S)
+
+
+class HeartbeatThread:
+    """Starts when it is created, which must happen in the main loop's thread.
+
+    Args:
+        loop: the main loop. Its transport and clock must be usable from any thread.
+        interval_s: see `poll_interval_s`.
+        blocked_max_s: how long the main loop may be blocked before this thread gives up and logs a warning.
+        on_error: called in the main loop's thread if a step raises.
+    """
+
+    def __init__(
+        self, loop: MainLoop, interval_s: float, blocked_max_s: float, on_error: Callable[[BaseException], None]
+    ) -> None:
+        self._loop, self._interval_s, self._blocked_max_s = loop, interval_s, blocked_max_s
+        self._on_error = on_error
+        self._token = trio.lowlevel.current_trio_token()
+        self._loop_thread = threading.get_ident()
+        self._pinged_at, self._is_ping_answered, self._has_warned = loop.clock(), True, False
+        self._is_stopped = threading.Event()
+        switch_threads_quickly()
+        self._thread = threading.Thread(target=self._run, name="failover heartbeats", daemon=True)
+        self._thread.start()
+
+    def stop(self) -> None:
+        """Stop the thread and wait for it. The socket may be closed afterwards."""
+        self._is_stopped.set()
+        self._thread.join()
+
+    def _run(self) -> None:
+        try:
+            has_stepped = False
+            while not self._is_stopped.wait(0.0 if has_stepped else self._interval_s):
+                self._warn_if_hung()
+                if has_stepped := self._loop.engine.step_if_blocked(self._interval_s, self._blocked_max_s):
+                    self._call_in_loop(self._loop.wake)
+        except Exception as error:
+            self._call_in_loop(partial(self._on_error, error))
+
+    def _call_in_loop(self, function: Callable[[], None]) -> None:
+        with suppress(trio.RunFinishedError):
+            self._token.run_sync_soon(function, idempotent=True)
+
+    def _warn_if_hung(self) -> None:
+        """Ping the main loop every second, and log where it is stuck if it does not respond."""
+        waited_s = self._loop.clock() - self._pinged_at
+        if self._is_ping_answered and waited_s >= PING_INTERVAL_S:
+            self._pinged_at, self._is_ping_answered, self._has_warned = self._loop.clock(), False, False
+            self._call_in_loop(self._answer_ping)
+        elif not self._is_ping_answered and waited_s > self._blocked_max_s and not self._has_warned:
+            self._has_warned = True
+            log.warning(
+                "this member can neither host nor answer, since its thread has been busy for more than %g s: %s",
+                self._blocked_max_s,
+                _current_line(self._loop_thread),
+            )
+
+    def _answer_ping(self) -> None:
+        self._is_ping_answered = True
+
+
+def _current_line(thread: int) -> str:
+    """Describe the line that a thread is executing, preferring the application's code to that of libraries."""
+    lines = traceback.extract_stack(sys._current_frames().get(thread))
+    if not lines:
+        return "it has ended"
+    libraries = (PACKAGE, sysconfig.get_path("stdlib"))
+    own = [
+        line for line in lines if not line.filename.startswith(libraries) and "site-packages" not in line.filename
+    ]
+    line = (own or lines)[-1]
+    return f"{line.filename}, line {line.lineno}, in {line.name}: {line.line}"

@@ -1,0 +1,54 @@
+"""Timeouts that grow after a member has failed as leader. They outlast the term in which the failure happened."""
+
+from __future__ import annotations
+
+import math
+
+from failover.ids import MemberId
+
+FAILED_TRANSFER_S = 5.0
+"""For this long after a failed transfer, its target is the last choice for the next one."""
+COMMIT_TIMEOUT_S = 5.0
+COMMIT_TIMEOUT_MAX_S = 80.0
+"""How long a leader may go without committing; a slow link needs seconds for a full window. The timeout doubles
+each time it expires, and is reset by the next commit."""
+DISK_TIMEOUT_S = 2.0
+"""A shared disk occasionally takes a second. Players do not notice that, because the other members commit without
+it, but they do notice a host migration."""
+DISK_TIMEOUT_MAX_S = 16.0
+DISK_TIMEOUT_RESET_S = 600.0
+
+
+class FailedTransfers:
+    """The members that recently failed to take over."""
+
+    def __init__(self) -> None:
+        self._until: dict[MemberId, float] = {}
+
+    def add(self, member: MemberId, now: float) -> None:
+        """Record a failed transfer to `member`."""
+        self._until = {each: until for each, until in self._until.items() if until > now}
+        self._until[member] = now + FAILED_TRANSFER_S
+
+    def has(self, member: MemberId, now: float) -> bool:
+        """Return whether a transfer to `member` failed recently."""
+        return self._until.get(member, -math.inf) > now
+
+
+class DiskTimeout:
+    """How long a write may take before the leader hands over to a member with a faster disk.
+
+    It doubles with each such hand-over. If all disks were slow, the host would otherwise change on every write.
+    """
+
+    def __init__(self, least_s: float) -> None:
+        self._first_s = self._seconds = max(least_s, DISK_TIMEOUT_S)
+        self._backed_off_at = -math.inf
+
+    def seconds(self, now: float) -> float:
+        """Return the current timeout."""
+        return self._first_s if now > self._backed_off_at + DISK_TIMEOUT_RESET_S else self._seconds
+
+    def back_off(self, now: float) -> None:
+        """Record a hand-over that the disk caused."""
+        self._seconds, self._backed_off_at = min(2 * self.seconds(now), DISK_TIMEOUT_MAX_S), now

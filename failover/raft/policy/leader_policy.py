@@ -1,0 +1,240 @@
+"""Advises a leader on its ranking, its voters and its successor, and on when to step down.
+
+Each voter's rank travels with its heartbeats. The whole ranking, which is mainly for display, has a message of its
+own that is sent after a change and repeated occasionally in case it was lost.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+
+from failover.ids import LogIndex, MemberId
+from failover.raft.log import LogReader
+from failover.raft.membership import Membership
+from failover.raft.messages import Ranked
+from failover.raft.policy import voter_selection
+from failover.raft.policy.backoff import COMMIT_TIMEOUT_MAX_S, COMMIT_TIMEOUT_S, DiskTimeout, FailedTransfers
+from failover.raft.policy.promise_length import PromiseLength
+from failover.raft.policy.ranking import Debounce, Fitness, MemberHealth, Ranking
+from failover.raft.progress import REACHABLE_S, Progress, Sending
+from failover.raft.timing import Timing
+
+REVIEW_INTERVAL_S = 0.1
+RETRY_DELAY_S = 0.005
+STEADY_S = 0.5
+"""A learner must have been ready for this long to get a vote, since an unsteady voter could cost the quorum."""
+HEARTBEATS_MISSED_MAX = 4
+"""A learner that has missed more gets no vote, however steady it was, because it may have closed."""
+LATE_LEARNER_S = 0.25
+"""A closing voter keeps its vote this much longer if a learner that could replace it has not responded yet."""
+ANNOUNCE_CHANGE_S = 0.5
+ANNOUNCE_AGAIN_S = 5.0
+"""The intervals between announcements of the ranking, with and without a change."""
+
+
+class PolicyState:
+    """What the policy remembers across terms."""
+
+    def __init__(self, timing: Timing) -> None:
+        self.fitness = Fitness()
+        self.promise_length = PromiseLength(timing)
+        self.failed_transfers = FailedTransfers()
+        self.disk_timeout = DiskTimeout(timing.write_stall_s)
+        self.commit_timeout_s = COMMIT_TIMEOUT_S
+        self.fitter_rest_s = timing.fitter_rest_s
+        """How long this member hosts before it may hand over to a fitter voter."""
+        self.deprioritized_until = -math.inf
+
+    def deprioritize(self, until: float) -> None:
+        """Let every other voter campaign before this member, until the given time."""
+        self.deprioritized_until = max(self.deprioritized_until, until)
+
+
+@dataclass(frozen=True, slots=True)
+class Advice:
+    """What a leader should do after a review. None means no action of that kind."""
+
+    ranking: tuple[Ranked, ...] | None = None
+    voters: frozenset[MemberId] | None = None
+    successor: MemberId | None = None
+
+
+class LeaderPolicy:
+    """The policy for one term as leader. It watches the log and the followers' progress."""
+
+    def __init__(
+        self,
+        me: MemberId,
+        timing: Timing,
+        log: LogReader,
+        progress: Mapping[MemberId, Progress],
+        state: PolicyState,
+        now: float,
+    ) -> None:
+        self._me, self._timing, self._log, self._progress, self._state = me, timing, log, progress, state
+        self.elected_at = now
+        self.review_at = now
+        """When `review` should be called next."""
+        self.ranking = Ranking(me, state.fitness.order)
+        self._announced_at = -math.inf
+        self._has_ranking_changed = False
+        self._swap, self._fitter, self._late_learner = Debounce(), Debounce(), Debounce()
+        self._rests_until = now + state.fitter_rest_s
+        self._commit_index: LogIndex | None = None
+        self._committed_at = now
+        state.fitness.rank = None
+
+    @property
+    def _membership(self) -> Membership:
+        assert self._log.membership is not None
+        return self._log.membership
+
+    def is_new_leader(self, now: float) -> bool:
+        """Return whether the election is so recent that reachable members may not have responded yet."""
+        return now < self.elected_at + REACHABLE_S
+
+    # --- ranking and voters ---
+
+    def review(self, now: float, *, is_leaving: bool, is_host: bool) -> Advice:
+        """Rank the members, and advise on the voters and on a fitter host."""
+        self.review_at = now + REVIEW_INTERVAL_S
+        membership = self._membership
+        health = self._health(membership, now, is_leaving=is_leaving)
+        self._has_ranking_changed |= self.ranking.update(health.values(), membership.all_voters)
+        self._state.fitness.order, ranking = self.ranking.order, None
+        if now >= self._announced_at + (ANNOUNCE_CHANGE_S if self._has_ranking_changed else ANNOUNCE_AGAIN_S):
+            self._announced_at, self._has_ranking_changed, ranking = now, False, self.ranking.order
+        if self._me not in membership.voters:
+            return Advice(ranking)  # this leader hands over as soon as it can
+        voters = self._better_voters(membership, health, now)
+        return Advice(ranking, voters, self._fitter_host(membership, health, now) if is_host else None)
+
+    def retry_soon(self, now: float) -> None:
+        """Review again shortly, because the advised change could not begin yet."""
+        self.review_at = now + RETRY_DELAY_S
+
+    def _health(self, membership: Membership, now: float, *, is_leaving: bool) -> dict[MemberId, MemberHealth]:
+        me, timing, witnesses = self._me, self._timing, membership.witnesses
+        # A closing voter and a leading witness need a replacement quickly, so they wait neither for unresponsive
+        # voters to return nor for learners to prove steady. A closing learner is not urgent, or short-lived
+        # visitors would be given votes in passing.
+        is_closing = any(each.is_leaving for m, each in self._progress.items() if m in membership.all_voters)
+        is_urgent = is_leaving or me in witnesses or is_closing
+        grace_s, steady_s = (REACHABLE_S, 0.0) if is_urgent else (timing.voter_grace_s, STEADY_S)
+        own_hint = self.ranking.smooth(me, self._state.fitness.hint)
+        health = {me: MemberHealth(member=me, hint=own_hint, is_witness=me in witnesses, is_leaving=is_leaving)}
+        for member, progress in self._progress.items():
+            ready_since = progress.update_readiness(self._log.last_index, now)
+            is_responding = progress.heard_at > now - HEARTBEATS_MISSED_MAX * timing.heartbeat_s
+            health[member] = MemberHealth(
+                member=member,
+                hint=self.ranking.smooth(member, progress.hint),
+                is_witness=member in witnesses,
+                is_ready=ready_since <= now,
+                is_steady=is_responding and ready_since <= now - steady_s,
+                has_failed=max(progress.heard_at, self.elected_at) <= now - grace_s,
+                is_leaving=progress.is_leaving,
+                is_deprioritized=progress.is_deprioritized,
+            )
+        return health
+
+    def _better_voters(
+        self, membership: Membership, health: Mapping[MemberId, MemberHealth], now: float
+    ) -> frozenset[MemberId] | None:
+        me, timing = self._me, self._timing
+        swap = voter_selection.fitness_swap(membership, me=me, health=health, margin=timing.swap_margin)
+        is_lasting = self._swap.update(swap, now) >= timing.swap_dwell_s
+        voters = voter_selection.voters_wanted(
+            membership, me=me, health=health, swap=swap if is_lasting else None, kept=timing.voters_kept
+        )
+        is_early = voters is not None and voter_selection.overlooks_late_learner(membership, voters, health)
+        if self._late_learner.update(is_early or None, now) < LATE_LEARNER_S and is_early:
+            self.retry_soon(now)
+            return None
+        return voters
+
+    def _fitter_host(
+        self, membership: Membership, health: Mapping[MemberId, MemberHealth], now: float
+    ) -> MemberId | None:
+        timing = self._timing
+        if not timing.fitter_margin:
+            return None
+        fitter = voter_selection.fitter_host(membership, me=self._me, health=health, margin=timing.fitter_margin)
+        if self._fitter.update(fitter, now) < timing.fitter_dwell_s or fitter is None or now < self._rests_until:
+            return None
+        self._state.fitter_rest_s *= 2  # if hosting is what makes a member unfit, the hand-overs must die out
+        self._rests_until = now + self._state.fitter_rest_s
+        return fitter
+
+    # --- successors ---
+
+    def successors(self, now: float) -> list[MemberId]:
+        """Return the voters that run the application, are reachable and are not closing."""
+        return [voter for voter in sorted(self._membership.voters_that_may_host) if self._is_staying(voter, now)]
+
+    def best(self, members: Collection[MemberId], now: float) -> MemberId | None:
+        """Choose the fittest member that is nearly caught up, or else the one with the longest log.
+
+        Members that recently failed to take over come last.
+        """
+        hints = {each.member: each.hint for each in self.ranking.order}
+
+        def score(member: MemberId) -> tuple[bool, bool, bool, int, int, MemberId]:
+            progress = self._progress[member]
+            is_close = progress.is_caught_up(self._log.last_index)
+            hint = hints.get(member, 0) if is_close else 0
+            has_failed = self._state.failed_transfers.has(member, now)
+            return not has_failed, is_close, not progress.is_deprioritized, hint, progress.match_index, member
+
+        return max(members, key=score, default=None)
+
+    def has_successor(self, now: float) -> bool:
+        """Return whether a member can take over now, or soon after it has been given a vote."""
+        others = self._membership.members - self._membership.witnesses - {self._me}
+        return any(self.is_new_leader(now) or self._is_staying(member, now) for member in others)
+
+    def others_can_elect(self, now: float) -> bool:
+        """Return whether the reachable voters form a quorum without this member, and one of them can host."""
+        reachable = [member for member, progress in self._progress.items() if progress.is_reachable(now)]
+        return self._membership.has_quorum(reachable) and bool(self.successors(now))
+
+    def can_commit_without_disk(self, durable_index: LogIndex, now: float) -> bool:
+        """Return whether handing over would help a leader whose disk is stalled at `durable_index`."""
+        target = self.best(self.successors(now), now)
+        is_ahead = target is not None and self._progress[target].match_index > durable_index
+        return is_ahead and self.others_can_elect(now)
+
+    def _is_staying(self, member: MemberId, now: float) -> bool:
+        progress = self._progress.get(member)
+        return progress is not None and progress.is_reachable(now) and not progress.is_leaving
+
+    # --- stalled commits ---
+
+    def check_stalled(self, commit_index: LogIndex, now: float) -> bool:
+        """Return True, and back off, if uncommitted entries have not reached a quorum within the commit timeout.
+
+        Heartbeats are small and appends are not, so a link may carry the former and lose the latter. Such a leader
+        would keep its lease and block the election of a better one forever (cockroachdb/cockroach#107060 describes
+        a similar case). Entries that have arrived and wait for a disk, and snapshots in flight, count as progress.
+        """
+        state = self._state
+        has_advanced = self._commit_index is not None and commit_index > self._commit_index
+        self._commit_index = commit_index
+        if has_advanced:
+            state.commit_timeout_s = COMMIT_TIMEOUT_S
+        if has_advanced or commit_index == self._log.last_index:
+            self._committed_at = now
+        if now - self._committed_at < state.commit_timeout_s:
+            return False
+        reached = [
+            member
+            for member, each in self._progress.items()
+            if each.sending is Sending.SNAPSHOT or max(each.match_index, each.reported_index) > commit_index
+        ]
+        if self._membership.has_quorum([self._me, *reached]):
+            return False
+        state.commit_timeout_s = min(2 * state.commit_timeout_s, COMMIT_TIMEOUT_MAX_S)
+        state.deprioritize(now + state.commit_timeout_s)
+        return True
