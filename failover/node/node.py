@@ -1,4 +1,4 @@
-"""One member at work: its tasks run around the application's block, and it ends in order."""
+"""Runs a member's tasks around the application's block, and shuts them down in order."""
 
 from __future__ import annotations
 
@@ -36,19 +36,19 @@ RETRY_S = 0.02
 SLEEP_EXPECTED_S = 30.0
 """If no wake-up is reported after this much running time, the announced sleep is assumed to be cancelled."""
 FIRST_STATE_S = 30.0
-"""A newcomer gives up if nothing of the cluster's state comes for this long."""
-FIRST_STATE_LOOK_S = 1.0
+"""A joiner gives up if it makes no progress in receiving the state for this long."""
+FIRST_STATE_POLL_S = 1.0
 
 
 @unbroken
 class Node:
-    """Starts and ends the parts of one member."""
+    """Starts and stops the components of one member."""
 
     def __init__(self, parts: Components, line: GroupLine | None = None) -> None:
         self.parts = parts
         self._nursery = parts.context.nursery
         self._loop_tasks: list[trio.CancelScope] = []
-        self._wishes_to_go = 0
+        self._leave_count = 0
         self._asleep = trio.CancelScope()
         self._group_members = GroupMembers(parts, line) if line is not None else None
         parts.engine.listener = Dispatcher(parts)
@@ -59,7 +59,11 @@ class Node:
     async def around_block(self) -> AsyncIterator[None]:
         """Run the member's own tasks around the block. They outlive its cancellation, for the hand-over."""
         loop = self.parts.loop
-        tasks = (lambda: self._guarded(loop.read), lambda: self._guarded(loop.keep_time), self._attend)
+        tasks = (
+            lambda: self._guarded(loop.read),
+            lambda: self._guarded(loop.keep_time),
+            self._run_background_tasks,
+        )
         scopes = [trio.CancelScope(shield=True) for _ in tasks]
         heartbeats = None
         tends_garbage = self.parts.context.surroundings.tends_garbage
@@ -70,7 +74,7 @@ class Node:
                 self._begin()
                 heartbeats = self._start_heartbeat_thread()
                 if self.parts.opened.has_joined:
-                    await self._state_has_come()
+                    await self._wait_for_state()
                 yield
             finally:
                 try:
@@ -100,7 +104,7 @@ class Node:
             await task()
 
     async def _guarded(self, task: Callable[[], Awaitable[None]]) -> None:
-        """Run a task of the main loop; the member ends if that raises."""
+        """Run a task of the main loop, and stop the member if it raises."""
         try:
             with trio.CancelScope() as scope:
                 self._loop_tasks.append(scope)
@@ -108,8 +112,8 @@ class Node:
         except Exception as error:
             self.parts.failed(error)
 
-    async def _attend(self) -> None:
-        """Do what is done now and then, until the member is over."""
+    async def _run_background_tasks(self) -> None:
+        """Run the background tasks until the member stops."""
         parts, others = self.parts, self.parts.directory
         async with trio.open_nursery() as nursery:
             nursery.start_soon(parts.server.watch)
@@ -130,10 +134,10 @@ class Node:
                 task.cancel()
             nursery.cancel_scope.cancel()
 
-    # --- the beginning ---
+    # --- startup ---
 
     def _begin(self) -> None:
-        """Connect to everybody known, and take the first look at the clock."""
+        """Connect to all known members, and run the first iteration."""
         parts = self.parts
         if parts.opened.rejoined is not None:
             parts.context.events.put(parts.opened.rejoined)
@@ -142,8 +146,8 @@ class Node:
         parts.engine.listener.on_view(parts.engine.view, (parts.loop.clock(), 0.0))
         parts.loop.iterate()
 
-    async def _state_has_come(self) -> None:
-        """A newcomer waits for the log, up to the entry that admitted it; as long as something of it comes."""
+    async def _wait_for_state(self) -> None:
+        """Wait until the entry that admitted this member is applied, as long as the transfer makes progress."""
         replica, lifecycle, me = self.parts.replica, self.parts.lifecycle, self.parts.context.me
         until, applied = trio.current_time() + FIRST_STATE_S, replica.applied_index
         while replica.cluster_info is None or me not in replica.cluster_info.members:
@@ -152,7 +156,7 @@ class Node:
             if lifecycle.was_removed:
                 raise NotAdmitted("removed again before its first state had come; ask for a new ticket")
             lifecycle.check_open()
-            with trio.move_on_after(FIRST_STATE_LOOK_S):
+            with trio.move_on_after(FIRST_STATE_POLL_S):
                 await lifecycle.changed.park()
             if replica.applied_index > applied or self.parts.loop.with_peers(lambda peers, _: peers.is_receiving):
                 until, applied = trio.current_time() + FIRST_STATE_S, replica.applied_index
@@ -167,14 +171,14 @@ class Node:
     async def before_sleep(self) -> None:
         """Give up the host role and the vote until `after_wake`, as if this member were closing."""
         self.after_wake()
-        self._wish_to_go(1)
+        self._count_leaving(1)
         self._asleep = trio.CancelScope(relative_deadline=SLEEP_EXPECTED_S)
         self._nursery.start_soon(self._stay_away, self._asleep)
         # The network may be gone within a millisecond, so release the others now if they can elect a host
         # without this member, rather than wait for one of them to catch up.
         self.parts.engine.with_core(Core.resign_if_replaceable)
         self.parts.loop.flush()
-        await self._make_way()
+        await self._give_up_role_and_vote()
 
     def after_wake(self) -> None:
         """Make this member eligible to vote and host again."""
@@ -183,48 +187,48 @@ class Node:
     async def _stay_away(self, until_cancelled: trio.CancelScope) -> None:
         with until_cancelled:
             await trio.sleep_forever()
-        self._wish_to_go(-1)
+        self._count_leaving(-1)
 
-    # --- the end ---
+    # --- shutdown ---
 
     async def leave(self) -> None:
-        """Have the own membership ended, and wait until the others no longer need this member."""
+        """End this member's membership, and wait until the others no longer need it."""
         parts, lifecycle = self.parts, self.parts.lifecycle
         deadline = trio.current_time() + parts.context.settings.request_timeout_s
-        self._wish_to_go(1)  # its vote goes first, and no host hands over to it any more
+        self._count_leaving(1)  # give up the vote first, and stop being a target for hand-overs
         try:
             await parts.requests.act(Depart(parts.context.me))
         except BaseException as error:
-            if not (lifecycle.was_removed and isinstance(error, OutcomeUnknown)):  # the farewell came first
-                self._wish_to_go(-1)
+            if not (lifecycle.was_removed and isinstance(error, OutcomeUnknown)):  # the removal notice came first
+                self._count_leaving(-1)
                 raise
         with trio.CancelScope(deadline=deadline):
             await lifecycle.is_over.wait()
         lifecycle.stop(None)
 
-    def _wish_to_go(self, by: int) -> None:
-        """Count one call more, or less, that wants this member to go: while there is one, it gives up its vote."""
-        self._wishes_to_go += by
-        self.parts.engine.with_core(lambda core, _: core.set_leaving(self._wishes_to_go > 0))
+    def _count_leaving(self, by: int) -> None:
+        """Count a call that begins (1) or ends (-1) leaving. The member gives up its vote while any is active."""
+        self._leave_count += by
+        self.parts.engine.with_core(lambda core, _: core.set_leaving(self._leave_count > 0))
 
     async def _close(self) -> None:
-        """Hand over if this member leads, give up its vote, then stop. Not to be cancelled.
+        """Hand over if this member leads, give up its vote, and stop. This cannot be cancelled.
 
-        It stays a member, warm: those who go on need no majority with it, and it votes again when it is back.
+        It remains a learner, so the others do not need it for a majority, and it gets its vote back on its return.
         """
         parts = self.parts
         parts.own_short_code.close()
-        self._wish_to_go(1)
+        self._count_leaving(1)
         try:
             with trio.CancelScope(shield=True):
-                await self._make_way()
+                await self._give_up_role_and_vote()
             if not parts.lifecycle.is_over.is_set():
                 parts.engine.with_core(Core.close)
                 parts.loop.flush()
         finally:
             parts.lifecycle.stop(None)
 
-    async def _make_way(self) -> None:
+    async def _give_up_role_and_vote(self) -> None:
         """Hand over if this member leads, then wait until the others neither need its vote nor may give it one."""
         lifecycle, loop = self.parts.lifecycle, self.parts.loop
         began = trio.current_time()

@@ -18,12 +18,12 @@ COALESCE_AFTER = 5
 
 
 class StopReason(Enum):
-    """Why a tenure ended."""
+    """Why a member stopped being the host."""
 
     LEASE_LOST = "lease lost"
-    """Too few voters answered in time; another member may host soon."""
+    """Too few voters responded in time, so another member may become the host."""
     HIGHER_TERM = "higher term"
-    """Another member is ahead; this one follows."""
+    """Another member has a higher term."""
     HANDED_OVER = "handed over"
     """On request, on closing, or because the server function failed."""
     CLOSED = "closed"
@@ -37,12 +37,12 @@ class HardState:
     term: Term = Term(0)
     voted_for: MemberId | None = None
     promise_ceiling_s: float = 0.0
-    """No promise longer than this was ever made; a restarted member waits this long before it helps anybody."""
+    """An upper bound on all promises made so far. After a restart, the member does not vote for this long."""
 
 
 @dataclass(frozen=True, slots=True)
 class SnapshotMeta:
-    """Where a snapshot stands in the log."""
+    """A snapshot's position in the log."""
 
     last_index: LogIndex
     last_term: Term
@@ -53,12 +53,12 @@ class SnapshotMeta:
 
 @dataclass(frozen=True, slots=True)
 class ReadAnswer:
-    """What became of a question for an index to read at."""
+    """The result of `Core.read`."""
 
     number: int
-    """As `Core.read` returned it."""
+    """The number that `Core.read` returned."""
     index: LogIndex | None
-    """Whoever has applied this may read; None: this member cannot say (any more), ask the present leader."""
+    """A member may read once it has applied this entry. None means that it must ask the current leader."""
 
 
 @immutable
@@ -69,11 +69,11 @@ class Write:
     """
 
     number: int
-    """Goes back with `Core.on_stored`. Numbers rise by one; completions are reported in their order."""
+    """Passed to `Core.on_stored`. The numbers are consecutive, and writes complete in order."""
     hard_state: HardState | None = None
     truncate_from: LogIndex | None = None
     entries: tuple[Entry, ...] = ()
-    """Consecutive; they follow directly on what is stored (after truncation)."""
+    """Consecutive entries that directly follow the stored log, after any truncation."""
     compact_to: LogIndex | None = None
     """Entries up to here may be deleted; the stored snapshot covers them."""
 

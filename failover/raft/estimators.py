@@ -1,4 +1,4 @@
-"""Small running measurements: smoothed round trips, slowly decaying maxima, shares. Pure arithmetic."""
+"""Running estimates of round-trip time and of a recent maximum."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ class RoundTrip:
         self.smoothed_s = first_guess_s
         self.deviation_s = first_guess_s / 2
         self.is_measured = False
-        """Whether there was a sample, or all is a guess."""
+        """False while the values are only the initial guess."""
 
     def add(self, sample_s: float) -> None:
-        """Take in one measured round trip."""
+        """Add a measured round-trip time."""
         if not self.is_measured:
             self.is_measured = True
             self.smoothed_s, self.deviation_s = sample_s, sample_s / 2
@@ -29,7 +29,7 @@ class RoundTrip:
 
 
 class DecayingMax:
-    """The largest recent sample, forgotten by halves."""
+    """The largest recent sample, with exponential decay."""
 
     def __init__(self, half_life_s: float) -> None:
         self._half_life_s = half_life_s
@@ -37,12 +37,12 @@ class DecayingMax:
         self._at = -math.inf
 
     def add(self, sample: float, now: float) -> None:
-        """Take in one sample."""
+        """Add a sample."""
         self._value = max(sample, self.value(now))
         self._at = now
 
     def value(self, now: float) -> float:
-        """The maximum as it stands now; 0 before the first sample."""
+        """Return the decayed maximum, or 0 before the first sample."""
         if self._value == 0.0:
             return 0.0
         return self._value * math.exp2(-max(0.0, now - self._at) / self._half_life_s)

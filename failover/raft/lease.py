@@ -1,10 +1,10 @@
-"""Promises and the lease: our own rules, by which at most one tenure runs at any instant.
+"""Promises and the lease, which ensure that there is at most one host at any instant.
 
-A heartbeat asks its receiver for a promise of P seconds: to help nobody else to lead, itself included. The
-leader holds a lease while a quorum's promises, cut to LEASE_FRACTION for the drift of clocks, are running.
-A new leader needs votes of a quorum, every two quorums share a member, and that member votes only after its
-promise has ended; so the old lease is over before a new leader can be elected. (Compare Raft, section 8, on
-leases, and Gray and Cheriton 1989.)
+A heartbeat asks its receiver to promise not to vote, even for itself, for P seconds. The leader holds a lease for
+as long as a quorum's promises are running, shortened to `LEASE_FRACTION` to allow for clock drift. A new leader
+needs the votes of a quorum, any two quorums share a member, and that member votes only after its promise has
+ended. The old lease is therefore over before a new leader can be elected. (Compare Raft, section 8, and Gray and
+Cheriton 1989.)
 
 A release ends promises early. It proves that the leader of a term will never act as host again: the leader sends
 it once its server function has stopped, or its watchdog reveals that its process has died. Because that leader was
@@ -21,19 +21,19 @@ from failover.raft.membership import Membership
 from failover.raft.timing import LEASE_FRACTION, Timing
 
 ROUNDS_KEPT = 256
-"""Heartbeats whose sending time is remembered; an answer to an older one renews nothing."""
+"""The number of rounds whose send time is kept. A response to an older round does not renew the lease."""
 CEILING_HEADROOM = 1.25
 """A raised ceiling exceeds the requested promise by this factor, so that jitter does not cause more writes."""
 
 
 class Promise:
-    """What this member has promised, in whatever role it is."""
+    """This member's promises, which outlast any change of role."""
 
     def __init__(self, ceiling_s: float, term: Term, restarted_at: float) -> None:
         self.ceiling_s = ceiling_s
-        """Durable: no promise was or will be longer before a higher ceiling is durable."""
+        """The durable upper bound on the length of a promise."""
         self.ceiling_written_s = ceiling_s
-        """The ceiling as it is being made durable."""
+        """The ceiling that is being written, or the same as `ceiling_s`."""
         self._until = restarted_at + ceiling_s
         """When the last promise ends. A restarted member has forgotten that, and assumes the worst."""
         self._term = term
@@ -43,11 +43,10 @@ class Promise:
         self.released_term = Term(0)
         """The term of the release that last voided the promises."""
         self.unwinding_until = -math.inf
-        """After a tenure of this member's own: the end of that lease, until its server function has unwound.
+        """After this member has stopped hosting, the end of that lease, until its server function has unwound.
 
-        The leader's own word is part of the quorum that its lease rests on. A leader that stops with time left on
-        the lease (a higher term, a resignation) would otherwise help another to host while its own function
-        unwinds.
+        The leader is part of the quorum that backs its own lease. If it stopped with time left on the lease, it
+        could otherwise vote for another host while its own server function is still running.
         """
 
     def grant(self, term: Term, asked_s: float, now: float) -> float:
@@ -62,7 +61,7 @@ class Promise:
             self._until, self.released_term = -math.inf, term
 
     def until(self) -> float:
-        """When the last promise ends."""
+        """Return when the last promise ends."""
         return self._until
 
     def withheld_until(self) -> float:
@@ -71,8 +70,8 @@ class Promise:
 
     def raise_ceiling(self, asked_s: float, max_s: float) -> bool:
         """Raise the ceiling if it is below `asked_s`, and return whether there is a new one to store."""
-        is_under_way = self.ceiling_written_s > self.ceiling_s
-        if is_under_way or asked_s <= self.ceiling_s or self.ceiling_s >= max_s:
+        is_pending = self.ceiling_written_s > self.ceiling_s
+        if is_pending or asked_s <= self.ceiling_s or self.ceiling_s >= max_s:
             return False
         self.ceiling_written_s = min(CEILING_HEADROOM * asked_s, max_s)
         return True
@@ -83,13 +82,13 @@ class Promise:
 
 
 class Lease:
-    """What the others have promised to this leader, in this term."""
+    """The promises that the other members have made to one leader in one term."""
 
     def __init__(self, me: MemberId, timing: Timing, first_due: float) -> None:
         self._me = me
         self._margin_s = timing.margin_s
         self.round = 0
-        """The newest round of heartbeats."""
+        """The latest round of heartbeats."""
         self._sent: dict[int, float] = {}
         self._asked: dict[int, float] = {}
         """The longest promise that each round requested. A response that claims more is cut to this."""
@@ -98,10 +97,10 @@ class Lease:
         """A leader that has no lease by then steps down."""
         self._held = False
         self._known: tuple[Membership, float] | None = None
-        """The last result of `until`: it is asked for at every input, and changes with an answer only."""
+        """The cached result of `until`, which changes only with a response or a new membership."""
 
     def begin_round(self, now: float, asked_s: float = math.inf) -> int:
-        """Note that heartbeats of a new round leave now, and ask for so long a promise; returns its number."""
+        """Record that a new round of heartbeats is sent now, and return its number."""
         self.round += 1
         self._sent[self.round], self._asked[self.round] = now, asked_s
         self._sent.pop(self.round - ROUNDS_KEPT, None)
@@ -109,9 +108,9 @@ class Lease:
         return self.round
 
     def record_promise(self, member: MemberId, round_: int, granted_s: float) -> float | None:
-        """Count a granted promise; returns when its heartbeat was sent, None if it is too old to count.
+        """Record a promise, and return when its heartbeat was sent, or None if that is too long ago.
 
-        The lease is counted from the sending, never from the answer: the promise began somewhere in between.
+        The promise began at some point between the heartbeat and the response, so it counts from the heartbeat.
         """
         sent = self._sent.get(round_)
         if sent is not None and granted_s > 0:
@@ -121,17 +120,17 @@ class Lease:
         return sent
 
     def until(self, membership: Membership) -> float:
-        """When the lease ends under `membership`.
+        """Return when the lease ends under `membership`.
 
-        The leader counts itself without limit: it helps nobody while it leads, and whatever ends its leading
-        ends its tenure in the same step.
+        The leader's own promise counts as unlimited. It does not vote while it leads, and it stops hosting in the
+        same step in which it stops leading.
         """
         if self._known is None or self._known[0] is not membership:
             self._known = (membership, membership.quorum_value(self._backing))
         return self._known[1]
 
     def usable_until(self, membership: Membership) -> float:
-        """When the host must have stopped: a margin before the lease ends."""
+        """Return when the host must stop, which is a safety margin before the lease ends."""
         return self.until(membership) - self._margin_s
 
     def expires_at(self, membership: Membership, now: float) -> float:

@@ -1,11 +1,11 @@
-"""Voters, learners and witnesses, and the change in progress.
+"""Voters, learners and witnesses, and joint consensus.
 
-A membership is in force from the moment its entry is appended (Raft, 6). Voters change only through a joint
-membership, whatever the change, so that one rule covers them all: decisions need a majority of `voters` and,
-while `outgoing` is not empty, a majority of `outgoing` too.
+A membership takes effect when its entry is appended (Raft, 6). Every change of voters goes through a joint
+membership, so one rule covers all of them: a decision needs a majority of `voters` and, unless `outgoing` is
+empty, also a majority of `outgoing`.
 
-A witness holds the log but runs no application. A member is one from the entry that admits it to the entry that
-removes it, so that every membership in which it stands says so: no member ever becomes a witness, or ceases to be.
+A witness holds the log but runs no application. A member is a witness either for all of its membership or not at
+all.
 """
 
 from __future__ import annotations
@@ -21,18 +21,18 @@ from failover.raft import quorum
 
 @dataclass(frozen=True)
 class Membership:
-    """Which members are voters, learners and witnesses. Immutable."""
+    """An immutable assignment of members to roles."""
 
     voters: frozenset[MemberId]
-    """Count for quorum. While joint: the incoming ones."""
+    """In a joint membership, the voters after the change."""
     outgoing: frozenset[MemberId] = frozenset()
-    """While joint: the voters before the change; else empty."""
+    """In a joint membership, the voters before the change. Otherwise empty."""
     learners: frozenset[MemberId] = frozenset()
-    """Receive the log and count in nothing. Disjoint from `voters` and `outgoing`."""
+    """Members that receive the log but do not vote. Disjoint from `voters` and `outgoing`."""
     learners_next: frozenset[MemberId] = frozenset()
-    """While joint: outgoing voters that become learners when the change ends."""
+    """In a joint membership, the outgoing voters that will become learners."""
     witnesses: frozenset[MemberId] = frozenset()
-    """Members without the application, whatever else they are: they may vote and never host."""
+    """The voters and learners that run no application, and therefore never host."""
 
     def __post_init__(self) -> None:
         require(self.voters, "a cluster has at least one voter")
@@ -48,12 +48,12 @@ class Membership:
 
     @cached_property
     def all_voters(self) -> frozenset[MemberId]:
-        """Everybody whose vote counts in either half."""
+        """The members of both voter sets."""
         return self.voters | self.outgoing
 
     @cached_property
     def members(self) -> frozenset[MemberId]:
-        """Everybody who receives the log."""
+        """All members that receive the log."""
         return self.voters | self.outgoing | self.learners
 
     @cached_property
@@ -62,20 +62,20 @@ class Membership:
         return self.voters - self.witnesses
 
     def voter_sets(self) -> tuple[frozenset[MemberId], ...]:
-        """The sets of which each must agree by majority: one, or two while joint."""
+        """Return the one or two sets that must each agree by majority."""
         return (self.voters, self.outgoing) if self.outgoing else (self.voters,)
 
     def has_quorum(self, agreeing: Collection[MemberId]) -> bool:
-        """Whether the members in `agreeing` are a majority of every half."""
+        """Return whether `agreeing` includes a majority of each voter set."""
         return all(quorum.is_majority(voters, agreeing) for voters in self.voter_sets())
 
     def can_reach_quorum(self, refusing: Collection[MemberId]) -> bool:
-        """Whether a quorum remains possible once all in `refusing` have said no."""
+        """Return whether a quorum is still possible without the members in `refusing`."""
         return all(quorum.is_majority(voters, voters - set(refusing)) for voters in self.voter_sets())
 
-    def survivable(self, here: Collection[MemberId]) -> int:
-        """How many more failures a quorum survives, if those that are `here` are all that there are."""
-        return min(quorum.survivable(voters, here) for voters in self.voter_sets())
+    def survivable(self, present: Collection[MemberId]) -> int:
+        """Return how many more failures a quorum survives, given the members that are present."""
+        return min(quorum.survivable(voters, present) for voters in self.voter_sets())
 
     def quorum_value(self, value_of: Callable[[MemberId], quorum.Value]) -> quorum.Value:
         """Return the largest value that a majority of each voter set has reached."""
@@ -85,12 +85,7 @@ class Membership:
     def with_learners(
         self, learners: Collection[MemberId], new_witnesses: Collection[MemberId] = frozenset()
     ) -> Membership:
-        """This membership with exactly these learners; the quorums stay as they are.
-
-        Args:
-            learners: all of them afterwards; disjoint from `voters`.
-            new_witnesses: which newcomers are witnesses; for all others that is settled.
-        """
+        """Return this membership with exactly these learners. `new_witnesses` applies only to new members."""
         assert not self.is_joint
         new_learners = frozenset(learners)
         witnesses = self._witnesses_among(self.voters | new_learners, new_witnesses)
@@ -102,7 +97,7 @@ class Membership:
         learners: Collection[MemberId],
         new_witnesses: Collection[MemberId] = frozenset(),
     ) -> Membership:
-        """The joint membership on the way from this one to exactly these voters and learners."""
+        """Return the joint membership that leads to exactly these voters and learners."""
         assert not self.is_joint
         new_voters, new_learners = frozenset(voters), frozenset(learners)
         return Membership(
@@ -114,7 +109,7 @@ class Membership:
         )
 
     def leave_joint(self) -> Membership:
-        """The membership that ends a joint one."""
+        """Return the membership that follows this joint one."""
         assert self.is_joint
         learners = self.learners | self.learners_next
         return Membership(

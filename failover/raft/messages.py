@@ -19,14 +19,14 @@ RANK_MAX = 63
 
 @immutable
 class Entry:
-    """One place in the log. A no-op has an empty command and no membership."""
+    """One log entry. A no-op has an empty command and no membership."""
 
     index: LogIndex
     term: Term
     command: bytes = b""
-    """What the layer above appended; the core never looks inside."""
+    """Opaque to the core."""
     membership: Membership | None = None
-    """Set in entries that change the membership; in force from the moment of appending."""
+    """The new membership, if this entry changes it. It takes effect when the entry is appended."""
 
 
 @immutable
@@ -39,17 +39,17 @@ class Release:
 
 @immutable
 class PreVoteRequest:
-    """ "Would you vote for me in `term`?" Nobody's state changes by it (Raft dissertation, 9.6)."""
+    """Asks whether the receiver would vote for the sender, without changing any state (dissertation, 9.6)."""
 
     term: Term
-    """The term that the sender would stand in: one above its own."""
+    """The term that the sender would campaign for, which is one above its own."""
     last_log_index: LogIndex
     last_log_term: Term
 
 
 @immutable
 class VoteRequest:
-    """ "Vote for me in `term`" (Raft, 5.2)."""
+    """Requests a vote in `term` (Raft, 5.2)."""
 
     term: Term
     last_log_index: LogIndex
@@ -60,20 +60,20 @@ class VoteRequest:
 
 @immutable
 class PreVoteResponse:
-    """The answer to a `PreVoteRequest`; a grant is no promise to vote."""
+    """The response to a `PreVoteRequest`. A grant does not commit the sender to a vote."""
 
     term: Term
-    """The answering member's own term; a higher one than the asker's moves the asker forward."""
+    """The responder's own term. If it is higher, the candidate adopts it."""
     request_term: Term
-    """The term that was asked for: says which round is answered, even when `term` is lower."""
+    """The term of the request, which identifies the round even if `term` is lower."""
     granted: bool
     retry_after_s: float = 0.0
-    """Set in a refusal because of a promise, or of a disk that hangs: ask again after this long."""
+    """In a refusal because of a promise or a stalled disk, when the candidate may retry."""
 
 
 @immutable
 class VoteResponse:
-    """The answer to a `VoteRequest`; fields as in `PreVoteResponse`."""
+    """The response to a `VoteRequest`. The fields are those of `PreVoteResponse`."""
 
     term: Term
     request_term: Term
@@ -83,17 +83,17 @@ class VoteResponse:
 
 @immutable
 class Heartbeat:
-    """The leader asks for a promise (`lease.py`)."""
+    """Requests a promise (see `lease.py`)."""
 
     term: Term
     round: int
-    """Names the moment of sending, for the leader alone; comes back in the answer."""
+    """Echoed in the response, so that the leader can look up when it sent the heartbeat."""
     promise_s: float
     """0 tells a closing member that it has no vote and will not be given one, so it is free to go."""
     commit_index: LogIndex
-    """Never beyond what the leader knows the receiver's log to match."""
+    """Never beyond the receiver's match index."""
     rank: int | None = None
-    """How many other voters the leader would rather see as the next host; None to a member without a vote."""
+    """How many voters the leader prefers to the receiver as the next host, or None for a learner."""
 
     def __post_init__(self) -> None:
         require(self.rank is None or 0 <= self.rank <= RANK_MAX)
@@ -101,20 +101,20 @@ class Heartbeat:
 
 @immutable
 class HeartbeatResponse:
-    """The promise, as far as it was granted."""
+    """Grants a promise, and reports the sender's state."""
 
     term: Term
     round: int
     promise_s: float
-    """Granted, at most what was asked; 0 = none (a refusal, or `term` is higher)."""
+    """The length of the promise, at most as requested. 0 means none."""
     last_log_index: LogIndex
-    """How far the sender's log reaches, whether it matches or not."""
+    """The end of the sender's log, which need not match the leader's."""
     is_leaving: bool = False
-    """The sender is about to close: it wants neither to vote nor to host any more."""
+    """The sender is closing, and wants neither to vote nor to host."""
     hint: int = UNKNOWN_HINT
-    """How fit the sender is to host, 1 to HINT_MAX; 0 = unknown."""
+    """The sender's fitness to host, from 1 to `HINT_MAX`, or 0 if unknown."""
     stands_last: bool = False
-    """The sender's server function failed: any other that can host should do so."""
+    """The sender should be the last choice as host, because its server function failed or is busy."""
 
     def __post_init__(self) -> None:
         require(0 <= self.hint <= HINT_MAX)
@@ -122,7 +122,7 @@ class HeartbeatResponse:
 
 @immutable
 class AppendEntries:
-    """Entries that follow (`prev_log_index`, `prev_log_term`) (Raft, 5.3). Empty = a probe."""
+    """The entries after (`prev_log_index`, `prev_log_term`) (Raft, 5.3). Without entries it is a probe."""
 
     term: Term
     prev_log_index: LogIndex
@@ -171,16 +171,16 @@ class AppendResponse:
 
 @immutable
 class CommitNotice:
-    """The commit index moved and no entries are on their way that would say so."""
+    """Carries a new commit index when there are no entries to carry it."""
 
     term: Term
     commit_index: LogIndex
-    """Never beyond what the leader knows the receiver's log to match."""
+    """Never beyond the receiver's match index."""
 
 
 @immutable
 class InstallSnapshot:
-    """Announces a snapshot; its bytes come with it as a transfer (Raft, 7)."""
+    """The header of a snapshot transfer (Raft, 7)."""
 
     term: Term
     last_index: LogIndex
@@ -189,12 +189,12 @@ class InstallSnapshot:
     """The committed membership at `last_index`."""
     membership_index: LogIndex
     size: int
-    """Bytes of the snapshot, header included."""
+    """The snapshot's size in bytes, including its own header."""
 
 
 @immutable
 class HandOver:
-    """The leader has stopped hosting and asks the receiver to stand at once (dissertation, 3.10)."""
+    """The leader has stopped hosting, and asks the receiver to campaign immediately (dissertation, 3.10)."""
 
     term: Term
     release: Release
@@ -202,11 +202,11 @@ class HandOver:
 
 @immutable
 class Ranked:
-    """A member's place in the leader's order is its place in the list; this is what it is fit for."""
+    """One member in the leader's ranking."""
 
     member: MemberId
     hint: int
-    """As the leader counts it: smoothed, so that noise reorders nobody."""
+    """Its fitness, smoothed by the leader."""
 
     def __post_init__(self) -> None:
         require(0 <= self.hint <= HINT_MAX)
@@ -214,11 +214,11 @@ class Ranked:
 
 @immutable
 class RankingNotice:
-    """The leader's whole order, for people to look at: sent when it changes, and now and then again."""
+    """The leader's whole ranking. It is sent after a change, and repeated occasionally."""
 
     term: Term
     members: tuple[Ranked, ...]
-    """Everybody: the voters, the fittest to host first, then the learners."""
+    """The voters from the fittest to the least fit, followed by the learners."""
 
     def __post_init__(self) -> None:
         require(len(self.members) <= 2 * (RANK_MAX + 1))

@@ -1,7 +1,7 @@
-"""The asking side: calls from this member to whoever is host, each carried out at most once.
+"""Sends this member's requests to the current host, so that each is applied at most once.
 
-A request is asked again, with the same number, until somebody knows what became of it: the host that answers, or
-this member itself, when it applies the entry. Hosts may change meanwhile, any number of times.
+A request is retransmitted with the same number until the host answers it, or until this member applies its entry
+and so learns the reply by itself. The host may change any number of times meanwhile.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ RETRY_MAX_S = 1.0
 
 
 class Undecided(FailoverError):
-    """The host has not decided yet; nothing happened. For the library's own requests alone: ask again."""
+    """The host has not decided on a system action yet. Nothing happened, and it may be requested again."""
 
 
 @dataclass(slots=True)
@@ -46,14 +46,14 @@ class _Pending:
     key: bytes | None
     done: trio.Event = field(default_factory=trio.Event)
     asked: set[MemberId] = field(default_factory=set)
-    """Everybody who was asked, each as the host: nobody else can answer."""
+    """The hosts that it was sent to. An answer from any other member is ignored."""
     asked_term: Term = Term(0)
-    """The term of the host that was asked last; 0 = nobody was ever asked."""
+    """The term of the last of those hosts, or 0 if it was never sent."""
     reply: bytes | None = None
     error: Exception | None = None
 
     def outcome(self) -> bytes:
-        """The reply, or what its asker must be told in its place."""
+        """Return the reply, or raise the error."""
         if self.error is not None:
             raise self.error
         assert self.reply is not None
@@ -61,7 +61,7 @@ class _Pending:
 
 
 class RequestClient:
-    """One process's requests. `session` tells them from those of its earlier lives."""
+    """The requests of one process. `session` distinguishes them from those of its earlier runs."""
 
     def __init__(self, context: NodeContext, session: int) -> None:
         self._me = context.me
@@ -74,20 +74,20 @@ class RequestClient:
         self._term = Term(0)
         self._places = trio.Semaphore(OUTSTANDING_MAX)
         self._moved = trio.Event()
-        """Set, and replaced, when a request has ended."""
-        self._told: deque[int] = deque(maxlen=WINDOW)
-        """The last ones of which a host said that they were carried out."""
+        """Set and replaced whenever a request ends."""
+        self._confirmed: deque[int] = deque(maxlen=WINDOW)
+        """The numbers of the latest requests that a host reported as applied."""
         self._closed = False
         self._keys = itertools.count(1)
 
     def new_key(self) -> bytes:
-        """A key above all that this member made before, in this run and in earlier ones; from any thread."""
+        """Return a key above all that this member has made, in any run. Any thread may call this."""
         return self._session.to_bytes(8, "big") + next(self._keys).to_bytes(8, "big")
 
     async def request(
         self, body: bytes, *, timeout_s: float = math.inf, is_system: bool = False, key: bytes | None = None
     ) -> bytes:
-        """Ask, until there is an answer; see `Member.request`."""
+        """Send a request and return its reply. See `Member.request`."""
         check_bytes("a request", body, COMMAND_SIZE_MAX)
         if key is not None:
             check_bytes("a key", key, REQUEST_KEY_SIZE_MAX)
@@ -95,15 +95,15 @@ class RequestClient:
         with trio.move_on_after(timeout_s):
             async with self._places:
                 while self._next_number >= self._answered_below() + WINDOW:
-                    await self._moved.wait()  # replies are kept for so many behind one that waits long
+                    await self._moved.wait()  # the host keeps only this many replies behind the oldest request
                 if self._closed:
                     raise Closed("this member is closed; nothing happened")
                 pending = _Pending(self._next_number, body, is_system, key)
                 self._next_number += 1
                 await self._until_answered(pending)
-        if pending is not None and pending.done.is_set():  # maybe at the very moment of giving up
+        if pending is not None and pending.done.is_set():  # it may have completed just as the timeout expired
             return pending.outcome()
-        # What the library itself asks for may be asked again whatever became of it; there it makes no difference.
+        # System actions may be repeated whatever their outcome, so their callers need not tell the cases apart.
         if is_system or (pending is not None and pending.asked_term):
             raise OutcomeUnknown(f"no answer within {timeout_s:g} s; it may have happened, look at the state")
         if pending is None and self._host is not None:
@@ -113,10 +113,10 @@ class RequestClient:
         raise NotHost(f"there was no host to ask within {timeout_s:g} s; nothing happened")
 
     async def act(self, action: SystemAction | OpenInviteFor) -> bytes:
-        """Have an action of the library carried out, once, by the present host.
+        """Have the current host apply a system action once.
 
         Raises:
-            OutcomeUnknown: nobody answered within `Settings.request_timeout_s`.
+            OutcomeUnknown: there was no answer within `Settings.request_timeout_s`.
         """
         return await self.request(ASKED.encode(action), timeout_s=self._act_within_s, is_system=True)
 
@@ -135,24 +135,24 @@ class RequestClient:
             self._moved = trio.Event()
 
     def set_host(self, host: MemberId | None, term: Term) -> None:
-        """There is a (new) host: everything unanswered is asked of it at once."""
+        """Record the current host, and send all pending requests to it if it has changed."""
         if (host, term) == (self._host, self._term):
             return
         self._host, self._term = host, term
         for pending in list(self._pending.values()):
-            if not pending.done.is_set():  # what was refused a moment ago must not be done now
+            if not pending.done.is_set():  # one that was just refused must not be applied now
                 self._ask(pending)
 
     def on_answer(self, sender: MemberId, answer: Answer) -> None:
-        """A host answers."""
+        """Handle a host's answer."""
         pending = self._pending.get(answer.number)
         if pending is None or answer.session != self._session or sender not in pending.asked:
             return
         if answer.verdict == Verdict.APPLIED:
-            self._told.append(answer.number)
+            self._confirmed.append(answer.number)
             self._resolve(pending, answer.body)
         elif answer.term < pending.asked_term:
-            return  # a host since asked may have carried it out: only its word counts
+            return  # a later host may have applied it, so only that host's refusal counts
         elif answer.verdict == Verdict.REFUSED:
             self._resolve(pending, None, Refused(displayed_reason(answer.body.decode("utf-8", "replace"))))
         elif answer.verdict == Verdict.WAITING and pending.is_system:
@@ -165,17 +165,17 @@ class RequestClient:
             )
 
     def on_applied(self, caller: Caller, reply: bytes) -> None:
-        """This member applied the entry of one of its own requests: that is the answer, whoever hosts."""
+        """Complete a request whose entry this member has applied."""
         pending = self._pending.get(caller.number)
         if caller.session == self._session and pending is not None:
             self._resolve(pending, reply)
 
     def unseen(self, is_new: Callable[[Caller], bool]) -> int:
-        """How many were carried out by the word of a host, and not as far as the state here goes."""
-        return sum(is_new(Caller(self._me, self._session, number, 0)) for number in self._told)
+        """Count the requests that a host reported as applied, and for which `is_new` is still true here."""
+        return sum(is_new(Caller(self._me, self._session, number, 0)) for number in self._confirmed)
 
     def close(self) -> None:
-        """No more answers will come."""
+        """Fail all pending requests, and refuse new ones."""
         self._closed = True
         for pending in list(self._pending.values()):
             error = OutcomeUnknown("this member was closed; the request may have happened")
@@ -199,4 +199,4 @@ class RequestClient:
             self._send(self._host, KeyedAsk(*which, pending.key, pending.body))
 
     def _answered_below(self) -> int:
-        return next(iter(self._pending), self._next_number)  # they begin in the order of their numbers
+        return next(iter(self._pending), self._next_number)  # the dictionary is in numerical order

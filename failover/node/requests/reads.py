@@ -1,4 +1,4 @@
-"""Linearizable reads: from which place in the log on this member's state holds all that was accepted before."""
+"""Linearizable reads: asks the leader for its commit index, and waits until that entry is applied here."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from failover.node.runtime.trio_tools import unbroken
 from failover.raft.core import Core
 from failover.raft.effects import ReadAnswer
 
-READ_AGAIN_S = 0.1
+RETRY_DELAY_S = 0.1
 
 
 @dataclass(slots=True)
@@ -26,7 +26,7 @@ class _Read:
 
 @unbroken
 class ReadBarriers:
-    """One member's reads, and its answers to those of others while it leads."""
+    """Performs this member's read barriers, and answers the others' while it is the leader."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
@@ -34,7 +34,7 @@ class ReadBarriers:
         self._reads: dict[int, _Read] = {}
         self._last_number = 0
         self._asked_core: dict[int, Callable[[LogIndex], None]] = {}
-        """What to do with the core's answers; bounded, since the core bounds what waits and answers all of it."""
+        """Callbacks by the number from `Core.read`. The core limits how many wait, and completes all of them."""
 
     async def barrier(self) -> None:
         """Return when this member has applied all that was committed when it was called."""
@@ -49,7 +49,7 @@ class ReadBarriers:
                     read.asked.add(leader)
                     self._loop.send(leader, AskReadIndex(number))
                 if read.index is None:
-                    with trio.move_on_after(READ_AGAIN_S):
+                    with trio.move_on_after(RETRY_DELAY_S):
                         await read.answered.wait()
         finally:
             del self._reads[number]
@@ -58,13 +58,13 @@ class ReadBarriers:
             await lifecycle.changed.park()
 
     def on_response(self, sender: MemberId, message: AnswerReadIndex) -> None:
-        """The leader says what was committed when it was asked; nobody else can."""
+        """Handle a response, if it comes from a member that was asked as the leader."""
         if (read := self._reads.get(message.number)) is not None and sender in read.asked:
             read.index = LogIndex(message.index)
             read.answered.set()
 
     def on_request(self, sender: MemberId, number: int) -> None:
-        """A member asks this one. If the core cannot say, nothing is answered: the sender asks again."""
+        """Handle a request for the read index. If the core has none, the sender gets no response and retries."""
 
         def answer(index: LogIndex) -> None:
             self._loop.send(sender, AnswerReadIndex(number, index))
@@ -76,7 +76,7 @@ class ReadBarriers:
             self._asked_core[asked] = answer
 
     def on_confirmed(self, answers: tuple[ReadAnswer, ...]) -> None:
-        """A quorum has confirmed this leader, or it no longer leads."""
+        """Send the indexes that a quorum has confirmed, and forget the refused ones."""
         for each in answers:
             answer = self._asked_core.pop(each.number)
             if each.index is not None:

@@ -1,7 +1,7 @@
-"""Disk writes off the loop: a slow disk never costs a heartbeat.
+"""Writes to the storage from a separate thread, so that a slow disk never delays a heartbeat.
 
-One thread takes what is to be written, in order, and what waits together goes into one transaction. A storage
-in memory needs no thread and is written at once.
+The thread works in order, and combines all waiting writes into one transaction. A storage in memory needs no
+thread and is written synchronously.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from failover.storage.contract import Storage
 from failover.storage.memory import MemoryStorage
 
 RETRY_S = 0.25
-"""After the disk refused (full), the same write is tried again this often."""
+"""The interval at which a write is retried while the disk is full."""
 
 Job = Callable[[], object]
 Done = Callable[[object], None]
@@ -32,26 +32,26 @@ Troubled = Callable[[str], None]
 
 
 class Writer(Protocol):
-    """Carries out writes and jobs on the storage, in the order in which they were given."""
+    """Executes writes and other jobs on the storage, in the order in which they were submitted."""
 
     stored_number: int
-    """The last write that is durable; known here before `stored` is called, and to every thread."""
+    """The last durable write. Any thread may read it, and it is set before `stored` is called."""
 
     def write(self, write: Write) -> None:
-        """Have it stored; `stored(number)` follows, maybe before this returns."""
+        """Submit a write. `stored(number)` follows, possibly before this returns."""
 
     def run(self, job: Job, done: Done) -> None:
-        """Have something else done with the storage; `done(result)` or `failed(error)` follows."""
+        """Submit another job on the storage. `done(result)` or `failed(error)` follows."""
 
     async def close(self) -> None:
-        """Finish what was given, then end. Not to be cancelled."""
+        """Finish the submitted work, then stop. This must not be cancelled."""
 
 
 OpenWriter = Callable[[Storage, Stored, Failed, Troubled], Writer]
 
 
 class InlineWriter:
-    """For a storage that is done at once."""
+    """A `Writer` for a storage that never blocks."""
 
     def __init__(self, storage: Storage, stored: Stored) -> None:
         self._storage, self._stored = storage, stored
@@ -68,11 +68,11 @@ class InlineWriter:
         done(job())
 
     async def close(self) -> None:
-        """Nothing is under way."""
+        """Do nothing, since no work is ever pending."""
 
 
 class ThreadWriter:
-    """For a disk."""
+    """A `Writer` for a storage on disk."""
 
     def __init__(self, storage: Storage, stored: Stored, failed: Failed, troubled: Troubled) -> None:
         """Start the thread; must be called in the trio loop that the callbacks belong to.
@@ -102,7 +102,7 @@ class ThreadWriter:
         self._queue.put((job, done))
 
     async def close(self) -> None:
-        """Wait for what is under way. A full disk is not waited for."""
+        """Wait for the pending work, unless the disk is full."""
         self._closing.set()
         self._queue.put(None)
         await trio.to_thread.run_sync(self._thread.join)
@@ -119,10 +119,10 @@ class ThreadWriter:
         except _ClosedWhileFull:
             return
         except Exception as error:
-            self._tell(self._failed, error)
+            self._call_soon(self._failed, error)
 
     def _write(self, first: Write) -> Write | tuple[Job, Done] | None:
-        """Store all writes that wait in one transaction; returns what came after them."""
+        """Store all waiting writes in one transaction, and return the item that came after them."""
         batch, after = [first], None
         while not self._queue.empty():
             after = self._queue.get()
@@ -132,13 +132,13 @@ class ThreadWriter:
             after = None
         self._until_stored(lambda: self._storage.write(tuple(batch)))
         self.stored_number = batch[-1].number
-        self._tell(self._stored, batch[-1].number)
+        self._call_soon(self._stored, batch[-1].number)
         if after is None and self._closing.is_set():
             self._queue.put(None)
         return after
 
     def _run(self, job: Job, done: Done) -> None:
-        self._tell(done, self._until_stored(job))
+        self._call_soon(done, self._until_stored(job))
 
     def _until_stored(self, job: Job) -> object:
         was_refused = False
@@ -149,19 +149,19 @@ class ThreadWriter:
                 if self._closing.is_set():
                     raise _ClosedWhileFull from None
                 was_refused = True
-                self._tell(self._troubled, str(error))
+                self._call_soon(self._troubled, str(error))
                 time.sleep(RETRY_S)
             else:
                 if was_refused:
-                    self._tell(self._troubled, "")
+                    self._call_soon(self._troubled, "")
                 return result
 
-    def _tell(self, callback: Callable[..., None], *arguments: object) -> None:
+    def _call_soon(self, callback: Callable[..., None], *arguments: object) -> None:
         with suppress(trio.RunFinishedError):
             self._token.run_sync_soon(self._call_back, callback, *arguments)
 
     def _call_back(self, callback: Callable[..., None], *arguments: object) -> None:
-        """Call in the loop. What escaped from here would end the whole loop, not only this member."""
+        """Run a callback in the trio loop. An uncaught exception would end the loop, not only this member."""
         try:
             callback(*arguments)
         except Exception as error:
@@ -169,11 +169,11 @@ class ThreadWriter:
 
 
 class _ClosedWhileFull(FailoverError):
-    """The member closes while its disk refuses: what was not accepted by anybody is not waited for."""
+    """The member is closing while its disk is full. The unwritten entries were never acknowledged."""
 
 
 def writer_for(storage: Storage, stored: Stored, failed: Failed, troubled: Troubled) -> Writer:
-    """The writer that fits the storage; arguments as `ThreadWriter`."""
+    """Return the writer that suits the storage. The arguments are those of `ThreadWriter`."""
     if isinstance(storage, MemoryStorage):
         return InlineWriter(storage, stored)
     return ThreadWriter(storage, stored, failed, troubled)

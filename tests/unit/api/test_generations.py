@@ -214,7 +214,7 @@ async def test_an_answered_request_whose_entry_never_came_is_a_known_loss() -> N
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         host, other = await pair(world, MemoryStorage(), MemoryStorage())
-        other.member._parts.requests._told.append(1_000)
+        other.member._parts.requests._confirmed.append(1_000)
         world.air.cut.add(host.address)
         await lost(other)
         assert other.member.loss().own_requests == 1
