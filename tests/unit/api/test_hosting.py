@@ -266,3 +266,18 @@ async def test_somebody_who_plays_alone_goes_on_at_once_after_the_laptop_was_clo
             assert await member.request(b"after") == b"%d" % number
             assert trio.current_time() - began < 0.5
         assert not [event for event in member.poll() if isinstance(event, failover.StopHost) and event.error]
+
+
+async def test_a_host_with_a_full_backlog_is_overloaded_and_stays_the_host(world):
+    tenures = Tenures()
+    await world.cluster(
+        3, serve=tenures.serve, settings=failover.Settings(timing=failover.Timing(uncommitted_bytes=100))
+    )
+    host = tenures.hosts[0]
+    host.propose(b"x" * 200)
+    with pytest.raises(failover.Overloaded):
+        host.propose(b"too much")
+    with pytest.raises(failover.NotHost):  # what programs for earlier versions catch
+        await host.commit(b"too much")
+    await trio.sleep(0.5)
+    assert await host.commit(b"later") == b"1"

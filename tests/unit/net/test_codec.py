@@ -262,3 +262,24 @@ def test_a_kind_stands_for_one_class():
     with pytest.raises(KeyError):
         CODEC.encode(Inner(1))
     assert WIDE.knows(Inner(1)) and not CODEC.knows(Inner(1))
+
+
+def decode_until_error(decoded):
+    found = []
+    try:
+        found.extend(decoded)
+    except MalformedBytes:
+        found.append("malformed")
+    return found
+
+
+@given(st.lists(core_messages, max_size=4), st.data())
+def test_a_batch_decodes_like_its_messages_wherever_their_boundaries_are(sent, data):
+    """A message that is cut short must not borrow bytes from the next one."""
+    encoded = [CODEC.encode(message) for message in sent]
+    assert list(CODEC.decode_all_untrusted([*encoded, b""])) == [*sent, None]
+    joined = b"".join(encoded)
+    cuts = sorted(data.draw(st.lists(st.integers(0, len(joined)), max_size=4)))
+    pieces = [joined[start:end] for start, end in zip([0, *cuts], [*cuts, len(joined)], strict=True)]
+    one_by_one = (CODEC.decode_untrusted(piece) if piece else None for piece in pieces)
+    assert decode_until_error(CODEC.decode_all_untrusted(pieces)) == decode_until_error(one_by_one)
