@@ -14,6 +14,7 @@ from rich.console import Console
 
 from tests.benchmarks import (
     changes,
+    comparison,
     core_speed,
     cost,
     departures,
@@ -28,6 +29,7 @@ from tests.benchmarks import (
     sidecar_load,
     simulator,
     speed,
+    startup,
 )
 from tests.benchmarks.bench import Bench, Sizes
 from tests.benchmarks.children import ChildFailed
@@ -43,6 +45,7 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "hand-over": changes.hand_overs,
     "idle": cost.idle,
     "ten": cost.ten,
+    "startup": startup.startups,
     "lane": lane.lane,
     "newcomer": cost.newcomer,
     "restart": restart.restarts,
@@ -56,6 +59,8 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "sidecar": sidecar_load.sidecar,
     "full-machines": full_machines.full_machines,
 }
+COMPARABLE = ("commit", "throughput", "request", "hand-over", "ten", "startup")
+"""The benchmarks that use only the public API and can therefore run on a baseline revision."""
 
 
 @click.command()
@@ -68,6 +73,8 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "--commits", type=click.IntRange(10_001, 100_000_000), help="After how many memory and restart are looked at."
 )
 @click.option("--link", default="", metavar="PROFILE", help="Emulate this link in `departures`, such as office.")
+@click.option("--baseline", metavar="REV", help=f"Also run {', '.join(COMPARABLE)} on this git revision.")
+@click.option("--repeat", type=click.IntRange(1), default=1, help="Report the medians of this many repetitions.")
 @click.option("--no-rival", is_flag=True, help="Leave PySyncObj out.")
 @click.option(
     "--folder",
@@ -83,13 +90,15 @@ def main(
     kills: int | None,
     commits: int | None,
     link: str,
+    baseline: str | None,
+    repeat: int,
     no_rival: bool,
     folder: Path | None,
     profile: bool,
 ) -> None:
     """Measure what is named (floor, commit, throughput, request, kill, ...), or everything."""
     errors = Console(stderr=True)
-    console = Console() if sys.stdout.isatty() else Console(width=120)
+    console = Console() if sys.stdout.isatty() else Console(width=140)
     sizes = Sizes.quick() if quick else Sizes()
     sizes = replace(sizes, kills=kills or sizes.kills, grown_commits=commits or sizes.grown_commits)
     sizes = replace(sizes, departures=kills or sizes.departures)
@@ -100,14 +109,23 @@ def main(
         if profile:
             console.print(profiling.profile(bench), markup=False, highlight=False)
             return
-        for name, measure in BENCHMARKS.items():
-            if names and name not in names:
-                continue
-            try:
-                rows += measure(bench)
-            except ChildFailed as error:
-                failed = True
-                errors.print(f"{name} failed: {error}", style="red", markup=False)
+        old_root = comparison.extract(baseline, Path(place, "baseline")) if baseline else None
+        for _ in range(repeat):
+            bench.references.clear()
+            for name, measure in BENCHMARKS.items():
+                if names and name not in names:
+                    continue
+                try:
+                    measured = measure(bench)
+                    if old_root is not None and name in COMPARABLE:
+                        old = replace(bench, root=old_root, say=lambda text: errors.log(f"{baseline}: {text}"))
+                        measured = comparison.with_baseline(measured, measure(old))
+                    rows += measured
+                except ChildFailed as error:
+                    failed = True
+                    errors.print(f"{name} failed: {error}", style="red", markup=False)
+    rows = comparison.medians(rows)
+    rows += comparison.ratios(rows)
     if markdown:
         click.echo(f"{report.hardware()}.\n\n{report.as_markdown(rows)}")
     else:

@@ -7,12 +7,15 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal, TypeVar, cast
 
 from tests.benchmarks import floor, rival
+from tests.benchmarks.children import ROOT
 from tests.benchmarks.measures import percentile, summary
 
 ENTRY_SIZE = 100
+
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -26,13 +29,14 @@ class Sizes:
     kills: int = 30
     departures: int = 7
     hand_overs: int = 30
+    startups: int = 7
     idle_s: float = 15.0
     paced_s: float = 15.0
     grown_commits: int = 300_000
     stored_entries: int = 1_000_000
     state_bytes: int = 64 << 20
     rival_latencies: int = 50
-    rival_commits: int = 20_000
+    rival_commits: int = 40_000
     rival_kills: int = 5
 
     @classmethod
@@ -46,6 +50,7 @@ class Sizes:
             kills=2,
             departures=1,
             hand_overs=2,
+            startups=1,
             idle_s=2.0,
             paced_s=2.0,
             grown_commits=20_000,
@@ -78,8 +83,16 @@ class Bench:
     with_rival: bool = True
     link: str = ""
     """The link profile that the members of the `departures` benchmark emulate; empty for plain loopback."""
-    _floors: Floors | None = None
-    _rival: dict[str, float] | None = field(default=None)
+    root: Path = ROOT
+    """The source tree whose library is measured."""
+    references: dict[str, Any] = field(default_factory=dict)
+    """The floors and PySyncObj's figures of the current repetition, shared with the run of the baseline."""
+
+    def once(self, name: str, measure: Callable[[], T]) -> T:
+        """Return a reference figure, measuring it on its first use in this repetition."""
+        if name not in self.references:
+            self.references[name] = measure()
+        return cast(T, self.references[name])
 
     @contextmanager
     def storages(self, storage: str) -> Iterator[Path | None]:
@@ -92,30 +105,27 @@ class Bench:
 
     @property
     def floors(self) -> Floors:
-        """Measured once a run, when first asked for."""
-        if self._floors is None:
-            self.say("floor: bare encrypted UDP, and syncs of the disk")
-            trips = floor.round_trips(self.sizes.latencies)
-            syncs = floor.syncs(self.folder, self.sizes.disk_latencies // 2, 1)
-            together = floor.syncs(self.folder, self.sizes.disk_latencies // 4, 3)
-            self._floors = Floors(
-                summary(trips["took"], 1e6), trips["per_s"], summary(syncs, 1e6), summary(together, 1e6)
-            )
-        return self._floors
+        """What the network and the disk take without the library."""
+        return self.once("floors", self._measure_floors)
 
-    def rival(self, figure: str) -> dict[str, float]:
-        """PySyncObj's figure: `latency_us`, `per_s` or `gap_ms`; empty where it is not installed."""
+    def _measure_floors(self) -> Floors:
+        self.say("floor: bare encrypted UDP, and syncs of the disk")
+        trips = floor.round_trips(self.sizes.latencies)
+        syncs = floor.syncs(self.folder, self.sizes.disk_latencies // 2, 1)
+        together = floor.syncs(self.folder, self.sizes.disk_latencies // 4, 3)
+        return Floors(summary(trips["took"], 1e6), trips["per_s"], summary(syncs, 1e6), summary(together, 1e6))
+
+    def rival(self, figure: Literal["latency_us", "per_s", "gap_ms"], part: float = 0.5) -> dict[str, float]:
+        """Return a percentile of one of PySyncObj's figures, or nothing if PySyncObj is not part of this run."""
         if not (self.with_rival and rival.is_installed()):
             return {}
-        if self._rival is None:
-            self.say("PySyncObj")
-            sizes = self.sizes
-            found: dict[str, Any] = rival.measure(sizes.rival_latencies, sizes.rival_commits, sizes.rival_kills)
-            self._rival = {
-                "latency_us": percentile(found["took"], 0.5) * 1e6,
-                "latency_p99_us": percentile(found["took"], 0.99) * 1e6,
-                "per_s": found["per_s"],
-                "gap_ms": percentile(found["gaps"], 0.5) * 1e3,
-                "gap_worst_ms": max(found["gaps"]) * 1e3,
-            }
-        return {"PySyncObj": self._rival[figure]}
+
+        def measure() -> list[float]:
+            self.say(f"PySyncObj: {figure}")
+            if figure == "latency_us":
+                return [seconds * 1e6 for seconds in rival.latencies(self.sizes.rival_latencies)]
+            if figure == "per_s":
+                return [rival.throughput(self.sizes.rival_commits)]
+            return [rival.gap() * 1e3 for _ in range(self.sizes.rival_kills)]
+
+        return {"PySyncObj": percentile(self.once(f"PySyncObj {figure}", measure), part)}

@@ -46,7 +46,7 @@ def kills(bench: Bench) -> list[Row]:
                 )
         found = summary(gaps, 1e3)
         name = f"kill -9 of the host to the next accepted request, {storage}"
-        peers = {"p50": bench.rival("gap_ms"), "p99": {}, "worst": bench.rival("gap_worst_ms")}
+        peers = {"p50": bench.rival("gap_ms"), "p99": {}, "worst": bench.rival("gap_ms", 1.0)}
         goals = {"p50": 30, "p99": 130, "worst": 300}
         rows += [
             Row(name=f"{name}, {part}", value=found[part], unit="ms", goal=at_most(goals[part]), peers=peers[part])
@@ -81,7 +81,7 @@ def hand_overs(bench: Bench) -> list[Row]:
     rows = []
     for way in ("hands over", "closes"):
         gaps = []
-        with bench.storages("SQLite") as folder, Cluster(3, folder) as cluster:
+        with bench.storages("SQLite") as folder, Cluster(3, folder, root=bench.root) as cluster:
             for number in range(bench.sizes.hand_overs):
                 host = cluster.host
                 others = [member for member in cluster.members if member is not host]

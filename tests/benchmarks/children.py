@@ -30,8 +30,10 @@ class ChildFailed(Exception):
 class Child:
     """One process of a benchmark. Every wait is bounded; leaving the block kills it."""
 
-    def __init__(self, module: str, options: dict[str, Any], prefix: Sequence[str] = ()) -> None:
-        """Start it; `prefix` is a command that runs another, like `ip netns exec NAME`."""
+    def __init__(
+        self, module: str, options: dict[str, Any], prefix: Sequence[str] = (), root: Path = ROOT
+    ) -> None:
+        """Start `module` in the source tree `root`; `prefix` is a wrapper command such as `ip netns exec NAME`."""
         command = [*prefix, sys.executable, "-m", module, json.dumps(options)]
         self.name = str(options.get("name", module))
         self._errors: list[str] = []
@@ -40,7 +42,7 @@ class Child:
         self._number = 0
         self._process = subprocess.Popen(
             command,
-            cwd=ROOT,
+            cwd=root,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,

@@ -9,7 +9,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any
 
-from tests.benchmarks.children import Child, ChildFailed
+from tests.benchmarks.children import ROOT, Child, ChildFailed
 from tests.waiting import DEADLINE_S
 
 WORKER = "tests.benchmarks.worker"
@@ -30,6 +30,7 @@ class Cluster:
         folder: Path | None,
         *,
         worker: str = WORKER,
+        root: Path = ROOT,
         places: Iterator[dict[str, Any]] | None = None,
         **options: Any,
     ) -> None:
@@ -39,6 +40,7 @@ class Cluster:
             size: how many.
             folder: for the files of their storages; None = memory.
             worker: the module that is one member.
+            root: the source tree whose library the members import.
             places: for each member the `prefix` of its command and its `bind`; None = all on this machine.
             options: for all of them.
         """
@@ -49,7 +51,8 @@ class Cluster:
         self.ids: dict[Child, str] = {}
         self.opened_s: dict[Child, float] = {}
         """How long `open_member` took; a newcomer has the state then."""
-        self._folder, self._worker, self._options = folder, worker, options
+        self._folder, self._worker, self._root = folder, worker, root
+        self._options = options if root == ROOT else options | {"baseline": True}
         self._places = places or repeat({"prefix": (), "bind": "127.0.0.1"})
         self._storages: dict[Child, str | None] = {}
         self._names = count(1)
@@ -172,7 +175,7 @@ class Cluster:
             storage = str(self._folder / f"{name.replace(' ', '-')}.db")
         place = next(self._places)
         options = self._options | {"bind": place["bind"]} | options | {"name": name, "storage": storage}
-        member = Child(self._worker, options, place["prefix"])
+        member = Child(self._worker, options, place["prefix"], self._root)
         self.members.append(member)
         self._storages[member] = storage
         opened = member.wait(0, self.ready_s)

@@ -60,8 +60,8 @@ def idle(bench: Bench) -> list[Row]:
 def ten(bench: Bench) -> list[Row]:
     """Ten members, sixty commits a second."""
     bench.say("ten members, 60 commits a second")
-    bare = floor.beats(9, 1 / (PACE_PER_S + 1 / HEARTBEAT_S), bench.sizes.paced_s)
-    with Cluster(10, None) as cluster:
+    bare = bench.once("ten", lambda: floor.beats(9, 1 / (PACE_PER_S + 1 / HEARTBEAT_S), bench.sizes.paced_s))
+    with Cluster(10, None, root=bench.root) as cluster:
         host, count = cluster.host, int(bench.sizes.paced_s * PACE_PER_S)
         before = host.ask("usage")
         took = host.ask("commit_latency", count=count, size=ENTRY_SIZE, every_s=1 / PACE_PER_S)["took"]
@@ -70,7 +70,13 @@ def ten(bench: Bench) -> list[Row]:
     return [
         Row(name=f"{name}: commit, p50", value=percentile(took, 0.5) * 1e3, unit="ms"),
         Row(name=f"{name}: commit, p99", value=percentile(took, 0.99) * 1e3, unit="ms", goal=at_most(16.7)),
-        Row(name=f"{name}: CPU of the host", value=cpu(before, after), unit="%", goal=at_most(10), floor=bare),
+        Row(
+            name=f"{name}: CPU of the host",
+            value=cpu(before, after),
+            unit="%",
+            floor=bare,
+            relative_goals={"baseline": at_most(0.6)},
+        ),
     ]
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import psutil
 from rich.table import Table
 
-TITLES = ("what", "value", "unit", "goal", "floor", "PySyncObj")
+TITLES = ("what", "value", "unit", "goal", "floor", "PySyncObj", "baseline")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -24,6 +24,10 @@ class Row:
     unit: str
     goal: str | None = None
     """As the design states it, like `<= 80`; None where it states none."""
+    relative_goals: dict[str, str] = field(default_factory=dict)
+    """Goals for the value divided by a reference: `floor`, `baseline` or a peer. Each adds a ratio row."""
+    baseline: float | None = None
+    """The value for the revision that `--baseline` names."""
     floor: float | None = None
     """What the bare machine needed for it in this run."""
     peers: dict[str, float] = field(default_factory=dict)
@@ -70,33 +74,39 @@ def as_json(rows: Iterable[Row]) -> str:
     return json.dumps([asdict(row) for row in rows], indent=1) + "\n"
 
 
-def as_table(rows: Iterable[Row]) -> Table:
+def as_table(rows: Sequence[Row]) -> Table:
     """For a terminal."""
-    table = Table()
+    table, columns = Table(), _column_count(rows)
     table.add_column("what")
-    for title in TITLES[1:]:
+    for title in TITLES[1:columns]:
         table.add_column(title, justify="left" if title == "unit" else "right")
     for row in rows:
         colour = {None: "", True: "green", False: "red"}[row.holds]
-        what, value, *rest = _cells(row)
+        what, value, *rest = _cells(row)[:columns]
         table.add_row(what, f"[{colour}]{value}[/]" if colour else value, *rest)
     return table
 
 
-def as_markdown(rows: Iterable[Row]) -> str:
+def as_markdown(rows: Sequence[Row]) -> str:
     """For docs/explanation/performance.md, which has what is, and no goals."""
-    goal = TITLES.index("goal")
-    lines = [TITLES, ("---", "---:", "---", "", "---:", "---:"), *map(_cells, rows)]
-    return "".join(f"| {' | '.join([*line[:goal], *line[goal + 1 :]])} |\n" for line in lines)
+    goal, columns = TITLES.index("goal"), _column_count(rows)
+    lines = [TITLES, ("---", "---:", "---", "", "---:", "---:", "---:"), *map(_cells, rows)]
+    return "".join(f"| {' | '.join([*line[:goal], *line[goal + 1 : columns]])} |\n" for line in lines)
+
+
+def _column_count(rows: Sequence[Row]) -> int:
+    """Leave out the last column unless a baseline was measured."""
+    return len(TITLES) - all(row.baseline is None for row in rows)
 
 
 def _cells(row: Row) -> list[str]:
-    floor = "" if row.floor is None else _number(row.floor)
-    peer = _number(row.peers["PySyncObj"]) if "PySyncObj" in row.peers else ""
-    return [row.name, _number(row.value), row.unit, row.goal or "", floor, peer]
+    references = (row.floor, row.peers.get("PySyncObj"), row.baseline)
+    return [row.name, _number(row.value), row.unit, row.goal or "", *map(_number, references)]
 
 
-def _number(value: float) -> str:
+def _number(value: float | None) -> str:
+    if value is None:
+        return ""
     if value >= 1_000:
         return f"{value:,.0f}"
     return f"{value:.0f}" if value >= 100 else f"{value:.2f}" if value < 10 else f"{value:.1f}"

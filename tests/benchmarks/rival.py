@@ -8,6 +8,8 @@ import socket
 import sys
 import threading
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from tests.benchmarks.children import Child, ChildFailed
@@ -23,20 +25,34 @@ def is_installed() -> bool:
     return importlib.util.find_spec("pysyncobj") is not None
 
 
-def measure(latencies: int, commits: int, kills: int) -> dict[str, Any]:
-    """Latency one at a time and throughput on the leader, and the gaps that killed leaders leave."""
+def latencies(count: int) -> list[float]:
+    """Return the seconds that each of `count` sequential commits takes on the leader."""
+    with _warm_leader(WINDOW) as leader:
+        return list(leader.ask("latency", count=count, size=100)["took"])
+
+
+def throughput(count: int) -> float:
+    """Return the commits per second with `WINDOW` of them in flight."""
+    with _warm_leader(count // 5) as leader:
+        return float(count / leader.ask("throughput", 120, count=count, size=100)["seconds"])
+
+
+@contextmanager
+def _warm_leader(commits: int) -> Iterator[Child]:
     children = _cluster()
     try:
         leader = _leader(children)
-        took = leader.ask("latency", count=latencies, size=100)["took"]
-        seconds = leader.ask("throughput", 120, count=commits, size=100)["seconds"]
+        leader.ask("throughput", 120, count=commits, size=100)
+        yield leader
     finally:
         _end(children)
-    return {"took": took, "per_s": commits / seconds, "gaps": [_gap() for _ in range(kills)]}
 
 
-def _gap() -> float:
-    """A cluster of its own for each kill, since a member without a journal cannot come back."""
+def gap() -> float:
+    """Return the seconds from killing the leader to the next commit.
+
+    Each kill needs a new cluster, because a member without a journal cannot restart.
+    """
     children = _cluster()
     try:
         leader = _leader(children)

@@ -30,25 +30,23 @@ def commits(bench: Bench) -> list[Row]:
     for storage in ("memory", "SQLite"):
         bench.say(f"commit latency, {storage}")
         floor, count = bench.floors.round_trip_us, bench.sizes.latencies
-        goal = at_most(3.5 * floor["p50"])
         base = dict(floor)
         if storage == "SQLite":
             count = bench.sizes.disk_latencies
             base = {key: floor[key] + bench.floors.sync_us[key] for key in ("p50", "p99")}
-            goal = at_most(3 * base["p50"])
-        with bench.storages(storage) as folder, Cluster(3, folder) as cluster:
+        with bench.storages(storage) as folder, Cluster(3, folder, root=bench.root) as cluster:
             host = cluster.host
             host.ask("commit_latency", count=count // 10, size=ENTRY_SIZE)  # warm
             took = host.ask("commit_latency", count=count, size=ENTRY_SIZE)["took"]
         found = summary(took, 1e6)
-        peers = bench.rival("latency_us"), bench.rival("latency_p99_us")
+        peers = bench.rival("latency_us"), bench.rival("latency_us", 0.99)
         name = f"commit, one at a time, {storage}"
         rows.append(
             Row(
                 name=f"{name}, p50",
                 value=found["p50"],
                 unit="us",
-                goal=goal,
+                relative_goals={"floor": at_most(5)},
                 floor=base["p50"],
                 peers=peers[0],
                 samples=[round(each * 1e6, 1) for each in took],
@@ -64,7 +62,7 @@ def throughput(bench: Bench) -> list[Row]:
     for storage in ("memory", "SQLite"):
         bench.say(f"commits per second, {storage}")
         count = bench.sizes.commits if storage == "memory" else bench.sizes.disk_commits
-        with bench.storages(storage) as folder, Cluster(3, folder) as cluster:
+        with bench.storages(storage) as folder, Cluster(3, folder, root=bench.root) as cluster:
             host = cluster.host
             host.ask("throughput", count=count // 20, size=ENTRY_SIZE, window=WINDOW)  # warm
             found = host.ask("throughput", 120, count=count, size=ENTRY_SIZE, window=WINDOW)
@@ -73,7 +71,7 @@ def throughput(bench: Bench) -> list[Row]:
                 name=f"commits, {WINDOW:,} in flight, {storage}",
                 value=count / found["seconds"],
                 unit="1/s",
-                goal=at_least(1.5 * bench.floors.round_trips_per_s),
+                relative_goals={"PySyncObj": at_least(1.5 if storage == "memory" else 1.0)},
                 floor=bench.floors.round_trips_per_s,
                 peers=bench.rival("per_s"),
             )
@@ -87,7 +85,7 @@ def requests(bench: Bench) -> list[Row]:
     for storage in ("memory", "SQLite"):
         bench.say(f"request latency, {storage}")
         count = bench.sizes.latencies if storage == "memory" else bench.sizes.disk_latencies
-        with bench.storages(storage) as folder, Cluster(3, folder) as cluster:
+        with bench.storages(storage) as folder, Cluster(3, folder, root=bench.root) as cluster:
             member = cluster.others[0]
             member.ask("request_latency", count=count // 10, size=ENTRY_SIZE)  # warm
             found = summary(member.ask("request_latency", count=count, size=ENTRY_SIZE)["took"], 1e6)

@@ -26,7 +26,6 @@ import failover
 from failover.net.addresses import Address
 from tests.benchmarks.machine import Store, command
 from tests.benchmarks.parentage import die_with_parent
-from tests.instrumentation import known_commitment
 
 CHUNK = 128
 """Proposals between two looks at the network."""
@@ -141,6 +140,14 @@ class Worker:
             raise RuntimeError(f"{answer['problem']}; heard last: {self.heard[-3:]}")
         return answer
 
+    def commitment(self) -> str | None:
+        """Return the host's exit commitment, or None on a baseline revision, whose private fields may differ."""
+        if self.options.get("baseline"):
+            return None
+        from tests.instrumentation import known_commitment
+
+        return known_commitment(self.member)
+
     # --- what can be asked ---
 
     async def do_status(self) -> dict[str, Any]:
@@ -156,7 +163,7 @@ class Worker:
             "count": self.machine.count,
             "keys": len(self.machine.data),
             "dropped": dict(status.dropped),
-            "commitment": known_commitment(self.member),
+            "commitment": self.commitment(),
             "survives": status.failures_survived,
             "members": {m.member.hex(): [m.kind, m.is_connected] for m in status.members},
         }
