@@ -90,6 +90,11 @@ class Core:
     # --- queries ---
 
     @property
+    def me(self) -> MemberId:
+        """This member's id."""
+        return self._state.me
+
+    @property
     def term(self) -> Term:
         """The current term."""
         return self._state.term

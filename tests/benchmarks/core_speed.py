@@ -73,7 +73,7 @@ class Trio:
             goes_on = False
             effects = core.take_effects(self.now)
             for to, message in (*effects.messages_now, *effects.messages_after_store):
-                self._queue.append((core._state.me, to, message))
+                self._queue.append((core.me, to, message))
             if effects.write is not None:
                 goes_on |= core.on_stored(effects.write.number, self.now)
             if effects.apply:
@@ -200,7 +200,7 @@ def _calls(trio: Trio) -> dict[str, Callable[[], object]]:
         index = LogIndex(max(log.snapshot_index, log.base_index) + 1)
         term = log.term_at(index)
         assert term is not None
-        leader.snapshot_stored(SnapshotMeta(index, term, MEMBERSHIP, LogIndex(1)), trio.now)
+        leader.on_snapshot_stored(SnapshotMeta(index, term, MEMBERSHIP, LogIndex(1)), trio.now)
 
     def refusal() -> None:
         last = leader.log.last_index

@@ -14,7 +14,7 @@ def test_who_wakes_late_hears_what_waited_before_it_calls_anybody_silent(paused_
     """The order of design on waking: the end of a lease, the socket, and only then elections."""
     with SimulatedCluster("late riser", quiet()) as world:
         computers = play(world, 3)
-        monkeypatch.setattr(Election, "ask", lambda *_: pytest.fail("a member started an election"))
+        monkeypatch.setattr(Election, "send_requests", lambda *_: pytest.fail("a member started an election"))
         host = host_of(world)
         term = host.process.node.engine._core.term
         for follower in [computer for computer in computers if computer is not host]:

@@ -210,7 +210,7 @@ class Engine:
                 return False
             self._busy_since = busy_since
             self._core.set_application_busy(True, now)
-            if now > busy_since and self._core.leader != self._peers.member:  # one late step proves nothing
+            if now > busy_since and self._core.leader != self._core.me:  # one late step proves nothing
                 self._core.deprioritize(now + DEPRIORITIZED_S)
             self.on_stored(stored)
             self._step(self._clock())

@@ -80,7 +80,7 @@ def heard_of(monkeypatch):
     receive = Core.receive
 
     def noting(core, sender, message, now):
-        senders.append((core._state.me, sender))
+        senders.append((core.me, sender))
         receive(core, sender, message, now)
 
     monkeypatch.setattr(Core, "receive", noting)

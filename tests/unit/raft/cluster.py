@@ -35,7 +35,7 @@ class Cluster:
     """Benches by name, and what is under way between them."""
 
     def __init__(self, *benches: Bench) -> None:
-        self.benches = {bench.core._state.me: bench for bench in benches}
+        self.benches = {bench.core.me: bench for bench in benches}
         for bench in benches:
             bench.handles_snapshots = True
         self.now = max((bench.now for bench in benches), default=0.0)
@@ -105,7 +105,7 @@ class Cluster:
     def _pass_to(self, now: float) -> None:
         self.now = now
         for bench in self.benches.values():
-            if bench.core._state.me in self.down:
+            if bench.core.me in self.down:
                 bench.oversleep(now)
             else:
                 bench.at(now)

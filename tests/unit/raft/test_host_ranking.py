@@ -246,8 +246,8 @@ def test_alone_nobody_is_waited_for():
 def test_the_fittest_voter_becomes_the_next_host():
     table = with_hints(cluster_of(A, B, C, D, E), {A: 10, B: 20, C: 30, D: 200, E: 40})
     old = table.with_host()
-    table.run(1.0).crash(old.core._state.me)
-    assert table.with_host().core._state.me == (D if old.core._state.me != D else E)
+    table.run(1.0).crash(old.core.me)
+    assert table.with_host().core.me == (D if old.core.me != D else E)
 
 
 def test_a_fitter_voter_with_an_older_log_is_not_elected():
@@ -257,7 +257,7 @@ def test_a_fitter_voter_with_an_older_log_is_not_elected():
     for name, rank in ((A, 2), (B, 1), (C, 0)):
         table[name].core._state.policy.fitness.rank = rank
         table[name].core._candidate_role.reset_timer(0.0)
-    assert table.with_host().core._state.me in (A, B)
+    assert table.with_host().core.me in (A, B)
 
 
 def with_hints(table: Cluster, given: dict[MemberId, int]) -> Cluster:
@@ -295,7 +295,7 @@ def test_the_last_of_all_ranks_is_elected_if_only_it_stands():
     table.run(0.01)  # the last heartbeats arrive
     for name in (A, B):  # these are there, and vote; they only do not stand
         table[name].core._candidate_role.back_off(table.now, at_least_s=60)
-    assert table.with_host(2.0).core._state.me == C
+    assert table.with_host(2.0).core.me == C
 
 
 def test_a_joiner_of_high_rank_that_cannot_stand_yet_stops_nobody():
@@ -307,8 +307,8 @@ def test_a_joiner_of_high_rank_that_cannot_stand_yet_stops_nobody():
     old = table.with_host()
     table.run(1.0)
     assert old.core._leader_role.policy.ranking.rank(D) is None
-    table.crash(old.core._state.me)
-    assert table.with_host(1.0).core._state.me in VOTERS - {old.core._state.me}
+    table.crash(old.core.me)
+    assert table.with_host(1.0).core.me in VOTERS - {old.core.me}
 
 
 def test_the_least_fit_member_leads_when_it_alone_holds_the_log_or_is_left():
@@ -318,13 +318,13 @@ def test_the_least_fit_member_leads_when_it_alone_holds_the_log_or_is_left():
     table = with_hints(cluster_of(A, B, C, logs={C: newest}), {A: 255, B: 255, C: 1})
     table[C].core.deprioritize(60.0)
     table.crash(A)
-    assert table.with_host().core._state.me == C, "B lacks what may be committed"
+    assert table.with_host().core.me == C, "B lacks what may be committed"
     assert table[C].core.change_membership((C,), (A, B), b"", table.now)
     table[C].round()
     table.until(lambda: table[C].core.log.membership.voters == {C})
     table.crash(C)
     table.restart(C).core.deprioritize(table.now + 60)
-    assert table.with_host().core._state.me == C, "nobody else is left to vote"
+    assert table.with_host().core.me == C, "nobody else is left to vote"
 
 
 # --- making way for a fitter host ---
@@ -337,8 +337,8 @@ def hosts_over(table: Cluster, seconds: float) -> list[MemberId]:
     hosts: list[MemberId] = []
     for _ in range(int(seconds / 0.05)):
         table.run(0.05)
-        if table.host is not None and table.host.core._state.me not in hosts[-1:]:
-            hosts.append(table.host.core._state.me)
+        if table.host is not None and table.host.core.me not in hosts[-1:]:
+            hosts.append(table.host.core.me)
     return hosts
 
 

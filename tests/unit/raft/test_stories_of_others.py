@@ -38,13 +38,13 @@ def test_the_new_voters_elect_though_they_do_not_know_that_the_change_is_over():
     """
     table = settled(FIVE)
     host = table.with_host()
-    one, two, *out = sorted(table.benches.keys() - {host.core._state.me})
-    begin(host, (host.core._state.me, one, two))
+    one, two, *out = sorted(table.benches.keys() - {host.core.me})
+    begin(host, (host.core.me, one, two))
     log = host.core.log
     table.until(lambda: len(log.membership.voters) == 3 and host.core.commit_index >= log.membership_index)
     assert not log.membership.is_joint
     assert all(table[name].core.commit_index < log.membership_index for name in (one, two)), "they do not know"
-    for name in (host.core._state.me, *out):
+    for name in (host.core.me, *out):
         table.crash(name)
     new = table.with_host()
     table.until(lambda: new.core.commit_index == new.core.log.last_index)
@@ -82,19 +82,19 @@ def test_a_partition_in_the_middle_of_a_change_loses_nothing_and_makes_no_second
         table.until(lambda table=table: table.host.core.log.membership.voters == frozenset(FIVE))
         table.until(lambda table=table: table.host.core.commit_index == table.host.core.log.last_index)
         host = table.with_host()
-        staying = sorted(table.benches.keys() - {host.core._state.me})[:2]
-        begin(host, (host.core._state.me, *staying), table.benches.keys() - {host.core._state.me, *staying})
+        staying = sorted(table.benches.keys() - {host.core.me})[:2]
+        begin(host, (host.core.me, *staying), table.benches.keys() - {host.core.me, *staying})
         table.run(moment_s)
         table.isolate(*side)
         for n in range(60):
             if table.host is not None:  # which looks whether there is a second one
                 table.host.propose(f"{n}")
             table.run(0.01)
-        table.crash(host.core._state.me)
+        table.crash(host.core.me)
         table.run(0.3)
         accepted = max((bench.applied for bench in table.benches.values()), key=len)
         table.cut.clear()
-        table.restart(host.core._state.me)
+        table.restart(host.core.me)
         last = table.with_host()
         table.until(lambda last=last: last.core.applied_index == last.core.log.last_index)
         assert last.applied[: len(accepted)] == accepted

@@ -27,7 +27,7 @@ def test_the_target_leads_after_one_round_of_votes_and_the_old_leader_follows():
     table = cluster_of(A, B, C)
     old = table.with_host()
     table.run(0.1).said.clear()
-    target = max(table.benches.keys() - {old.core._state.me})
+    target = max(table.benches.keys() - {old.core.me})
     began = table.now
     assert old.core.hand_over(target, old.now)
     old.round()
@@ -55,7 +55,7 @@ def test_a_target_that_fails_leaves_a_cluster_that_elects():
     table = cluster_of(A, B, C)
     old = table.with_host()
     table.run(0.1)
-    target = max(table.benches.keys() - {old.core._state.me})
+    target = max(table.benches.keys() - {old.core.me})
     table.crash(target)
     assert old.core.hand_over(target, old.now)
     old.round()
@@ -109,7 +109,7 @@ def test_a_member_that_comes_back_from_a_partition_makes_nobody_step_down():
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.run(0.1)
-    alone = max(table.benches.keys() - {host.core._state.me})
+    alone = max(table.benches.keys() - {host.core.me})
     table.isolate(alone)
     table.run(5.0)
     assert table[alone].core.term == host.core.term

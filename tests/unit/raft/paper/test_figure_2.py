@@ -181,7 +181,7 @@ def test_an_idle_leader_repeats_its_heartbeats():
     table.said.clear()
     table.run(2.0)
     beats = [said.to for said in table.said if isinstance(said.message, Heartbeat)]
-    others = table.benches.keys() - {host.core._state.me}
+    others = table.benches.keys() - {host.core.me}
     assert all(beats.count(other) >= 2.0 / host.core._state.timing.heartbeat_s - 2 for other in others)
     assert len(beats) <= 2 * (2.0 / host.core._state.timing.heartbeat_s + 2), "once each, as they are answered"
     assert table.host is host and host.hosted == [host.core.term]

@@ -41,7 +41,7 @@ def test_a_leader_sends_its_heartbeats_to_all_and_at_regular_times():
     host = table.with_host()
     table.run(0.1).said.clear()
     table.run(1.0)
-    for other in table.benches.keys() - {host.core._state.me}:
+    for other in table.benches.keys() - {host.core.me}:
         at = [said.at for said in table.said if isinstance(said.message, Heartbeat) and said.to == other]
         assert [later - before for before, later in pairwise(at)] == pytest.approx(
             [TIMING.heartbeat_s] * 49, abs=1e-6
@@ -128,9 +128,9 @@ def test_one_of_those_who_miss_the_leader_stands_first_and_wins_at_once():
     """Ours: not by lot but by rank, so that the first round decides."""
     table = cluster_of(A, B, C, b"d", b"e")
     first = table.with_host()
-    table.run(1.0).crash(first.core._state.me)
+    table.run(1.0).crash(first.core.me)
     term, table.said = first.core.term, []
     host = table.with_host(1.0)
     assert host.core.term == term + 1
     stood = {said.sender for said in table.said if isinstance(said.message, VoteRequest)}
-    assert stood == {host.core._state.me}
+    assert stood == {host.core.me}

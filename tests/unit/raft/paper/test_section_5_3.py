@@ -40,7 +40,7 @@ def test_a_silent_follower_is_sent_what_it_lacks_for_ever():
     """Even after the command was applied and answered; here with growing patience, but never above a bound."""
     table = cluster_of(A, B, C)
     host = table.with_host()
-    silent = max(table.benches.keys() - {host.core._state.me})
+    silent = max(table.benches.keys() - {host.core.me})
     table.crash(silent)
     host.propose()
     table.run(30.0)
@@ -114,7 +114,7 @@ def test_a_leader_takes_no_special_steps_when_it_comes_to_power():
     logs = {name: [entry(1, 1, membership=members), *log[1:]] for name, log in logs.items()}
     table = cluster_of(*logs, logs=logs, term=3)
     host = table.with_host()
-    assert host.core._state.me == A
+    assert host.core.me == A
     table.run(0.5)
     assert table.entries(A) == table.entries(B) == table.entries(C)
     assert [e.term for e in table.entries(A)] == [1, 1, 1, 3, 3, 4]

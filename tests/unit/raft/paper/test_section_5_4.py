@@ -25,17 +25,17 @@ def test_who_lacks_a_committed_entry_is_not_elected_though_it_stands_first():
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.run(0.1)
-    others = sorted(table.benches.keys() - {host.core._state.me})
+    others = sorted(table.benches.keys() - {host.core.me})
     behind, ahead = others
     table.isolate(behind)
     host.propose("kept")
     table.run(0.02)
     kept = host.core.commit_index
     assert host.core.log.term_at(kept) is not None and table[ahead].core.log.last_index == kept
-    table.crash(host.core._state.me)
+    table.crash(host.core.me)
     table.cut.clear()
     new = table.with_host()
-    assert new.core._state.me == ahead
+    assert new.core.me == ahead
     table.run(0.2)
     assert table[behind].applied == new.applied and b"kept" in [e.command for e in new.applied]
 
@@ -127,7 +127,7 @@ def test_who_crashes_and_comes_back_gets_what_it_missed(who):
     table.run(5.0)
     table.restart(name)
     table.run(1.5)
-    assert table.entries(name) == table.entries(table.with_host().core._state.me)
+    assert table.entries(name) == table.entries(table.with_host().core.me)
     assert len([e for e in table[name].applied if e.command]) == 30
 
 

@@ -125,7 +125,7 @@ def test_old_and_new_members_may_be_switched_off_when_the_change_is_committed():
     for name in OLD - NEW:
         table.crash(name)
     new = table.with_host()
-    assert new.core._state.me in NEW
+    assert new.core.me in NEW
     assert new.propose("after") is not None
     table.until(lambda: b"after" in [e.command for e in new.applied])
 
@@ -200,11 +200,11 @@ def test_a_leader_that_is_to_go_hands_over_and_its_successor_removes_it():
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.run(0.1)
-    assert host.core.change_membership(table.benches.keys() - {host.core._state.me}, (), b"", host.now) is None
+    assert host.core.change_membership(table.benches.keys() - {host.core.me}, (), b"", host.now) is None
     assert host.core.hand_over(None, host.now)
     host.round()
     table.until(lambda: table.host not in (None, host))
-    rest = table.benches.keys() - {host.core._state.me}
+    rest = table.benches.keys() - {host.core.me}
     change(table, *rest)
     assert table.with_host().core.log.membership == Membership(frozenset(rest))
 
@@ -214,7 +214,7 @@ def test_a_removed_member_that_never_heard_of_it_disrupts_nothing():
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.run(0.1)
-    removed = max(table.benches.keys() - {host.core._state.me})
+    removed = max(table.benches.keys() - {host.core.me})
     table.isolate(removed)
     change(table, *(table.benches.keys() - {removed}))
     table.cut.clear()
@@ -247,8 +247,8 @@ def test_a_change_comes_to_its_end_whenever_its_leader_crashes(crashes):
     )
     table.until(lambda: host.core.commit_index == host.core.log.last_index)
     table.run(0.1)
-    keep = sorted(table.benches.keys() - {host.core._state.me})[:2]
-    three = frozenset((host.core._state.me, *keep))
+    keep = sorted(table.benches.keys() - {host.core.me})[:2]
+    three = frozenset((host.core.me, *keep))
     assert begin(host, three, frozenset(names) - three)
     index = host.core.log.membership_index
     if crashes == "joint committed":
@@ -256,7 +256,7 @@ def test_a_change_comes_to_its_end_whenever_its_leader_crashes(crashes):
     elif crashes == "left":
         table.until(lambda: host.core.log.membership_index > index)
         table.run(0.0015)
-    table.crash(host.core._state.me)
+    table.crash(host.core.me)
     new = table.with_host()
     table.until(lambda: not new.core.log.membership.is_joint and new.core.commit_index == new.core.log.last_index)
     assert new.propose("on") is not None

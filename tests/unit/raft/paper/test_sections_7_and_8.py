@@ -112,7 +112,7 @@ def test_the_leader_is_known_to_those_who_hear_it():
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.run(0.1)
-    assert {bench.core.leader for bench in table.benches.values()} == {host.core._state.me}
+    assert {bench.core.leader for bench in table.benches.values()} == {host.core.me}
 
 
 def test_a_new_leader_learns_what_is_committed_by_its_no_op():
@@ -130,7 +130,7 @@ def test_a_leader_that_was_replaced_answers_no_read():
     old = table.with_host()
     table.run(0.1)
     assert old.core.read_index(old.now) is not None
-    table.isolate(old.core._state.me)
+    table.isolate(old.core.me)
     while table.host is None or table.host is old:
         table.run(0.001)
         assert old.core.read_index(old.now) is None or table.host in (None, old)
