@@ -31,7 +31,9 @@ class _Freezer:
         with self._lock:
             self._members += 1
             if not self._has_application_frozen():
-                gc.collect()
+                # A full collection would delay opening by tens of milliseconds. Older garbage is frozen along with
+                # the rest, and is collected after the last member closes.
+                gc.collect(1)
                 gc.freeze()
                 self._marker = [sys.modules[__name__]]
         try:
@@ -43,6 +45,8 @@ class _Freezer:
                     gc.unfreeze()
 
     def _has_application_frozen(self) -> bool:
+        if not gc.get_freeze_count():  # the common case, which needs no scan of the heap
+            return False
         # `get_referrers` omits frozen objects. So does `get_objects`, but it also returns tuples that another
         # thread is still building, and the extra reference makes that thread fail with SystemError.
         return not any(each is self._marker for each in gc.get_referrers(sys.modules[__name__]))
