@@ -25,6 +25,8 @@ tests/unit/test_packages.py, and the way of a move in docs/explanation/architect
 
 from __future__ import annotations
 
+import typing as _typing
+
 from failover.errors import (
     ApplyFailed,
     BadAddress,
@@ -72,14 +74,11 @@ from failover.events import (
 )
 from failover.ids import ClusterId, Epoch, Generation, LogIndex, MemberId, Term, fingerprint
 from failover.member import Member, open_member
-from failover.member_thread import MemberThread, start_member
 from failover.net.addresses import Address
-from failover.net.lan.short_code_list import ListedGame
 from failover.net.named_transport import NamedTransport
 from failover.net.peer.link_status import LinkStatus
 from failover.net.settings import Faults, FaultSettings, NetSettings
 from failover.net.sockets import Transport, UdpTransport
-from failover.node.bootstrap.group import Group
 from failover.node.discovery.short_codes import listed_games, ticket_by_code
 from failover.node.hosting.host import Host
 from failover.node.hosting.server_runner import ServeHung, ServeReturned
@@ -95,8 +94,33 @@ from failover.state.cluster_info import Invite
 from failover.state.state_machine import Context, StateMachine
 from failover.storage.contract import Storage
 from failover.storage.memory import MemoryStorage
-from failover.storage.sqlite import SqliteStorage
 from failover.witness import Witness, open_witness
+
+if _typing.TYPE_CHECKING:
+    from failover.member_thread import MemberThread, start_member
+    from failover.net.lan.short_code_list import ListedGame
+    from failover.node.bootstrap.group import Group
+    from failover.storage.sqlite import SqliteStorage
+else:
+
+    def __getattr__(name: str) -> object:
+        """Import the names that many programs never use. Plain import statements keep them visible to freezers."""
+        if name in ("MemberThread", "start_member"):
+            import failover.member_thread as module  # noqa: PLC0415
+        elif name == "ListedGame":
+            import failover.net.lan.short_code_list as module  # noqa: PLC0415
+        elif name == "Group":
+            import failover.node.bootstrap.group as module  # noqa: PLC0415
+        elif name == "SqliteStorage":
+            import failover.storage.sqlite as module  # noqa: PLC0415
+        else:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        globals()[name] = value = getattr(module, name)
+        return value
+
+    def __dir__() -> list[str]:
+        return sorted({*globals(), *__all__})
+
 
 __version__ = "0.1.0"
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import base64
-from dataclasses import dataclass
+import dataclasses
 from hashlib import blake2s
-from typing import NamedTuple, NewType, TypeVar, dataclass_transform
+from operator import attrgetter
+from typing import Any, NamedTuple, NewType, TypeVar, cast, dataclass_transform
 
 _T = TypeVar("_T")
 
@@ -36,14 +37,33 @@ NO_GENERATION = Generation(bytes(GENERATION_SIZE))
 """Of a newcomer that has yet to join."""
 
 
-@dataclass_transform(frozen_default=True)
+@dataclass_transform(frozen_default=True, field_specifiers=(dataclasses.field,))
 def immutable(cls: type[_T]) -> type[_T]:
     """Make a hashable dataclass that only the type checker treats as frozen.
 
-    Use this for values that are created per message or per log entry. A real frozen dataclass sets each field
-    through `object.__setattr__`, which makes it about four times slower to create.
+    Use this for internal values. A real frozen dataclass sets each field through `object.__setattr__`, which makes
+    it about four times slower to create. It also compiles six methods at import time, whereas this compiles only
+    `__init__`. Equality, hash and repr behave as those of a dataclass do.
     """
-    return dataclass(slots=True, unsafe_hash=True)(cls)
+    cls.__doc__ = cls.__doc__ or cls.__name__  # or `dataclass` derives one from the signature, which is slow
+    made: Any = dataclasses.dataclass(slots=True, eq=False, repr=False)(cls)
+    names = [field.name for field in dataclasses.fields(made) if field.compare]
+    values: Any = (
+        attrgetter(*names) if len(names) > 1 else lambda self: tuple(getattr(self, name) for name in names)
+    )
+
+    def equals(self: object, other: object) -> Any:
+        return values(self) == values(other) if other.__class__ is self.__class__ else NotImplemented
+
+    for name, method in {"__eq__": equals, "__hash__": lambda self: hash(values(self)), "__repr__": _repr}.items():
+        if vars(made).get(name) is None:
+            setattr(made, name, method)
+    return cast(type[_T], made)
+
+
+def _repr(self: Any) -> str:
+    shown = (f"{field.name}={getattr(self, field.name)!r}" for field in dataclasses.fields(self) if field.repr)
+    return f"{type(self).__qualname__}({', '.join(shown)})"
 
 
 class Epoch(NamedTuple):

@@ -10,7 +10,7 @@ import logging
 import os
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
-from typing import Generic, Literal, cast
+from typing import TYPE_CHECKING, Generic, Literal, cast
 
 import trio
 
@@ -22,8 +22,6 @@ from failover.net.addresses import Address
 from failover.net.sockets import Transport
 from failover.net.tickets import Ticket
 from failover.node.bootstrap import argument_checks as given
-from failover.node.bootstrap.group import Group
-from failover.node.bootstrap.group_contact import GroupLine
 from failover.node.bootstrap.startup import (
     Start,
     check_stored,
@@ -53,6 +51,9 @@ from failover.state.log_records import CloseInvite, Depart
 from failover.state.state_machine import StateMachine, View, WitnessMachine
 from failover.state.versions import versions_of
 from failover.storage.contract import Storage
+
+if TYPE_CHECKING:
+    from failover.node.bootstrap.group import Group
 
 log = logging.getLogger("failover")
 
@@ -225,6 +226,7 @@ class Member(Generic[View]):
             UsageError: the number of uses, the time, or the title.
         """
         title = codes.check(uses, valid_s, listed)
+        await codes.preload(self._parts.context.surroundings)
         ticket = await self.invite(uses=uses, expires_s=valid_s + INVITE_LONGER_S)
         self._parts.lifecycle.check_open()
         invite, replica = Ticket.parse(ticket).invite_id, self._parts.replica
@@ -472,8 +474,11 @@ async def open_member(
                 promise_ceiling_s=settings.timing.promise_ceiling_first_s,
                 is_witness=isinstance(machine, WitnessMachine),
             )
-            line = GroupLine(group, socket, surroundings) if group is not None else None
-            if line is not None:
+            line = None
+            if group is not None:
+                from failover.node.bootstrap.group_contact import GroupLine  # noqa: PLC0415
+
+                line = GroupLine(group, socket, surroundings)
                 start = await reach_group(line, store, opened_transport, start)
             opened = await open_identity(store, opened_transport, surroundings, start)
             async with open_hidden_nursery() as nursery:

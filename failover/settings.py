@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 import dataclasses
-import tomllib
 from dataclasses import dataclass, field
 from typing import Any, cast
-
-import tomli_w
 
 from failover.errors import BadSettings
 from failover.net.settings import NetSettings
@@ -138,6 +135,8 @@ class Settings:
         Raises:
             BadSettings: no TOML, an unknown option, or a value of the wrong type or range.
         """
+        import tomllib  # noqa: PLC0415
+
         try:
             values = tomllib.loads(text)
         except (ValueError, RecursionError) as error:  # the second: brackets in brackets in brackets
@@ -146,6 +145,8 @@ class Settings:
 
     def to_toml(self) -> str:
         """All settings as TOML that `from_toml` reads back to an equal value."""
+        import tomli_w  # noqa: PLC0415
+
         return tomli_w.dumps(dataclasses.asdict(self))
 
 

@@ -6,19 +6,18 @@ seat: Annotated[int, Range(0, 9)]
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from failover.errors import UsageError
+from failover.ids import immutable
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class MaxSize:
     """At most this many bytes, characters or items."""
 
     size: int
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Range:
     """From `low` to `high`, both included, for whole numbers and for seconds alike."""
 

@@ -78,9 +78,11 @@ class Codec:
             raise ValueError("one class, one kind")
         if not all(0 < kind <= KIND_MAX for kind in kinds):
             raise ValueError(f"kinds are 1 to {KIND_MAX}")
-        compiled = compiler.Compiler()
-        self._encoders = {cls: compiled.encoder(cls, kind) for kind, cls in kinds.items()}
-        self._decoders = {kind: compiled.decoder(cls, tagged=True) for kind, cls in kinds.items()}
+        # Compiling all classes here would take a tenth of the time from process start to an open member.
+        encoders = {cls: partial(compiler.encoder_of, cls, kind) for kind, cls in kinds.items()}
+        decoders = {kind: partial(compiler.decoder_of, cls) for kind, cls in kinds.items()}
+        self._encoders = compiler.lazy_table(encoders)
+        self._decoders = compiler.lazy_table(decoders)
 
     def encode(self, value: object) -> bytes:
         """The bytes of `value`. Trusts its fields: bounds are the reader's work. KeyError: it has no kind."""

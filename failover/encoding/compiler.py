@@ -14,12 +14,16 @@ import dataclasses
 import sys
 import types
 import typing
-from collections.abc import Callable
-from typing import Annotated, Any, NewType, cast
+from collections.abc import Callable, Mapping
+from functools import cache, partial
+from typing import Annotated, Any, NewType, TypeVar, cast
 
 from failover import ids
 from failover.encoding.bounds import BYTES_SIZE_MAX, FROZENSET_ITEMS_MAX, INT_MAX, TUPLE_ITEMS_MAX, MaxSize, Range
 from failover.errors import MalformedBytes
+from failover.ids import immutable
+
+_Key = TypeVar("_Key")
 
 _EXACT_SIZES: dict[object, int] = {
     ids.MemberId: ids.MEMBER_ID_SIZE,
@@ -30,7 +34,7 @@ _EXACT_SIZES: dict[object, int] = {
 _FLOAT_MAX = sys.float_info.max
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
+@immutable
 class _Shape:
     """A hint taken apart: what it is, what it holds, how large it may be."""
 
@@ -89,6 +93,7 @@ def _shape(hint: Any, marks: tuple[object, ...] = ()) -> _Shape:
     return found
 
 
+@cache
 def fields_of(cls: type) -> dict[str, _Shape]:
     """Name and shape of each field of a dataclass or NamedTuple, in order."""
     if dataclasses.is_dataclass(cls):
@@ -99,12 +104,37 @@ def fields_of(cls: type) -> dict[str, _Shape]:
     return {name: _shape(hints[name]) for name in names}
 
 
+@cache
+def encoder_of(cls: type, kind: int) -> Callable[[Any], Any]:
+    """Return the encoder of a message class, compiling it on the first call."""
+    return Compiler().encoder(cls, kind)
+
+
+@cache
+def decoder_of(cls: type, *, tagged: bool = True) -> Callable[[Any], Any]:
+    """Return the decoder of a class, compiling it on the first call."""
+    return Compiler().decoder(cls, tagged=tagged)
+
+
+def lazy_table(builders: Mapping[_Key, Callable[[], Callable[[Any], Any]]]) -> dict[_Key, Callable[[Any], Any]]:
+    """Return a plain dict of stubs. On its first call, each stub builds its function and replaces itself with it.
+
+    This needs no lock: two threads that call the same stub at worst build equivalent functions.
+    """
+
+    def build_and_call(key: _Key, value: Any) -> Any:
+        table[key] = function = builders[key]()
+        return function(value)
+
+    table: dict[_Key, Callable[[Any], Any]] = {key: partial(build_and_call, key) for key in builders}
+    return table
+
+
 class Compiler:
-    """Generates functions, and remembers those of nested classes."""
+    """Generates the source of an encoder or a decoder, and compiles it."""
 
     def __init__(self) -> None:
         self._names: dict[str, Any] = {"Malformed": MalformedBytes}
-        self._decoders: dict[type, str] = {}
         self._counter = 0
 
     def encoder(self, cls: type, kind: int) -> Callable[[Any], list[Any]]:
@@ -181,7 +211,7 @@ class Compiler:
                 return [f"{pad}if {name} is not None:", *inner]
             case "object":
                 assert shape.cls is not None
-                return [f"{pad}{name} = {self._nested(shape.cls)}({name})"]
+                return [f"{pad}{name} = {self._constant(decoder_of(shape.cls, tagged=False))}({name})"]
             case _:
                 return self._check_items(shape, name, what, depth)
 
@@ -206,8 +236,3 @@ class Compiler:
             return [*lines, f"{pad}{name} = tuple({result})"]
         lines.append(f"{pad}{name} = frozenset({result})")
         return [*lines, f"{pad}if len({name}) != len({result}): {fail}"]
-
-    def _nested(self, cls: type) -> str:
-        if cls not in self._decoders:
-            self._decoders[cls] = self._constant(self.decoder(cls))
-        return self._decoders[cls]

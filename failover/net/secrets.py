@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Annotated
 
 from failover.encoding.bounds import Range
-from failover.ids import SecretKey
+from failover.ids import SecretKey, immutable
 
 SECRETS_MAX = 4
 """Versions that are still good for members: one that slept through fewer departures gets back."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Secrets:
     """The keys of one version; when a member leaves, the next one begins. In the log and in notes, too."""
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from failover.errors import BadSettings
-from failover.net.link_profiles import find_profile
 
 CAPTURE_SIZE_MAX = 64 << 20
 RATE_MIN = 1_000
@@ -72,6 +71,8 @@ class FaultSettings:
 
     def __post_init__(self) -> None:
         if self.profile != "":
+            from failover.net.link_profiles import find_profile  # noqa: PLC0415
+
             find_profile(self.profile)
         if not 0 <= self.stall_s <= STALL_MAX_S:
             raise BadSettings(f"stall_s must be 0 to {STALL_MAX_S:g} seconds, got {self.stall_s}")

@@ -8,12 +8,12 @@ makes the code smaller than base64 would. Whoever holds a ticket can join: no pa
 from __future__ import annotations
 
 import base64
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from hashlib import blake2s
 from struct import Struct, error
 
 from failover.errors import BadTicket, MalformedBytes, require
-from failover.ids import CLUSTER_ID_SIZE, MEMBER_ID_SIZE, ClusterId, MemberId
+from failover.ids import CLUSTER_ID_SIZE, MEMBER_ID_SIZE, ClusterId, MemberId, immutable
 from failover.net import addresses
 from failover.net import host_names as names
 from failover.net.addresses import Address
@@ -38,7 +38,7 @@ _AS_DIGITS = str.maketrans(_ALPHABET, "0123456789abcdefghijklmnopqrstuv")
 _OTHER_VERSION = "this ticket was made by another version of the game; update, or ask for a new ticket"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Contact:
     """A member that a newcomer may turn to."""
 
@@ -48,7 +48,7 @@ class Contact:
     """Of machines whose address may change. A ticket holds the names themselves: it may be used days later."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Ticket:
     """What a newcomer must know. Immutable; `str()` shows the fingerprint only, `text()` is the secret."""
 

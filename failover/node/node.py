@@ -5,15 +5,16 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, nullcontext
 from functools import partial
+from typing import TYPE_CHECKING
 
 import trio
 
+from failover.encoding import compiler
 from failover.errors import NotAdmitted, OutcomeUnknown, Unreachable
+from failover.messages import WIRE
 from failover.net.sockets import UdpTransport
-from failover.node.bootstrap.group_contact import GroupLine
 from failover.node.components import Components
 from failover.node.dispatcher import Dispatcher
-from failover.node.group_members import GroupMembers
 from failover.node.hosting.sleep_notification import watch_sleep
 from failover.node.hosting.watchdog_runner import run_watchdog
 from failover.node.runtime.frozen_heap import frozen_heap
@@ -23,7 +24,11 @@ from failover.node.runtime.surroundings import system_clock
 from failover.node.runtime.trio_tools import unbroken
 from failover.raft.core import Core
 from failover.raft.status import Role
-from failover.state.log_records import Depart
+from failover.state.log_records import ACTIONS, ASKED, RECORDS, Depart
+
+if TYPE_CHECKING:
+    from failover.node.bootstrap.group_contact import GroupLine
+    from failover.node.group_members import GroupMembers
 
 CLOSE_S = 1.5
 CLOSE_ROUND_TRIPS = 8
@@ -41,6 +46,19 @@ FIRST_STATE_POLL_S = 1.0
 
 
 @unbroken
+async def _compile_codecs() -> None:
+    """Compile the message classes that startup did not use, so that a failover never waits for the compiler.
+
+    Each class takes about half a millisecond, and other tasks run in between.
+    """
+    for codec in (WIRE, RECORDS, ACTIONS, ASKED):
+        for kind, cls in codec.kinds.items():
+            await trio.lowlevel.checkpoint()
+            compiler.encoder_of(cls, kind)
+            compiler.decoder_of(cls)
+
+
+@unbroken
 class Node:
     """Starts and stops the components of one member."""
 
@@ -50,7 +68,11 @@ class Node:
         self._loop_tasks: list[trio.CancelScope] = []
         self._leave_count = 0
         self._asleep = trio.CancelScope()
-        self._group_members = GroupMembers(parts, line) if line is not None else None
+        self._group_members: GroupMembers | None = None
+        if line is not None:
+            from failover.node import group_members  # noqa: PLC0415
+
+            self._group_members = group_members.GroupMembers(parts, line)
         parts.engine.listener = Dispatcher(parts)
         if parts.context.surroundings.look_on is not None:
             parts.context.surroundings.look_on(parts)
@@ -75,6 +97,8 @@ class Node:
                 heartbeats = self._start_heartbeat_thread()
                 if self.parts.opened.has_joined:
                     await self._wait_for_state()
+                if loop.clock is system_clock:  # a simulation has no latency to save
+                    self._nursery.start_soon(_compile_codecs)
                 yield
             finally:
                 try:

@@ -10,7 +10,6 @@ from __future__ import annotations
 import os
 import secrets
 import sys
-from dataclasses import dataclass
 from hashlib import blake2s
 from pathlib import Path
 from struct import Struct
@@ -18,6 +17,7 @@ from struct import Struct
 import psutil
 
 from failover.errors import MalformedBytes
+from failover.ids import immutable
 
 _SALT_SIZE, _HASH_SIZE = 16, 16
 _UNKNOWN = bytes(_HASH_SIZE)
@@ -31,7 +31,7 @@ LASTING = frozenset({
 each mount, overlays at times; shares do as their servers like."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class FileLocation:
     """A file and its machine; which machine that is, nobody can tell from it."""
 

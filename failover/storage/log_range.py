@@ -9,14 +9,14 @@ A broken rule is a mistake of the layers above, hence an assert; nothing has bee
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from failover.errors import require
-from failover.ids import LogIndex
+from failover.ids import LogIndex, immutable
 from failover.raft.effects import SnapshotMeta, Write
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class LogRange:
     """From the first to the last entry that is stored."""
 

@@ -35,11 +35,12 @@ from cryptography.hazmat.primitives.asymmetric import x25519
 from cryptography.hazmat.primitives.ciphers import aead
 
 async def main():
+    x25519.X25519PrivateKey.generate()
     print(time.monotonic())
 
 trio.run(main)
 """
-"""Imports only the dependencies that every member needs."""
+"""Loads only the dependencies that every member needs. The first key makes `cryptography` load its backend."""
 
 
 def startups(bench: Bench) -> list[Row]:

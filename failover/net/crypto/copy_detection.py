@@ -11,10 +11,9 @@ from __future__ import annotations
 import hmac
 from collections import Counter
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from hashlib import blake2s
 
-from failover.ids import MemberId
+from failover.ids import MemberId, immutable
 
 NONCE_SIZE, MAC_SIZE = 8, 16
 SEAL_SIZE = NONCE_SIZE + MAC_SIZE
@@ -22,7 +21,7 @@ MET_MAX = 256
 """Members whose newest run is remembered; the one that was met last comes last."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Run:
     """One run of a member's process."""
 

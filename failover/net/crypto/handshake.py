@@ -9,12 +9,11 @@ cookie (`cookies`), or zero.
 from __future__ import annotations
 
 import hmac
-from dataclasses import dataclass
 from hashlib import blake2s
 from struct import Struct
 
 from failover.errors import MalformedBytes
-from failover.ids import NO_GENERATION, ClusterId, Generation
+from failover.ids import NO_GENERATION, ClusterId, Generation, immutable
 from failover.net import addresses
 from failover.net.addresses import Address
 from failover.net.crypto import cookies
@@ -35,7 +34,7 @@ _INITIATION = Struct(f"<QQ{SEAL_SIZE}sIBBI16s16sB")
 _RESPONSE = Struct(f"<QQ{SEAL_SIZE}sQ{SEAL_SIZE}sB16s")
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class InitiationPayload:
     """What the initiator says about itself."""
 
@@ -105,7 +104,7 @@ class InitiationPayload:
         return Run(self.incarnation, self.seal)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ResponsePayload:
     """What the responder says."""
 

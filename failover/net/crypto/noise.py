@@ -13,7 +13,6 @@ cannot do this lets one spoofed datagram kill a handshake: CVE-2021-4239.)
 from __future__ import annotations
 
 import hmac
-from dataclasses import dataclass
 from hashlib import blake2s
 
 from cryptography.exceptions import InvalidTag
@@ -21,6 +20,7 @@ from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
 from failover.errors import MalformedBytes
+from failover.ids import immutable
 
 PROTOCOL_NAME = b"Noise_IKpsk2_25519_ChaChaPoly_BLAKE2s"
 KEY_SIZE = 32
@@ -66,7 +66,7 @@ def _hkdf(chaining_key: bytes, material: bytes, count: int) -> list[bytes]:
     return keys
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Symmetric:
     """The SymmetricState of the specification, 5.2, as a value: each step returns the next one."""
 
@@ -119,7 +119,7 @@ class Symmetric:
         return TransportKeys(first, second, self.hash)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class TransportKeys:
     """What both sides hold after the handshake."""
 

@@ -20,15 +20,17 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from hashlib import blake2s
+from typing import TYPE_CHECKING
 
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
-from spake2 import SPAKE2_A, SPAKE2_B, SPAKEError
-from spake2.ed25519_basic import NotOnCurve
 
 from failover.errors import BadTicket, MalformedBytes
 from failover.net.addresses import Address
 from failover.net.lan import short_code_text
+
+if TYPE_CHECKING:
+    from spake2 import SPAKE2_A, SPAKE2_B
 
 MAGIC = b"foc\x01"
 """Begins every datagram; its last byte is the version."""
@@ -126,6 +128,9 @@ def _ticket_key(key: bytes, nonce: bytes) -> bytes:
 
 def finish_untrusted(side: SPAKE2_A | SPAKE2_B, letter: bytes, element: bytes) -> bytes:
     """The key that both have if both meant the same code. Raises MalformedBytes for what is no element."""
+    from spake2 import SPAKEError  # noqa: PLC0415
+    from spake2.ed25519_basic import NotOnCurve  # noqa: PLC0415
+
     try:
         key: bytes = side.finish(letter + element)
     except (SPAKEError, NotOnCurve, ValueError, AssertionError):

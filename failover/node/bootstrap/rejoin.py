@@ -7,12 +7,11 @@ of one generation and half of another. A crash in the middle begins it again.
 from __future__ import annotations
 
 import base64
-import json
 import logging
 import os
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from itertools import count
 from pathlib import Path
@@ -22,7 +21,7 @@ from failover.encoding.bounds import MaxSize
 from failover.encoding.codec import Codec
 from failover.errors import MalformedBytes, StorageFailed, Unreachable
 from failover.events import Rejoined
-from failover.ids import Generation, LogIndex, Term
+from failover.ids import Generation, LogIndex, Term, immutable
 from failover.messages import WIRE, JoinAccepted
 from failover.net.secrets import SECRETS_MAX
 from failover.net.tickets import CONTACTS_MAX, Contact
@@ -33,7 +32,6 @@ from failover.state import versions
 from failover.state.log_records import RECORDS, Ancestor, AppCommand, KeyedCommand, MemberInfo
 from failover.storage.contract import Storage
 from failover.storage.scanned_files import when_free
-from failover.storage.sqlite_file import sync_directory
 
 log = logging.getLogger("failover")
 
@@ -46,7 +44,7 @@ MET_MAX = 16
 """Members of the other generation that are noted."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Rejoin:
     """Which generation to rejoin, where, and what of the own log is in it."""
 
@@ -151,6 +149,8 @@ def shared_index(places: Sequence[tuple[LogIndex, Term]], shared: Ancestor) -> L
 
 def _lines(entries: Iterable[Entry]) -> Iterator[str]:
     """The application's commands. The library's own say nothing that is of use elsewhere, and hold secrets."""
+    import json  # noqa: PLC0415
+
     for entry in entries:
         record = RECORDS.decode_untrusted(entry.command) if entry.command else None
         if isinstance(record, AppCommand | KeyedCommand):
@@ -172,6 +172,8 @@ def _free_name(path: Path, left: Generation) -> Path:
 
 def _write_whole(path: Path, pieces: Iterable[bytes]) -> None:
     """All of it or nothing, for the owner's eyes."""
+    from failover.storage.sqlite_file import sync_directory  # noqa: PLC0415
+
     unborn = path.with_name(path.name + ".new")
     try:
         descriptor = os.open(unborn, os.O_CREAT | os.O_TRUNC | os.O_WRONLY | getattr(os, "O_BINARY", 0), 0o600)

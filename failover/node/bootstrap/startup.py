@@ -6,14 +6,15 @@ import logging
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import KW_ONLY, replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import trio
 
 from failover.errors import BadTicket, FailoverError, PortInUse, StorageCopied, StorageMissing, UsageError
 from failover.events import Rejoined
-from failover.ids import ClusterId, Generation, LogIndex, MemberId, SecretKey, Term
+from failover.ids import ClusterId, Generation, LogIndex, MemberId, SecretKey, Term, immutable
 from failover.messages import GUEST_KINDS, WIRE, JoinAccepted, JoinAsWitness, JoinRequest
 from failover.net.addresses import ADDRESSES_MAX
 from failover.net.crypto.handshake import NO_INVITE
@@ -23,8 +24,6 @@ from failover.net.peers import Peers
 from failover.net.secrets import Secrets
 from failover.net.sockets import Transport, UdpTransport
 from failover.net.tickets import Ticket
-from failover.node.bootstrap.group import Group, GroupTransport
-from failover.node.bootstrap.group_contact import FirstContact, GroupLine
 from failover.node.bootstrap.newcomer import (
     NOTE_CLUSTER,
     NOTE_TICKET,
@@ -46,7 +45,10 @@ from failover.state.log_records import RECORDS, Founding, MemberInfo, Versions
 from failover.state.versions import check as check_versions
 from failover.storage.contract import Identity, Storage
 from failover.storage.memory import MemoryStorage
-from failover.storage.sqlite import SqliteStorage
+
+if TYPE_CHECKING:
+    from failover.node.bootstrap.group import Group
+    from failover.node.bootstrap.group_contact import GroupLine
 
 log = logging.getLogger("failover")
 
@@ -59,7 +61,7 @@ PORT_RETRIES = 25
 PORT_RETRY_INTERVAL_S = 0.02
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Opened:
     """A member that may begin to live."""
 
@@ -87,13 +89,16 @@ def open_storage(storage: Storage | str | os.PathLike[str] | None) -> Storage:
     """
     if storage is None:
         return MemoryStorage()
-    opened = SqliteStorage(Path(storage)) if isinstance(storage, str | os.PathLike) else storage
+    if isinstance(storage, str | os.PathLike):
+        from failover.storage.sqlite import SqliteStorage  # noqa: PLC0415
+
+        storage = SqliteStorage(Path(storage))
     try:
-        refuse_copy(opened.get_note)
+        refuse_copy(storage.get_note)
     except BaseException:
-        opened.close()
+        storage.close()
         raise
-    return opened
+    return storage
 
 
 def check_stored(storage: Storage, versions: Versions) -> None:
@@ -110,6 +115,8 @@ async def open_transport(bind: str, port: int, storage: Storage, group: Group | 
     none would ever find the others.
     """
     if group is not None:
+        from failover.node.bootstrap.group import GroupTransport  # noqa: PLC0415
+
         return await _bind_with_retry(GroupTransport, bind, port or group.port())
     noted = storage.get_note(NOTE_PORT)
     if port == 0 and noted is not None:
@@ -144,10 +151,11 @@ def all_addresses(given: Sequence[str], transport: Transport) -> tuple[str, ...]
     return tuple(dict.fromkeys((*given, *map(str, transport.local_addresses))))[:ADDRESSES_MAX]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable
 class Start:
     """What the application wants to open."""
 
+    _: KW_ONLY
     ticket: Ticket | None
     found: bool
     name: str
@@ -161,6 +169,8 @@ class Start:
 
 async def reach_group(line: GroupLine, storage: Storage, transport: OpenedTransport, start: Start) -> Start:
     """A machine of a group founds the cluster with the others, or gets a ticket; at once if it is a member."""
+    from failover.node.bootstrap.group_contact import FirstContact  # noqa: PLC0415
+
     if known_cluster(storage) is not None:
         return start
     addresses = all_addresses(start.addresses, transport.real)

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import NoReturn
 
 import trio
 
 from failover.errors import Unreachable
-from failover.ids import MemberId
+from failover.ids import MemberId, immutable
 from failover.net.addresses import Address
 from failover.net.host_names import NAMES_MAX, HostName, is_worth_a_try
 from failover.net.tickets import ADDRESSES_PER_CONTACT_MAX, Contact, Ticket
@@ -31,7 +31,7 @@ LOOK_S = 1.0
 NAMES_KEPT_MAX = 64 * NAMES_MAX
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class _Entry:
     asked_at: float
     addresses: tuple[Address, ...]

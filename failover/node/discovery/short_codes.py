@@ -7,9 +7,11 @@ and its time.
 
 from __future__ import annotations
 
+import importlib
 import logging
 from collections import Counter
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 import trio
 
@@ -18,12 +20,13 @@ from failover.errors import Unreachable, UsageError
 from failover.net.lan import short_code_text
 from failover.net.lan.lan_sockets import LanSockets
 from failover.net.lan.short_code_exchange import TICKET_TEXT_MAX, TITLE_SIZE_MAX
-from failover.net.lan.short_code_giver import CodeGiver
-from failover.net.lan.short_code_list import CodeLister, ListedGame
-from failover.net.lan.short_code_seeker import CodeSeeker
 from failover.net.tickets import Ticket
-from failover.node.runtime.surroundings import Surroundings
+from failover.node.runtime.surroundings import Surroundings, system_clock
 from failover.node.runtime.trio_tools import unbroken
+
+if TYPE_CHECKING:
+    from failover.net.lan.short_code_giver import CodeGiver
+    from failover.net.lan.short_code_list import ListedGame
 
 log = logging.getLogger("failover")
 
@@ -36,6 +39,12 @@ READ_AT_ONCE_MAX = 64
 """Datagrams between two looks at the clock: a flood must not make a second of asking longer."""
 INVITE_LONGER_S = 60.0
 """The ticket outlives its code: a newcomer that gets it in the last moment still has to join."""
+
+
+async def preload(surroundings: Surroundings) -> None:
+    """Import spake2 in a thread. Its import computes curve constants, which would stall the loop for 30 ms."""
+    if surroundings.clock is system_clock:  # a thread would make a simulation nondeterministic
+        await trio.to_thread.run_sync(importlib.import_module, "spake2")
 
 
 def check(uses: int, valid_s: float, listed: str) -> str:
@@ -82,6 +91,8 @@ class OwnShortCode:
 
         Raises PortInUse, Unreachable: see `UdpLanSockets`; then the old one is closed all the same.
         """
+        from failover.net.lan.short_code_giver import CodeGiver  # noqa: PLC0415
+
         self.close()
         world = self._surroundings
         short = Ticket.parse(ticket).text_within(TICKET_TEXT_MAX)
@@ -159,6 +170,9 @@ async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surr
     """
     world = surroundings or Surroundings()
     letters = short_code_text.parse(code)
+    await preload(world)
+    from failover.net.lan.short_code_seeker import CodeSeeker  # noqa: PLC0415
+
     rendezvous = world.open_rendezvous(bind, hears_calls=False)
     seeker = CodeSeeker(
         code=letters, entropy=world.entropy, transmit=rendezvous.send, call=rendezvous.call, now=world.clock()
@@ -209,6 +223,8 @@ async def listed_games(
 
     If cancelled, nothing stays open. `trio.run(failover.listed_games)` asks from a thread without a trio loop.
     """
+    from failover.net.lan.short_code_list import CodeLister  # noqa: PLC0415
+
     if not LISTING_MIN_S <= within_s <= LISTING_MAX_S:
         raise UsageError(f"games are asked for {LISTING_MIN_S:g} to {LISTING_MAX_S:g} seconds, not {within_s:g}")
     world = surroundings or Surroundings()

@@ -5,10 +5,9 @@ from __future__ import annotations
 import logging
 from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass
 
 from failover.events import HostChanged, QuorumLost, QuorumRegained
-from failover.ids import Epoch, MemberId, Term
+from failover.ids import Epoch, MemberId, Term, immutable
 from failover.node.runtime.context import NodeContext
 from failover.raft.effects import StopReason
 from failover.raft.status import CoreView, Role
@@ -20,7 +19,7 @@ log = logging.getLogger("failover.raft")
 TIMELINE_MAX = 8
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Change:
     """One line of the timeline: a change of host, as this member saw it."""
 

@@ -18,7 +18,7 @@ import trio
 
 from failover.errors import LossNotAccepted, Refused, Superseded, UsageError
 from failover.events import GenerationBegan, GenerationMet
-from failover.ids import GENERATION_SIZE, Generation, LogIndex, MemberId
+from failover.ids import GENERATION_SIZE, Generation, LogIndex, MemberId, immutable
 from failover.messages import LINE_MAX, Lineage
 from failover.net.peers import Peers
 from failover.node.bootstrap.rejoin import BEEN_MAX, MET_MAX, NOTE_BEEN, NOTE_REJOIN, NOTES, Rejoin
@@ -59,7 +59,7 @@ class Loss:
         return f"{self.entries} accepted commands would be lost; {len(self.left_behind)} members stay behind"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class _Met:
     generation: Generation
     has_host: bool

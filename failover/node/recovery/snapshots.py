@@ -15,7 +15,6 @@ import logging
 import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import IO, TypeVar, cast
@@ -23,7 +22,7 @@ from typing import IO, TypeVar, cast
 import trio
 
 from failover.errors import MalformedBytes, StorageFailed
-from failover.ids import LogIndex, MemberId, Term, short
+from failover.ids import LogIndex, MemberId, Term, immutable, short
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import unbroken
 from failover.raft.core import Core
@@ -201,7 +200,7 @@ class FileSink:
         self._run(guarded, done)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class _Copy:
     """The stored snapshot in a file of its own, so that a newer one may take its place meanwhile."""
 

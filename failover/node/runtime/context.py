@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import field
 
 import trio
 
 from failover.errors import Closed
 from failover.events import Stopped
-from failover.ids import MemberId
+from failover.ids import MemberId, immutable
 from failover.node.runtime.event_queue import EventQueue
 from failover.node.runtime.main_loop import MainLoop
 from failover.node.runtime.surroundings import Surroundings
@@ -80,7 +80,7 @@ class ExitNoticeSwitch:
             self.watchdog = None
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class NodeContext:
     """Given to each part that works above the main loop."""
 

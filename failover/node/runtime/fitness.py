@@ -10,12 +10,12 @@ import logging
 import math
 from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass
-from statistics import median_low
 from typing import Any, NoReturn
 
 import psutil
 import trio
 
+from failover.ids import immutable
 from failover.node.runtime.trio_tools import unbroken
 from failover.raft.messages import HINT_MAX, UNKNOWN_HINT
 
@@ -31,7 +31,7 @@ Fitness = Callable[[], int]
 """A game's own word: 1 to 255, larger is fitter; 0 = not known. Called now and then; must return at once."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Computer:
     """What was seen of the computer."""
 
@@ -64,7 +64,8 @@ def score(measures: Measures) -> int:
     The load alone cannot reach the default `Timing.fitter_margin`, because hosting itself raises it. The low
     median keeps one distant member from counting against the other two in a cluster of three.
     """
-    trip_s = median_low(measures.round_trips_s) if measures.round_trips_s else 0.0
+    trips_s = sorted(measures.round_trips_s) or [0.0]
+    trip_s = trips_s[(len(trips_s) - 1) // 2]  # the low median; `statistics` is slow to import
     against = 32.0 * math.log2(1.0 + trip_s / 0.010)
     against += 60.0 * min(1.0, max(0.0, measures.load))
     if measures.charge is not None:

@@ -5,14 +5,15 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
-from failover.net.diagnostics.capture import CaptureWriter
-from failover.net.diagnostics.faulty_transport import FaultyTransport
-from failover.net.diagnostics.tapped_transport import TappedTransport
+from failover.ids import immutable
 from failover.net.settings import Faults, FaultSettings, NetSettings
 from failover.net.sockets import Transport
 from failover.node.runtime.surroundings import Surroundings
+
+if TYPE_CHECKING:
+    from failover.net.diagnostics.capture import CaptureWriter
 
 log = logging.getLogger("failover")
 
@@ -20,7 +21,7 @@ KEY_LOG_VARIABLE = "FAILOVER_KEY_LOG"
 CAPTURE_VARIABLE = "FAILOVER_CAPTURE"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class OpenedTransport:
     """What a member talks through."""
 
@@ -69,12 +70,17 @@ def held_transport(
 def _open(transport: Transport, settings: NetSettings, surroundings: Surroundings) -> OpenedTransport:
     used = transport
     if settings.faults.is_on:
+        from failover.net.diagnostics.faulty_transport import FaultyTransport  # noqa: PLC0415
+
         _say_faults(settings.faults)
         used = FaultyTransport(used, settings.faults, surroundings.clock)
     key_log = settings.key_log or surroundings.environ.get(KEY_LOG_VARIABLE, "")
     capture = settings.capture or surroundings.environ.get(CAPTURE_VARIABLE, "")
     if not key_log and not capture:
         return OpenedTransport(used, transport, None)
+    from failover.net.diagnostics.capture import CaptureWriter  # noqa: PLC0415
+    from failover.net.diagnostics.tapped_transport import TappedTransport  # noqa: PLC0415
+
     recorder = CaptureWriter(
         capture=capture,
         capture_size_max=settings.capture_size_max,

@@ -245,13 +245,13 @@ def test_the_class_itself_has_the_last_word():
         CODEC.decode_untrusted(cbor2.dumps([10, 1, 1, 1, nobody, 1, 1]))
 
 
-def test_a_class_that_no_message_may_hold_is_noticed_at_once():
+def test_a_class_that_no_message_may_hold_is_rejected_on_first_use():
     @dataclass(frozen=True)
     class Odd:
         anything: dict[str, int]
 
     with pytest.raises(TypeError):
-        Codec({64: Odd})
+        Codec({64: Odd}).encode(Odd({}))
 
 
 def test_a_kind_stands_for_one_class():
