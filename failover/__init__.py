@@ -87,20 +87,20 @@ from failover.node.recovery.generations import Loss
 from failover.node.requests.host_session import Request
 from failover.node.requests.unreliable import Unreliable
 from failover.node.runtime.surroundings import Surroundings
-from failover.node.status import MemberStatus, Status
 from failover.raft.timing import Timing
 from failover.settings import Settings
 from failover.state.cluster_info import Invite
 from failover.state.state_machine import Context, StateMachine
 from failover.storage.contract import Storage
 from failover.storage.memory import MemoryStorage
-from failover.witness import Witness, open_witness
 
 if _typing.TYPE_CHECKING:
     from failover.member_thread import MemberThread, start_member
     from failover.net.lan.short_code_list import ListedGame
     from failover.node.bootstrap.group import Group
+    from failover.node.status import MemberStatus, Status
     from failover.storage.sqlite import SqliteStorage
+    from failover.witness import Witness, open_witness
 else:
 
     def __getattr__(name: str) -> object:
@@ -111,6 +111,10 @@ else:
             import failover.net.lan.short_code_list as module  # noqa: PLC0415
         elif name == "Group":
             import failover.node.bootstrap.group as module  # noqa: PLC0415
+        elif name in ("MemberStatus", "Status"):
+            import failover.node.status as module  # noqa: PLC0415
+        elif name in ("Witness", "open_witness"):
+            import failover.witness as module  # noqa: PLC0415
         elif name == "SqliteStorage":
             import failover.storage.sqlite as module  # noqa: PLC0415
         else:

@@ -7,34 +7,48 @@ An event may be read late: before acting as host, look at `member.is_host`, and 
 from __future__ import annotations
 
 from dataclasses import dataclass, field, fields
+from typing import Any
 
 from failover.ids import Epoch, Generation, LogIndex, MemberId
 
 
-class _Shown:
-    """Prints keys by their first digits, as `failover inspect` and the log do."""
+class _Event:
+    """Implements equality, hash and repr once, so that `dataclass` need not compile them for every event.
+
+    The repr abbreviates keys to their first digits, as `failover inspect` and the log do.
+    """
 
     __slots__ = ()
+
+    def __eq__(self, other: object) -> bool:
+        return _compared(self) == _compared(other) if type(other) is type(self) else NotImplemented
+
+    def __hash__(self) -> int:
+        return hash(_compared(self))
 
     def __repr__(self) -> str:
         values = ((each.name, getattr(self, each.name)) for each in fields(self))  # type: ignore[arg-type]
         return f"{type(self).__name__}({', '.join(f'{name}={_shown(value)}' for name, value in values)})"
 
 
+def _compared(event: Any) -> tuple[object, ...]:
+    return tuple(getattr(event, each.name) for each in fields(event) if each.compare)
+
+
 def _shown(value: object) -> str:
     return value.hex()[:8] if isinstance(value, bytes) else str(value) if isinstance(value, Epoch) else repr(value)
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class BecomeHost(_Shown):
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class BecomeHost(_Event):
     """This member hosts from now on; all that earlier hosts accepted is applied."""
 
     epoch: Epoch
     """The number of this tenure, above those of all earlier ones."""
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class StopHost(_Shown):
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class StopHost(_Event):
     """The tenure is over; no `Host` method of this epoch does anything any more."""
 
     epoch: Epoch
@@ -45,8 +59,8 @@ class StopHost(_Shown):
     """What the server function raised, if that ended the tenure."""
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class HostChanged(_Shown):
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class HostChanged(_Event):
     """Another tenure began somewhere. Times are measured on this member's clock."""
 
     host: MemberId
@@ -68,8 +82,8 @@ class HostChanged(_Shown):
     made way), `crashed` (its watchdog reported that its process died) or `silent` (it stopped responding)."""
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class QuorumLost(_Shown):
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class QuorumLost(_Event):
     """Too few voters are reachable; nothing is accepted until `QuorumRegained`.
 
     Or this member was away while four members or more went: nobody answers it before its storage is opened with a
@@ -85,13 +99,13 @@ class QuorumLost(_Shown):
     accepted then."""
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class QuorumRegained(_Shown):
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class QuorumRegained(_Event):
     """There is a host again."""
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class GenerationBegan(_Shown):
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class GenerationBegan(_Event):
     """This member goes on alone: from here on the cluster has another history than where it came from."""
 
     generation: Generation
@@ -102,8 +116,8 @@ class GenerationBegan(_Shown):
     """Up to which entry both are the same."""
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class GenerationMet(_Shown):
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class GenerationMet(_Event):
     """A member went on in another generation than this one. The two never mix: one of them must be given up.
 
     A member without a host gives up its own by itself, unless `Settings.rejoins` is off: `Stopped` follows, with
@@ -120,8 +134,8 @@ class GenerationMet(_Shown):
     """Whether play goes on there."""
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class Rejoined(_Shown):
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class Rejoined(_Event):
     """This member gave up a generation for another; the first event after the storage was opened again."""
 
     left: Generation
@@ -134,8 +148,8 @@ class Rejoined(_Shown):
     """The file with these, beside the storage; empty if there were none, or the storage is no file."""
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class JoinRequested(_Shown):
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class JoinRequested(_Event):
     """Somebody with a valid ticket wants to join, and this member hosts: call `Member.admit` or `Member.refuse`.
 
     Only with `Settings.confirm_identity`. If another member becomes host first, it is asked there again.
@@ -151,8 +165,8 @@ class JoinRequested(_Shown):
     """It wants to be a witness: it would vote and hold the log, and never host."""
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class MemberJoined(_Shown):
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class MemberJoined(_Event):
     """A committed entry admitted this member."""
 
     member: MemberId
@@ -163,8 +177,8 @@ class MemberJoined(_Shown):
     """It votes where that is of use and holds the log, and never hosts (`failover.open_witness`)."""
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class MemberLeft(_Shown):
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class MemberLeft(_Event):
     """A committed entry ended this member's membership, by its own wish or by removal."""
 
     member: MemberId
@@ -175,16 +189,16 @@ class MemberLeft(_Shown):
     """By another member; tickets and short codes from before let nobody in any more."""
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class VersionRaised(_Shown):
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class VersionRaised(_Event):
     """All members know a newer version of the rules, and from here on it is played (`Context.version`)."""
 
     version: int
     """The one that is played now."""
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class StateDiverged(_Shown):
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class StateDiverged(_Event):
     """Members that applied the same entries have different states: `apply` is not deterministic.
 
     A member that differs from the host hears it, and the host hears it of each such member. Nothing else is done:
@@ -197,16 +211,16 @@ class StateDiverged(_Shown):
     """With whom the digests differ."""
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class EventsDropped(_Shown):
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class EventsDropped(_Event):
     """The queue was full: this many events before this one were lost to the reader."""
 
     count: int
     """How many."""
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class Stopped(_Shown):
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class Stopped(_Event):
     """The member has ended; the last event."""
 
     error: BaseException | None = None

@@ -44,7 +44,6 @@ from failover.node.runtime.fitness import Fitness
 from failover.node.runtime.opened_transport import held_transport
 from failover.node.runtime.surroundings import Surroundings
 from failover.node.runtime.trio_tools import open_hidden_nursery, unbroken
-from failover.node.status import Status, status_of
 from failover.settings import Settings
 from failover.state.cluster_info import Invite, open_invites
 from failover.state.log_records import CloseInvite, Depart
@@ -54,6 +53,7 @@ from failover.storage.contract import Storage
 
 if TYPE_CHECKING:
     from failover.node.bootstrap.group import Group
+    from failover.node.status import Status
 
 log = logging.getLogger("failover")
 
@@ -93,6 +93,8 @@ class Member(Generic[View]):
 
     def status(self) -> Status:
         """A frozen picture of this member and of what it knows of the others."""
+        from failover.node.status import status_of  # noqa: PLC0415  # loaded right after opening
+
         return status_of(self._parts, self.epoch)
 
     # --- calls ---

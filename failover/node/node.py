@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, nullcontext
 from functools import partial
@@ -46,11 +47,12 @@ FIRST_STATE_POLL_S = 1.0
 
 
 @unbroken
-async def _compile_codecs() -> None:
-    """Compile the message classes that startup did not use, so that a failover never waits for the compiler.
+async def _warm_up() -> None:
+    """Do the work that startup skipped, so that a failover never waits for an import or for the compiler.
 
-    Each class takes about half a millisecond, and other tasks run in between.
+    The import takes a few milliseconds and each message class about one. Other tasks run in between.
     """
+    importlib.import_module("failover.node.status")
     for codec in (WIRE, RECORDS, ACTIONS, ASKED):
         for kind, cls in codec.kinds.items():
             await trio.lowlevel.checkpoint()
@@ -98,7 +100,7 @@ class Node:
                 if self.parts.opened.has_joined:
                     await self._wait_for_state()
                 if loop.clock is system_clock:  # a simulation has no latency to save
-                    self._nursery.start_soon(_compile_codecs)
+                    self._nursery.start_soon(_warm_up)
                 yield
             finally:
                 try:

@@ -7,15 +7,15 @@ it or nothing of it. Calls come from one thread at a time, not always the same t
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Protocol
 
-from failover.ids import ClusterId, MemberId
+from failover.ids import ClusterId, MemberId, immutable
 from failover.raft.effects import HardState, SnapshotMeta, Write
 from failover.raft.messages import Entry
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Identity:
     """Whose storage this is. Written once, when the storage is made; kept for ever."""
 
@@ -27,7 +27,7 @@ class Identity:
     """The cluster that the storage belongs to."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Stored:
     """What a storage holds when it is opened."""
 

@@ -20,6 +20,7 @@ LAZY_MODULES = {
     "failover.net.link_profiles",
     "failover.node.bootstrap.group",
     "failover.node.group_members",
+    "failover.witness",
     "json",
     "spake2",
     "sqlite3",
@@ -60,8 +61,10 @@ def test_an_in_memory_member_does_not_load_optional_features():
     assert loaded & LAZY_MODULES == set()
 
 
-def test_codecs_are_compiled_after_opening_even_if_they_are_not_used():
+def test_what_a_failover_may_need_is_loaded_right_after_opening():
     run_in_member("""
+        assert 'failover.node.status' not in sys.modules
+
         from failover.encoding.compiler import encoder_of
         from failover.messages import WIRE
         from failover.state.log_records import ACTIONS, ASKED, RECORDS
@@ -70,6 +73,7 @@ def test_codecs_are_compiled_after_opening_even_if_they_are_not_used():
         assert encoder_of.cache_info().currsize < len(kinds)
         while encoder_of.cache_info().currsize < len(kinds):
             await trio.sleep(0.01)
+        assert 'failover.node.status' in sys.modules
     """)
 
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 import trio
 
 from failover.encoding.displayed_text import displayed_reason
 from failover.errors import MalformedBytes, NotAdmitted, StorageCorrupt, Unreachable
-from failover.ids import SecretKey, fingerprint
+from failover.ids import SecretKey, fingerprint, mutable
 from failover.messages import WIRE, JoinAccepted, JoinPending, JoinRefused, JoinRequest
 from failover.net.named_transport import NamedTransport, name_of
 from failover.net.peers import Peers
@@ -39,7 +39,7 @@ NOTE_TICKET = "ticket"
 """The id of the invite with which this storage got in last: the same ticket again is no news."""
 
 
-@dataclass(slots=True)
+@mutable
 class _Heard:
     """What a newcomer has heard up to now."""
 

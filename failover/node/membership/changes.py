@@ -13,11 +13,10 @@ An invite holds a secret, too, and waits for the same entry.
 from __future__ import annotations
 
 import logging
-from dataclasses import dataclass
 
 from failover import messages
 from failover.errors import MalformedBytes
-from failover.ids import LogIndex, MemberId, SecretKey
+from failover.ids import LogIndex, MemberId, SecretKey, mutable
 from failover.net.crypto.handshake import INVITE_ID_SIZE
 from failover.net.crypto.noise import is_usable
 from failover.net.secrets import Secrets
@@ -52,7 +51,7 @@ CHANGES_MAX = 16
 """Changes of membership that wait for the one in progress."""
 
 
-@dataclass(slots=True)
+@mutable
 class _Change:
     caller: Caller
     action: Admit | Depart | OpenInvite

@@ -8,11 +8,10 @@ with a loop of their own ask a player and say so from there, and what nobody ans
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import Enum
 
 from failover.events import JoinRequested
-from failover.ids import MemberId, fingerprint
+from failover.ids import MemberId, fingerprint, mutable
 from failover.node.runtime.context import NodeContext
 from failover.state.log_records import MemberInfo
 
@@ -33,7 +32,7 @@ class Verdict(Enum):
     NO = "no"
 
 
-@dataclass(slots=True)
+@mutable
 class _Question:
     event: JoinRequested
     asked_at: float

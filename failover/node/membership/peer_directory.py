@@ -5,13 +5,13 @@ from __future__ import annotations
 import logging
 import math
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from functools import partial
 from typing import NoReturn
 
 import trio
 
-from failover.ids import Generation, MemberId
+from failover.ids import Generation, MemberId, mutable
 from failover.messages import INTRODUCED_MAX, WIRE, AskIntroduction, Farewell, Introduction, JoinAccepted
 from failover.net.addresses import ADDRESSES_MAX, Address
 from failover.net.host_names import HostName
@@ -306,7 +306,7 @@ def contact_of(info: MemberInfo) -> Contact:
     return Contact(info.member, info.parsed_addresses()[: ADDRESSES_PER_CONTACT_MAX - len(names)], names)
 
 
-@dataclass(slots=True)
+@mutable
 class StoredRecords:
     """What the records of the stored log say of members and secrets."""
 
