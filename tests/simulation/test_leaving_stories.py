@@ -134,10 +134,11 @@ def speaks_as_leader(process: Process, to: list[Computer], log: Log, term: Term)
     """A removed member whose program does not go says that it leads, and appends a membership of its own."""
     mine = Membership(frozenset({process.node.context.me}), outgoing=log.membership.voters)
     entry = Entry(LogIndex(log.last_index + 1), term, b"", mine)
-    for computer in to:
-        process.node.loop.send(computer.member, Heartbeat(term, 1, 1.0, LogIndex(0)))
-        append = AppendEntries(term, log.last_index, log.last_term, (entry,), LogIndex(log.last_index))
-        process.node.loop.send(computer.member, append)
+    append = AppendEntries(term, log.last_index, log.last_term, (entry,), LogIndex(log.last_index))
+    with process._run.inside():
+        for computer in to:
+            process.node.loop.send(computer.member, Heartbeat(term, 1, 1.0, LogIndex(0)))
+            process.node.loop.send(computer.member, append)
 
 
 @pytest.mark.parametrize("restarted", [False, True])
