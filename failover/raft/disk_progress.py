@@ -9,14 +9,13 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass
 
-from failover.ids import LogIndex
+from failover.ids import LogIndex, mutable
 from failover.raft.effects import HardState, Write
 from failover.raft.log import Log
 
 
-@dataclass(slots=True)
+@mutable
 class _Pending:
     number: int
     last_index: LogIndex

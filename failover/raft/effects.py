@@ -6,10 +6,10 @@ the core (`Core.on_stored`, `Core.on_applied` and so on).
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import Enum
 
-from failover.ids import LogIndex, MemberId, Term, immutable
+from failover.ids import LogIndex, MemberId, Term, immutable, mutable
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry, HeartbeatResponse, Message
 
@@ -30,7 +30,7 @@ class StopReason(Enum):
     """This member was closed while it could not hand over."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class HardState:
     """What must survive a restart besides the log (Raft, figure 2, and the promise ceiling)."""
 
@@ -40,7 +40,7 @@ class HardState:
     """An upper bound on all promises made so far. After a restart, the member does not vote for this long."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class SnapshotMeta:
     """A snapshot's position in the log."""
 
@@ -51,7 +51,7 @@ class SnapshotMeta:
     membership_index: LogIndex
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ReadAnswer:
     """The result of `Core.read`."""
 
@@ -114,7 +114,7 @@ class Effects:
         return bool(self.apply or self.stop_host or self.become_host or self.reads or has_snapshot)
 
 
-@dataclass(slots=True)
+@mutable
 class Outbox:
     """Collects the effects that the roles produce between two calls of `Core.take_effects`."""
 

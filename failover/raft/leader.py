@@ -17,9 +17,8 @@ A leadership transfer (dissertation, 3.10) has three phases:
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
 
-from failover.ids import LogIndex, MemberId
+from failover.ids import LogIndex, MemberId, mutable
 from failover.raft.effects import StopReason
 from failover.raft.lease import Lease
 from failover.raft.member_state import MemberState
@@ -48,7 +47,7 @@ COMMITMENT_ACKS = 3
 of its own and is not repeated forever, because members of older versions log it as unknown."""
 
 
-@dataclass(slots=True)
+@mutable
 class Transfer:
     """A leadership transfer in progress."""
 

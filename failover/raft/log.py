@@ -10,12 +10,11 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from itertools import accumulate
 from typing import Protocol
 
 from failover.errors import require
-from failover.ids import LogIndex, Term
+from failover.ids import LogIndex, Term, immutable
 from failover.raft.effects import SnapshotMeta
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
@@ -32,7 +31,7 @@ def total_size(entries: Sequence[Entry]) -> int:
     return sum([len(entry.command) for entry in entries]) + ENTRY_OVERHEAD * len(entries)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class MembershipAt:
     """A membership and the index of the entry that set it."""
 

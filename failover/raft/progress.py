@@ -10,10 +10,9 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from dataclasses import dataclass
 from enum import Enum
 
-from failover.ids import LogIndex, Term
+from failover.ids import LogIndex, Term, mutable
 from failover.raft.estimators import RoundTrip
 from failover.raft.log import total_size
 from failover.raft.messages import AppendEntries, HeartbeatResponse
@@ -44,7 +43,7 @@ class Sending(Enum):
 PROBE, REPLICATE, SNAPSHOT = Sending.PROBE, Sending.REPLICATE, Sending.SNAPSHOT  # faster than enum lookups
 
 
-@dataclass(slots=True)
+@mutable
 class Sent:
     """An append in flight."""
 

@@ -10,9 +10,8 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from dataclasses import dataclass
 
-from failover.ids import LogIndex, MemberId
+from failover.ids import LogIndex, MemberId, immutable
 from failover.raft.effects import Outbox, ReadAnswer
 from failover.raft.membership import Membership
 
@@ -20,7 +19,7 @@ READS_MAX = 1024
 """Reads beyond this many are refused, and the member that requested them retries."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class _Read:
     number: int
     index: LogIndex

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from enum import Enum
 from typing import NamedTuple
 
-from failover.ids import LogIndex, MemberId, Term
+from failover.ids import LogIndex, MemberId, Term, immutable
 from failover.raft.membership import Membership
 
 
@@ -20,7 +19,7 @@ class Role(Enum):
     LEADER = "leader"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class QuorumLoss:
     """The outcome of an election round in which too few voters responded."""
 
@@ -63,7 +62,7 @@ class CoreView(NamedTuple):
         return frozenset().union(*(each.members for each in self.memberships))
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class CoreStatus:
     """The log's indexes and the policy's results at one moment."""
 

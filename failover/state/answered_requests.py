@@ -10,10 +10,10 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import Enum
 
-from failover.ids import MemberId
+from failover.ids import MemberId, immutable, mutable
 from failover.state.log_records import Caller, Mark
 
 OUTSTANDING_MAX = 64
@@ -24,7 +24,7 @@ WINDOW = 2 * OUTSTANDING_MAX
 With replies of the full 64 KiB that is 8 MiB for each member; all that the table may ever hold."""
 
 
-@dataclass(slots=True)
+@mutable
 class _Session:
     session: int
     answered_below: int = 1
@@ -113,13 +113,13 @@ class Fate(Enum):
     """Not above what was forgotten: it may have been carried out."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class _Kept:
     asked: bytes
     reply: bytes
 
 
-@dataclass(slots=True)
+@mutable
 class _Keys:
     """Of one member."""
 

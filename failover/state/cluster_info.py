@@ -9,7 +9,7 @@ from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import TypeVar
 
-from failover.ids import ClusterId, Generation, MemberId
+from failover.ids import ClusterId, Generation, MemberId, immutable
 from failover.net.secrets import SECRETS_MAX, Secrets
 from failover.net.tickets import invite_fingerprint
 from failover.state.log_records import (
@@ -46,7 +46,7 @@ _K = TypeVar("_K", bound=Hashable)
 _V = TypeVar("_V")
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ClusterInfo:
     """An immutable picture; every change makes a new one."""
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from typing import Annotated
 
 from failover.encoding.bounds import MaxSize, Range
@@ -44,7 +44,7 @@ Level = Annotated[int, Range(0, VERSION_MAX)]
 Addresses = Annotated[tuple[Annotated[str, MaxSize(ADDRESS_SIZE_MAX)], ...], MaxSize(ADDRESSES_MAX)]
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Versions:
     """What a member's program understands."""
 
@@ -56,7 +56,7 @@ class Versions:
     """Of its library."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class MemberInfo:
     """What the cluster knows of a member beside its role. Addresses are hints."""
 
@@ -80,7 +80,7 @@ class MemberInfo:
         return tuple(each for each in claimed if isinstance(each, names.HostName))[: names.NAMES_MAX]
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Founding:
     """The first record: what all members of the generation have in common.
 
@@ -93,7 +93,7 @@ class Founding:
     secrets: Secrets
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class TermEnd:
     """How far a term's entries go in a log."""
 
@@ -101,7 +101,7 @@ class TermEnd:
     last_index: LogIndex
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Ancestor:
     """A generation that another came from."""
 
@@ -113,7 +113,7 @@ class Ancestor:
     (Raft, 5.3)."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class NewGeneration:
     """One member goes on alone, as another generation; stands in the entry that makes it the only member."""
 
@@ -166,7 +166,7 @@ class KeyedCommand:
     body: Command
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class OpenInvite:
     """Let in anybody who holds this secret."""
 
@@ -182,7 +182,7 @@ class OpenInvite:
         return self.uses > 0 and (self.expires_at == 0 or unix_now < self.expires_at)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class OpenInviteFor:
     """Ask the host for an invite that lives so long by its clock: that of the member that asks may be hours off.
 
@@ -201,14 +201,14 @@ class OpenInviteFor:
         return OpenInvite(self.invite, self.secret, self.uses, expires_at)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class CloseInvite:
     """Let nobody in with this invite any more."""
 
     invite: Key
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Admit:
     """Make somebody a member; stands in the entry that changes the membership."""
 
@@ -216,12 +216,12 @@ class Admit:
     invite: Key
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class AdmitWitness(Admit):
     """Make somebody a member that has no application. A kind of its own: a host that does not know it refuses."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Depart:
     """End a membership; stands in the entry that changes it. New secrets are due from here on.
 
@@ -233,21 +233,21 @@ class Depart:
     """By another member, which closes all invites, as the one that goes knows them. The host fills this in."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Moved:
     """A member has new addresses, or was opened with another program."""
 
     info: MemberInfo
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class NewSecrets:
     """The next version of the secrets, drawn by a host; nothing after this entry reaches members that left."""
 
     secrets: Secrets
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Raise:
     """From here on this version is played, at this level; as far as all members know them here."""
 
@@ -258,7 +258,7 @@ class Raise:
 SystemAction = OpenInvite | Admit | Depart | Moved | CloseInvite | NewSecrets | Raise
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class SystemCommand:
     """A command of the library itself; `action` is the coded `SystemAction`."""
 

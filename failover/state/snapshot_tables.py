@@ -7,13 +7,12 @@ type and within its bounds, or nothing of the snapshot is taken. What they mean 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
 from typing import Annotated, Any
 
 from failover.encoding.bounds import MaxSize
-from failover.encoding.compiler import Compiler
+from failover.encoding.compiler import decoder_of
 from failover.errors import MalformedBytes
-from failover.ids import ClusterId, Generation, MemberId
+from failover.ids import ClusterId, Generation, MemberId, immutable
 from failover.net.secrets import SECRETS_MAX, Secrets
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import (
@@ -39,7 +38,7 @@ Keys = tuple[tuple[MemberId, RequestKey, tuple[tuple[RequestKey, Key, bytes], ..
 """See `AnsweredKeys.dump`."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class _Info:
     """A `MemberInfo` with its versions in one row."""
 
@@ -51,7 +50,7 @@ class _Info:
     level: Level
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class _Cluster:
     """The `ClusterInfo`, in the order in which it is written."""
 
@@ -68,7 +67,7 @@ class _Cluster:
     level: Level
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class _Tables:
     """All of them."""
 
@@ -78,10 +77,7 @@ class _Tables:
     keys: Keys
 
 
-_decode = Compiler().decoder(_Tables)
-
-
-@dataclass(frozen=True, slots=True)
+@immutable
 class Tables:
     """What a snapshot says beside the machine's state."""
 
@@ -105,7 +101,7 @@ def versions_in_untrusted(values: list[Any]) -> tuple[int, int]:
 def read_untrusted(values: list[Any]) -> Tables:
     """The tables from plain values. Raises MalformedBytes."""
     with_keys = values if len(values) > 3 else [*values, []]  # older libraries write none
-    found = _decode(with_keys)
+    found = decoder_of(_Tables, tagged=False)(with_keys)
     cluster = found.cluster
     if not cluster.secrets:
         raise MalformedBytes("a snapshot without secrets")

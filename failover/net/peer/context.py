@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import Enum
 
 from failover.encoding.codec import Codec
-from failover.ids import NO_GENERATION, ClusterId, Generation, MemberId
+from failover.ids import NO_GENERATION, ClusterId, Generation, MemberId, mutable
 from failover.net.addresses import ADDRESSES_MAX, Address, AnyAddress, RelayedAddress
 from failover.net.crypto.copy_detection import CopyDetector
 from failover.net.crypto.handshake_limits import BURST_ALL, RATE_ALL
@@ -44,7 +44,7 @@ class PeerRole(Enum):
     """The peer belonged to the previous generation and has not joined this one. Only JOIN frames are accepted."""
 
 
-@dataclass(slots=True)
+@mutable
 class NetContext:
     """Shared by one `Peers` object and all of its components."""
 

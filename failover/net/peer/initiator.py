@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from functools import partial
 
 from failover.errors import MalformedBytes
-from failover.ids import MemberId
+from failover.ids import MemberId, immutable
 from failover.net.addresses import AnyAddress, RelayedAddress, is_in_anothers_name
 from failover.net.crypto import cookies, handshake, noise
 from failover.net.crypto.channel import Channel
@@ -29,7 +28,7 @@ ALL_CLAIMED_PER_S, ALL_CLAIMED_BURST = 16.0, 256.0
 INFINITE = float("inf")
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class _Attempt:
     """An initiation in flight."""
 

@@ -14,9 +14,8 @@ probes are rate limited, because an address that a peer claims may belong to a v
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 
-from failover.ids import MemberId
+from failover.ids import MemberId, mutable
 from failover.net import frames
 from failover.net.addresses import Address, AnyAddress, RelayedAddress, is_fair
 from failover.net.crypto.channel import Channel
@@ -57,7 +56,7 @@ PROBES_PER_S, PROBES_BURST = 10.0, 12.0
 INFINITE = float("inf")
 
 
-@dataclass(slots=True)
+@mutable
 class PeerAddresses:
     """The unverified addresses at which a peer may be reachable."""
 

@@ -11,11 +11,10 @@ from __future__ import annotations
 
 import hmac
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
 from hashlib import blake2s
 
 from failover.errors import MalformedBytes
-from failover.ids import MemberId
+from failover.ids import MemberId, immutable
 from failover.net.addresses import Address, AnyAddress, RelayedAddress, is_in_anothers_name
 from failover.net.crypto import cookies, handshake, noise
 from failover.net.crypto.channel import Channel
@@ -33,7 +32,7 @@ SEEN_MAX = 1024
 """Initiations remembered by their mac1, so that a replayed one costs a look into a table."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class _Question:
     """An initiation that was read, of somebody who may come in."""
 

@@ -6,8 +6,8 @@ The channels count as they seal and open, for next to nothing; it is added up on
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
 
+from failover.ids import mutable
 from failover.net.crypto.channel import Channel
 from failover.net.datagram import HEADER_SIZE, TAG_SIZE
 
@@ -16,7 +16,7 @@ LOSS_SAMPLE_MIN = 32
 """With fewer datagrams than this, one that is late would look like a bad network."""
 
 
-@dataclass(slots=True)
+@mutable
 class Traffic:
     """DATA alone, without handshakes; sizes without the header of UDP."""
 

@@ -7,8 +7,8 @@ in memory does not grow with it, and what is there outlives the transfer that br
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 
+from failover.ids import immutable
 from failover.net import frames
 from failover.net.frames import CHUNK_SIZE
 from failover.net.transfers.protocol import SnapshotSink, chunk_count
@@ -115,7 +115,7 @@ class IncomingSnapshot(Incoming):
         return InterruptedSnapshot(self.digest, self.size, self.sink, self.below, self._beyond, until)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class InterruptedSnapshot:
     """What is there of a snapshot whose transfer broke off."""
 

@@ -10,14 +10,14 @@ import itertools
 import math
 from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import field
 
 import trio
 
 from failover.encoding.bounds import check_bytes
 from failover.encoding.displayed_text import displayed_reason
 from failover.errors import Closed, FailoverError, NotHost, OutcomeUnknown, Refused, UsageError
-from failover.ids import MemberId, Term
+from failover.ids import MemberId, Term, mutable
 from failover.messages import Answer, Ask, KeyedAsk, Verdict
 from failover.node.runtime.context import NodeContext
 from failover.state.answered_requests import OUTSTANDING_MAX, WINDOW
@@ -38,7 +38,7 @@ class Undecided(FailoverError):
     """The host has not decided on a system action yet. Nothing happened, and it may be requested again."""
 
 
-@dataclass(slots=True)
+@mutable
 class _Pending:
     number: int
     body: bytes

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import field
 
 import trio
 
-from failover.ids import LogIndex, MemberId
+from failover.ids import LogIndex, MemberId, mutable
 from failover.messages import AnswerReadIndex, AskReadIndex
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import unbroken
@@ -17,7 +17,7 @@ from failover.raft.effects import ReadAnswer
 RETRY_DELAY_S = 0.1
 
 
-@dataclass(slots=True)
+@mutable
 class _Read:
     answered: trio.Event = field(default_factory=trio.Event)
     asked: set[MemberId] = field(default_factory=set)

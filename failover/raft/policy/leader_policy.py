@@ -8,9 +8,8 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
 
-from failover.ids import LogIndex, MemberId
+from failover.ids import LogIndex, MemberId, immutable
 from failover.raft.log import LogReader
 from failover.raft.membership import Membership
 from failover.raft.messages import Ranked
@@ -52,7 +51,7 @@ class PolicyState:
         self.deprioritized_until = max(self.deprioritized_until, until)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Advice:
     """What a leader should do after a review. None means no action of that kind."""
 
