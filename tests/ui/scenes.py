@@ -320,7 +320,7 @@ def shots() -> Iterator[Shot]:
     yield "banner-moved", _then(at(Board, played(mine)), lambda g: moved(g.link, g.now()))  # type: ignore[arg-type]
     yield (
         "banner-silent",
-        _then(at(Board, played(mine)), lambda g: g.link.host_changes.set_host(False, g.now() - 1.3)),
+        _then(at(Board, played(mine)), lambda g: g.link.host_changes.host_is(False, g.now() - 1.3)),
     )  # type: ignore[union-attr]
     two = played(table_of(2, 20))
     two.host_changes.quorum = failover.QuorumLost(1, 2, ("Björn",))

@@ -371,7 +371,7 @@ def test_two_changes_in_a_row_each_name_their_own_host() -> None:
 
 def test_a_silent_host_is_amber_only_once_it_is_felt_and_no_quorum_is_red() -> None:
     story, table = HostChanges(), table_of(2, 3)
-    story.set_host(False, 10.0)
+    story.host_is(False, 10.0)
     assert story.banner(10.1, table) is None
     silent = story.banner(10.3, table)
     assert silent is not None and (silent.tone, silent.words) == ("silent", "Host silent for 0.3 s, clock paused")
@@ -383,7 +383,7 @@ def test_a_silent_host_is_amber_only_once_it_is_felt_and_no_quorum_is_red() -> N
     waiting = story.banner(10.7, table)
     assert waiting is not None and [name for name, _ in waiting.actions] == ["alone"]
     story.heard(failover.QuorumRegained(), table, 11.0)
-    story.set_host(True, 11.0)
+    story.host_is(True, 11.0)
     assert story.banner(11.1, table) is None
 
 
