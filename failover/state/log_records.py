@@ -7,11 +7,12 @@ appends it, and carried out by every member in the same way.
 from __future__ import annotations
 
 import math
+import struct
 from collections.abc import Mapping
 from dataclasses import field, replace
 from typing import Annotated
 
-from failover.encoding.bounds import MaxSize, Range
+from failover.encoding.bounds import INT_MAX, MaxSize, Range
 from failover.encoding.codec import Codec
 from failover.encoding.displayed_text import displayed_name
 from failover.ids import ClusterId, Generation, LogIndex, MemberId, Term, immutable
@@ -268,6 +269,30 @@ class SystemCommand:
 
 
 RECORDS = Codec({1: Founding, 2: AppCommand, 3: SystemCommand, 4: NewGeneration, 5: KeyedCommand})
+
+# A host's own commands can arrive by the ten thousand, so they have a fixed layout that needs no CBOR library. It
+# is still the CBOR array `[2, time_us, null, body]`, with an 8-byte time and a 2-byte length.
+_HOST_COMMAND = struct.Struct(">3sQ2sH")
+_BEFORE_TIME, _BEFORE_LENGTH = b"\x84\x02\x1b", b"\xf6\x59"
+_HEADER_SIZE = _HOST_COMMAND.size
+
+
+def encode_host_command(time_us: int, body: bytes) -> bytes:
+    """Encode an `AppCommand` that has no caller."""
+    if len(body) > 0xFFFF:
+        return RECORDS.encode(AppCommand(time_us, None, body))
+    return _HOST_COMMAND.pack(_BEFORE_TIME, time_us, _BEFORE_LENGTH, len(body)) + body
+
+
+def decode_host_command_untrusted(record: bytes) -> AppCommand | None:
+    """Decode a valid record in the fixed layout. Returns None for anything else, which is left to `RECORDS`."""
+    if len(record) < _HEADER_SIZE:
+        return None
+    before_time, time_us, before_length, length = _HOST_COMMAND.unpack_from(record)
+    if before_time != _BEFORE_TIME or before_length != _BEFORE_LENGTH:
+        return None
+    body = record[_HEADER_SIZE:]
+    return AppCommand(time_us, None, body) if len(body) == length and time_us <= INT_MAX else None
 
 
 def is_of_application(record: bytes) -> bool:

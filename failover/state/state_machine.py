@@ -36,14 +36,15 @@ class Context:
     """Cluster seconds: stamped by the host, never backwards, standing still while there is no host."""
     version: int = 1
     """Of the rules: by this one the command is to be applied, today and whenever the log is read again."""
-    _random: list[Chance] = field(default_factory=list, init=False, repr=False, compare=False)
+    _random: Chance | None = field(default=None, init=False, repr=False, compare=False)
 
     @property
     def random(self) -> Chance:
         """Random numbers that are the same on every member: `context.random.randint(1, 6)`."""
-        if not self._random:  # created on first use, because most commands need none
-            self._random.append(Chance(self.epoch, self.index, self.time))
-        return self._random[0]
+        if self._random is None:  # created on first use, because most commands need none
+            object.__setattr__(self, "_random", Chance(self.epoch, self.index, self.time))
+        assert self._random is not None
+        return self._random
 
 
 class StateMachine(Protocol[View]):

@@ -22,6 +22,7 @@ from failover.state.log_records import (
     VERSION_MAX,
     SystemAction,
     Versions,
+    decode_host_command_untrusted,
 )
 from failover.state.state_machine import StateMachine
 
@@ -89,8 +90,12 @@ class Kinds:
 
     def records_of(self, entries: Sequence[Entry]) -> Iterator[object]:
         """Yield the record in each entry, or None for an entry without a command. Raises as `record` does."""
+        commands = [entry.command for entry in entries]
+        decoded = list(map(decode_host_command_untrusted, commands))
+        others = self.records.decode_all_untrusted([commands[at] for at, each in enumerate(decoded) if not each])
         try:
-            yield from self.records.decode_all_untrusted([entry.command for entry in entries])
+            for record in decoded:
+                yield record or next(others)
         except UnknownKind as error:
             raise _too_new(error) from None
 

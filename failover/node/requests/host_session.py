@@ -22,7 +22,15 @@ from failover.node.runtime.context import NodeContext
 from failover.node.runtime.lease_clock import LeaseClock
 from failover.node.runtime.trio_tools import unbroken
 from failover.state.answered_requests import Fate, digest_of
-from failover.state.log_records import COMMAND_SIZE_MAX, RECORDS, AppCommand, Caller, KeyedCommand, Mark
+from failover.state.log_records import (
+    COMMAND_SIZE_MAX,
+    RECORDS,
+    AppCommand,
+    Caller,
+    KeyedCommand,
+    Mark,
+    encode_host_command,
+)
 from failover.state.versions import why_not_yet
 
 PENDING_MAX = 1024
@@ -178,13 +186,14 @@ class HostSession:
         now = self.clock.read_for_batch()
         if now >= self.lease_until:
             raise NotHost("the tenure is over; nothing happened")
-        record: AppCommand | KeyedCommand
-        if request is None or request.mark is None:
-            record = AppCommand(self.time_us(now), request.caller if request else None, command)
+        if request is None:
+            record = encode_host_command(self.time_us(now), command)
+        elif request.mark is None:
+            record = RECORDS.encode(AppCommand(self.time_us(now), request.caller, command))
         else:
-            record = KeyedCommand(self.time_us(now), request.caller, request.mark, command)
+            record = RECORDS.encode(KeyedCommand(self.time_us(now), request.caller, request.mark, command))
         appended = None if on_reply is None else lambda index: self.commits.update({index: on_reply})
-        index = self._loop.propose(RECORDS.encode(record), now, appended)
+        index = self._loop.propose(record, now, appended)
         if index is None:
             self.check()
             return None

@@ -1,23 +1,29 @@
-"""Which records a member reads when it opens: all but those of the application."""
+"""The shortcuts that recognize, encode and decode application commands agree with the general codec."""
 
 from __future__ import annotations
 
 import cbor2
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from failover.errors import MalformedBytes
 from failover.ids import ClusterId, Generation, MemberId
 from failover.net.secrets import Secrets
+from failover.raft.messages import Entry
 from failover.state.log_records import (
+    FEATURE_LEVEL,
     RECORDS,
     AppCommand,
     Caller,
     Founding,
     MemberInfo,
     SystemCommand,
+    decode_host_command_untrusted,
+    encode_host_command,
     is_of_application,
 )
+from failover.state.versions import kinds_of
 
 ME = MemberId(b"m" * 32)
 CALLER = Caller(ME, 2, 2, 2)
@@ -46,6 +52,31 @@ def test_whatever_is_taken_for_one_is_one_or_is_nothing(data: bytes) -> None:
             assert isinstance(RECORDS.decode_untrusted(data), AppCommand)
         except MalformedBytes:
             assert not isinstance(_loosely(data), list) or _loosely(data)[0] == 2
+
+
+@pytest.mark.parametrize("size", [1, 23, 256, 65_535, 65_536])
+@pytest.mark.parametrize("time_us", [0, 2**32, 2**63 - 1])
+def test_the_general_codec_reads_the_fixed_layout(size, time_us):
+    record = encode_host_command(time_us, b"x" * size)
+    assert RECORDS.decode_untrusted(record) == AppCommand(time_us, None, b"x" * size)
+    assert is_of_application(record)
+
+
+def test_the_fixed_layout_decoder_accepts_only_what_the_general_codec_accepts():
+    record = encode_host_command(1_000, b"move")
+    damaged = [record[:at] + bytes([byte]) + record[at + 1 :] for at in range(len(record)) for byte in range(256)]
+    damaged += [record[:size] for size in range(len(record))] + [record + b"\0"]
+    accepted = {data: found for data in damaged if (found := decode_host_command_untrusted(data))}
+    assert record in accepted
+    assert all(RECORDS.decode_untrusted(data) == found for data, found in accepted.items())
+
+
+def test_a_batch_may_mix_both_layouts_and_empty_entries():
+    own, requested = AppCommand(1, None, b"own"), AppCommand(2, CALLER, b"requested")
+    fixed = encode_host_command(1, b"own")
+    commands = [fixed, b"", RECORDS.encode(requested), fixed, RECORDS.encode(own)]
+    entries = [Entry(index, 1, command) for index, command in enumerate(commands, 1)]
+    assert list(kinds_of(FEATURE_LEVEL).records_of(entries)) == [own, None, requested, own, own]
 
 
 def _loosely(data: bytes) -> object:
