@@ -127,8 +127,9 @@ class MemoryStorage:
             stored is not None and (stored.last_index, stored.last_term) == place
         )
         self._log_range = self._log_range.after_snapshot(meta, replaces_log=replaces_log, log_matches=matches)
-        self._entries = [
-            entry for entry in self._entries if self._log_range.first <= entry.index <= self._log_range.last
+        first = self._entries[0].index if self._entries else 0
+        self._entries = self._entries[
+            max(0, self._log_range.first - first) : max(0, self._log_range.last + 1 - first)
         ]
         self._snapshot = (meta, tuple(chunks))
 

@@ -12,6 +12,7 @@ import os
 import sqlite3
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from itertools import chain
 from pathlib import Path
 from typing import TypeVar
 from zlib import crc32
@@ -39,6 +40,10 @@ FREED_BYTES, FREED_ENTRIES = 256 * 1024, 1024
 same index, so what that costs delays a commit everywhere: 16 MiB at once took 72 ms."""
 
 _INSERT_ENTRY = "INSERT INTO entry VALUES (?, ?, ?, ?, ?)"
+_INSERT_ENTRIES = {rows: _INSERT_ENTRY + ", (?, ?, ?, ?, ?)" * (rows - 1) for rows in (128, 16, 4, 1)}
+"""`sqlite3` gives up the GIL for every statement or row that it steps through, and has to win it back from the
+main thread each time. So entries are inserted many at a time, within the 999 parameters that old versions
+allow."""
 _SYNC_NORMAL = 1
 _T = TypeVar("_T")
 
@@ -113,8 +118,7 @@ class SqliteStorage:
                 log_range = log_range.after_write(write)
                 if write.truncate_from is not None:
                     connection.execute("DELETE FROM entry WHERE log_index >= ?", (write.truncate_from,))
-                if write.entries:
-                    connection.executemany(_INSERT_ENTRY, map(_row, write.entries))
+                _insert_entries(connection, write.entries)
             if log_range.first != self._log_range.first:
                 self._put("log_first", records.pack_number(log_range.first))
             hard_states = [write.hard_state for write in batch if write.hard_state is not None]
@@ -264,14 +268,17 @@ class SqliteStorage:
             return self._oldest
         brought = [entry for write in batch for entry in write.entries]
         room = FREED_BYTES + 2 * sum(len(entry.command) for entry in brought)
-        query = "SELECT log_index, length(command) FROM entry WHERE log_index < ? ORDER BY log_index LIMIT ?"
-        upto = 0
-        for index, size in self._connection().execute(
-            query, (self._log_range.first, FREED_ENTRIES + 2 * len(brought))
-        ):
-            upto, room = index, room - size
-            if room <= 0:
-                break
+        rows = (
+            "SELECT log_index, length(command) AS size FROM entry WHERE log_index < ? ORDER BY log_index LIMIT ?"
+        )
+        bounds = (self._log_range.first, FREED_ENTRIES + 2 * len(brought))
+        totals = f"SELECT ifnull(max(log_index), 0), total(size) FROM ({rows})"  # noqa: S608  # no outside text
+        upto, total_size = self._connection().execute(totals, bounds).fetchone()
+        if total_size > room:  # reading row by row is slow, but these entries are large and therefore few
+            for index, size in self._connection().execute(rows, bounds):
+                upto, room = index, room - size
+                if room <= 0:
+                    break
         self._connection().execute("DELETE FROM entry WHERE log_index <= ?", (upto,))
         return upto + 1 if upto else self._log_range.first
 
@@ -386,6 +393,14 @@ class _SqliteSnapshotWriter:
         self._storage._add_chunk(self, self._chunks.stop, bytes(self._pending[:size]))
         del self._pending[:size]
         self._chunks = range(self._chunks.start, self._chunks.stop + 1)
+
+
+def _insert_entries(connection: sqlite3.Connection, entries: tuple[Entry, ...]) -> None:
+    start = 0
+    for rows, statement in _INSERT_ENTRIES.items():
+        while len(entries) - start >= rows:
+            connection.execute(statement, list(chain.from_iterable(map(_row, entries[start : start + rows]))))
+            start += rows
 
 
 def _row(entry: Entry) -> tuple[int, int, bytes, bytes | None, int]:

@@ -163,6 +163,15 @@ def test_no_write_deletes_all_that_was_compacted(compacted, samples):
     assert max(before - after for before, after in pairwise(left)) <= FREED_BYTES // 65_536 + 1
 
 
+@pytest.mark.parametrize("count", [1, 3, 4, 17, 128, 2 * 128 + 3 * 16 + 2 * 4 + 3])
+def test_a_write_of_any_size_stores_each_entry_once(path, samples, count):
+    entries = tuple(samples.entry(index, 1, b"%d" % index) for index in range(1, count + 1))
+    with closing(SqliteStorage(path)) as storage:
+        storage.write((Write(1, entries=entries),))
+    with closing(SqliteStorage(path)) as storage:
+        assert tuple(storage.load().entries) == entries
+
+
 def test_who_writes_much_deletes_more_than_he_writes(compacted, samples):
     compacted.write((Write(1, entries=tuple(samples.entry(index, 1, b"x" * 65_536) for index in range(65, 75))),))
     assert rows_of_the_log(compacted) == (25, 74 - 24)
