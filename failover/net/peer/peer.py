@@ -35,6 +35,7 @@ INFINITE = float("inf")
 # Looking up an enum member through its class is slow in Python 3.11, and these are needed for every datagram.
 _MEMBER, _GUEST = PeerRole.MEMBER, PeerRole.GUEST
 _ONCE_PER_DATAGRAM = (frames.Ping, frames.Relay)
+_BATCH_FRAMES = frozenset({frames.Open, frames.Chunk, frames.Ack})
 
 
 class Peer:
@@ -244,6 +245,9 @@ class Peer:
             return
         if unknown is not None:
             self._report_unreadable("data: unknown frame", unknown)
+        if self.role is _MEMBER and not self.is_foreign and _BATCH_FRAMES.issuperset(map(type, found)):
+            self._on_transfer_frames(found, now)  # under load, this is nearly every datagram
+            return
         if len(found) > 1:
             found = self._drop_repeated_requests(found)
         for frame in found:
@@ -286,24 +290,25 @@ class Peer:
             case frames.Addresses(candidates):
                 self.paths.on_addresses(candidates, now)
             case _:
-                self._on_transfer_frame(frame, now)
+                self._on_transfer_frames([frame], now)
 
-    def _on_transfer_frame(self, frame: frames.Frame, now: float) -> None:
-        match frame:
-            case frames.Chunk():
-                self.receiver.chunk(frame, now)
-            case frames.Ack():
-                self.sender.acknowledged(frame, now)
-            case frames.Open():
-                self.receiver.opened(frame, now)
-            case frames.Accept():
-                self.sender.accepted(frame, now)
-            case frames.End(by_sender=True):
-                self.receiver.ended(frame)
-            case frames.End():
-                self.sender.ended(frame)
-            case _:
-                self.context.counters["data: frame not allowed"] += 1
+    def _on_transfer_frames(self, found: list[frames.Frame], now: float) -> None:
+        for frame in found:
+            match frame:
+                case frames.Chunk():
+                    self.receiver.chunk(frame, now)
+                case frames.Ack():
+                    self.sender.acknowledged(frame, now)
+                case frames.Open():
+                    self.receiver.opened(frame, now)
+                case frames.Accept():
+                    self.sender.accepted(frame, now)
+                case frames.End(by_sender=True):
+                    self.receiver.ended(frame)
+                case frames.End():
+                    self.sender.ended(frame)
+                case _:
+                    self.context.counters["data: frame not allowed"] += 1
         self._wake_at(min(self.sender.deadline, self.receiver.deadline))
 
     def _on_message(self, body: bytes) -> None:

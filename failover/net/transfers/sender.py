@@ -89,7 +89,9 @@ class Outgoing:
 
     def news(self, below: int, bitmap: int) -> list[int]:
         """Take in what an ACK says; returns the chunks of which it is the first to tell."""
-        found = [number for number in range(self.below, below) if not self.has_arrived(number)]
+        found = list(range(self.below, below))
+        if self._beyond:
+            found = [number for number in found if not self.has_arrived(number)]
         known = self._beyond >> (below - self.below)
         found += _set_bits(bitmap & ~known, below + 1)
         self.below, self._beyond = below, bitmap | known
@@ -154,11 +156,12 @@ class Sender:
         """When `tick` has something to do."""
         if not self._active:
             return INFINITE
-        quiet = min(self._gives_up_at(each) for each in self._active.values())
-        opens = min((each.open_at for each in self._active.values() if not each.accepted), default=INFINITE)
-        if self._pace_at != INFINITE:  # what came before it in the row took all credit: it waits for more, too
-            opens = max(opens, self._pace_at)
-        return min(self._rto_at, self._pace_at, quiet, opens)
+        deadline = min(self._rto_at, self._pace_at)
+        for each in self._active.values():
+            deadline = min(deadline, self._gives_up_at(each))
+            if not each.accepted and self._pace_at == INFINITE:  # otherwise OPEN waits for pacing credit as well
+                deadline = min(deadline, each.open_at)
+        return deadline
 
     @property
     def active(self) -> int:
