@@ -138,13 +138,16 @@ class LeaderRole:
 
     def deadline(self, now: float) -> float:
         """Return when `tick` or `flush` has something to do."""
-        transfer, progress = self.transfer, self.replication.progress.values()
-        due = [self.expires_at(now), self.replication.notice_at, *[each.retransmit_at for each in progress]]
+        transfer, sends_heartbeats = self.transfer, not self.has_released
+        due = min(self.expires_at(now), self.replication.notice_at)
+        for each in self.replication.progress.values():  # comparisons are three times as fast as `min`
+            if each.retransmit_at < due:  # noqa: PLR1730
+                due = each.retransmit_at
+            if each.heartbeat_due < due and sends_heartbeats:
+                due = each.heartbeat_due
         if transfer is not None:
-            due += transfer.expires_at, transfer.release_at, transfer.to_any_at, transfer.retransmit_at
-        if transfer is None or not transfer.released:
-            due += self._next_round, *[each.heartbeat_due for each in progress]
-        return min(due)
+            due = min(due, transfer.expires_at, transfer.release_at, transfer.to_any_at, transfer.retransmit_at)
+        return min(due, self._next_round) if sends_heartbeats else due
 
     def tick(self, now: float) -> bool:
         """Send the heartbeats and retransmissions that are due."""

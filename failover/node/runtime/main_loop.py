@@ -39,7 +39,8 @@ class MainLoop:
         self.engine = engine
         self._transport = transport
         self.clock = clock
-        self._timer = trio.CancelScope()
+        self._timer: trio.CancelScope | None = None
+        """The scope that `keep_time` is sleeping in."""
         self._timer_at = math.inf
         self._is_woken = self._is_iterating = self._has_commands = False
         self._unreliable: deque[tuple[tuple[MemberId, ...], bytes]] = deque(maxlen=UNRELIABLE_WAITING_MAX)
@@ -56,11 +57,12 @@ class MainLoop:
     async def keep_time(self) -> NoReturn:
         """Iterate at each deadline, and after `wake`."""
         while True:
-            with trio.CancelScope() as self._timer:
-                self._timer.deadline = trio.current_time() + max(0.0, self._timer_at - self.clock())
-                if self._is_woken:
-                    self._timer.cancel()
-                await trio.sleep_forever()
+            if self._is_woken:
+                await trio.lowlevel.checkpoint()
+            else:
+                with trio.CancelScope(deadline=self._to_trio_time(self._timer_at)) as self._timer:
+                    await trio.sleep_forever()
+                self._timer = None
             self._is_woken, self._timer_at = False, math.inf
             self._iterate(self._flush_and_step)
 
@@ -79,7 +81,8 @@ class MainLoop:
         self._has_commands = True
         if not self._is_woken and not self._is_iterating:
             self._is_woken = True
-            self._timer.cancel()
+            if self._timer is not None:
+                self._timer.cancel()
 
     def flush(self) -> None:
         """Have the engine execute the effects of a command now, or at the end of the current iteration."""
@@ -188,4 +191,8 @@ class MainLoop:
         deadline = self.engine.deadline
         if deadline < self._timer_at:
             self._timer_at = deadline
-            self._timer.deadline = trio.current_time() + max(0.0, deadline - self.clock())
+            if self._timer is not None and not self._is_woken:
+                self._timer.deadline = self._to_trio_time(deadline)
+
+    def _to_trio_time(self, deadline: float) -> float:
+        return trio.current_time() + max(0.0, deadline - self.clock())
