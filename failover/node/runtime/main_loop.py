@@ -39,8 +39,7 @@ class MainLoop:
         self.engine = engine
         self._transport = transport
         self.clock = clock
-        self._timer: trio.CancelScope | None = None
-        """The scope that `keep_time` is sleeping in."""
+        self._timer = trio.CancelScope()
         self._timer_at = math.inf
         self._is_woken = self._is_iterating = self._has_commands = False
         self._unreliable: deque[tuple[tuple[MemberId, ...], bytes]] = deque(maxlen=UNRELIABLE_WAITING_MAX)
@@ -57,12 +56,11 @@ class MainLoop:
     async def keep_time(self) -> NoReturn:
         """Iterate at each deadline, and after `wake`."""
         while True:
-            if self._is_woken:
-                await trio.lowlevel.checkpoint()
-            else:
-                with trio.CancelScope(deadline=self._to_trio_time(self._timer_at)) as self._timer:
-                    await trio.sleep_forever()
-                self._timer = None
+            with trio.CancelScope() as self._timer:
+                self._timer.deadline = trio.current_time() + max(0.0, self._timer_at - self.clock())
+                if self._is_woken:
+                    self._timer.cancel()
+                await trio.sleep_forever()
             self._is_woken, self._timer_at = False, math.inf
             self._iterate(self._flush_and_step)
 
@@ -81,8 +79,7 @@ class MainLoop:
         self._has_commands = True
         if not self._is_woken and not self._is_iterating:
             self._is_woken = True
-            if self._timer is not None:
-                self._timer.cancel()
+            self._timer.cancel()
 
     def flush(self) -> None:
         """Have the engine execute the effects of a command now, or at the end of the current iteration."""
@@ -191,8 +188,4 @@ class MainLoop:
         deadline = self.engine.deadline
         if deadline < self._timer_at:
             self._timer_at = deadline
-            if self._timer is not None and not self._is_woken:
-                self._timer.deadline = self._to_trio_time(deadline)
-
-    def _to_trio_time(self, deadline: float) -> float:
-        return trio.current_time() + max(0.0, deadline - self.clock())
+            self._timer.deadline = trio.current_time() + max(0.0, deadline - self.clock())
