@@ -12,7 +12,7 @@ import random
 import zlib
 from collections import Counter
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from functools import partial
 
 from failover.ids import MemberId, Term
@@ -232,9 +232,6 @@ class CoreSimulation(CoreWorld[SimulatedMember]):
 
 def in_short(effects: Effects) -> str:
     """What is decided, without what is not."""
-    fields = [
-        f"{name}={value}"
-        for name, value in effects._asdict().items()
-        if name != "deadline" and value not in (None, (), False)
-    ]
-    return ", ".join(fields) or "nothing"
+    values = {field.name: getattr(effects, field.name) for field in fields(effects) if field.name != "deadline"}
+    shown = [f"{name}={value}" for name, value in values.items() if value not in (None, (), False)]
+    return ", ".join(shown) or "nothing"
