@@ -16,7 +16,7 @@ import cbor2
 
 from failover.encoding.bounds import INT_MAX
 from failover.errors import FailoverError
-from failover.ids import MemberId
+from failover.ids import MemberId, Term
 from failover.net.transfers.protocol import MemorySource
 from failover.raft.effects import SnapshotMeta
 from failover.raft.membership import Membership
@@ -168,13 +168,13 @@ def send_changed(feed: Feed, host: Computer) -> list[Told]:
     node, lies = parts_of(host), list[Told]()
     send = node.snapshots.send
 
-    def lie(member: MemberId) -> None:
+    def lie(member: MemberId, term: Term) -> None:
         honest = held(host)
         if feed.is_over or honest is None:
-            send(member)
+            send(member, term)
             return
         content = changed(feed, honest[1])
-        said = header(feed, honest[0], node.engine._core.term, len(content))
+        said = header(feed, honest[0], term, len(content))
         meta = SnapshotMeta(said.last_index, said.last_term, said.membership, said.membership_index)
         if (meta, content) != honest:
             lies.append((meta, content))
