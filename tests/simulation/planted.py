@@ -325,7 +325,11 @@ def early_appends_outlive_their_term(patch):
 
 @shows_in("ordinary")
 def membership_counts_when_committed(patch):
-    commit = MemberState.commit
+    commit, follow_advice = MemberState.commit, LeaderRole._follow_advice
+
+    def update_followers_first(self, now):  # with this bug, a commit can change the membership in force
+        self.replication.set_membership(self.membership)
+        follow_advice(self, now)
 
     def remember(self, index):
         commit(self, index)
@@ -336,6 +340,7 @@ def membership_counts_when_committed(patch):
         return at.membership if at else None
 
     patch.setattr(MemberState, "commit", remember)
+    patch.setattr(LeaderRole, "_follow_advice", update_followers_first)
     patch.setattr(Log, "membership", property(membership, lambda self, value: None), raising=False)
 
 
