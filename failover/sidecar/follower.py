@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any
 
 import trio
@@ -163,9 +164,11 @@ class Follower:
             self._asked = None
 
     async def _wait_until_current(self) -> None:
-        await self._session.member.read_barrier()
-        self._is_current = True
-        self.wake()
+        # If the member stops meanwhile, its `Stopped` event decides what happens next, such as a rejoin.
+        with suppress(failover.Closed):
+            await self._session.member.read_barrier()
+            self._is_current = True
+            self.wake()
 
     async def _look_at_members(self) -> None:
         member, before = self._session.member, None

@@ -1,0 +1,20 @@
+"""The task that keeps a game up to date with its sidecar's member."""
+
+from types import SimpleNamespace
+
+import failover
+from failover.sidecar.follower import Follower
+
+
+async def test_a_member_that_stops_during_the_first_read_does_not_end_the_sidecar():
+    """A second exception beside `Superseded` would end the process instead of letting it rejoin."""
+
+    async def read_barrier():
+        raise failover.Closed("this member has stopped")
+
+    session = SimpleNamespace(
+        member=SimpleNamespace(read_barrier=read_barrier), machine=SimpleNamespace(game=None)
+    )
+    follower = Follower(session, game=None)
+    await follower._wait_until_current()
+    assert not follower._is_current
