@@ -1,17 +1,20 @@
-"""Ready state machines: a replicated dictionary and a message queue, for those who would rather not write one.
+"""Built-in state machines: a replicated dictionary, a message queue and a base class for small games.
 
-General layout:
+Layout:
 
-- `open_dictionary`, `open_queue` open a member and give a handle for trio; `start_dictionary`, `start_queue` give
-  one for programs with their own loop. `dictionary`, `queue` and their `_thread` sisters hold those handles,
-  which are thin: all that counts is in the member's state.
-- `dictionary_machine`, `queue_machine` (with `queue_state`, `queue_snapshot`) are the state machines. They hold
-  bytes, bounded, and judge everything in `apply`, so that it does not matter who hosts.
-- `rules` is for a game whose state is a small dictionary: one writes what a move does, and nothing else.
-- `tree` is the immutable sorted map of which both consist; `coding` has the codecs and reads commands, `chunks`
-  cuts snapshots, `changes` tells the handles that there is a new picture.
+- `open_dictionary` and `open_queue` open a member and yield a handle for trio programs. `start_dictionary` and
+  `start_queue` are synchronous context managers for programs with their own main loop. The handles live in
+  `dictionary`, `queue` and the corresponding `_thread` modules. They are thin: all shared data is in the member's
+  replicated state.
+- `dictionary_machine` and `queue_machine` (with `queue_state` and `queue_snapshot`) are the state machines. They
+  store size-limited bytes and validate everything in `apply`, so their behavior does not depend on which member is
+  the host.
+- `rules` is for games whose state is a small dictionary: the game only implements a move handler.
+- `tree` is the immutable sorted map that both state machines are built on. `coding` has the codecs and the command
+  parser, `chunks` splits snapshots into chunks, and `changes` notifies the handles of each new view.
 
-These use the library as any game does, by its public API. docs/how-to/use-a-ready-machine.md shows them.
+These modules use the library through its public API, like any application. See docs/how-to/use-a-ready-machine.md
+for examples.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
-"""How the handles of the ready machines hear that there is a new picture, and what else they have in common.
+"""Change notification, errors and reply encoding shared by the built-in state machines and their handles.
 
-A machine's `view` is called after each batch of commands, in the member's thread: that is when all hear of it. The
-picture that it returns knows where to listen, so a handle needs nothing but its member.
+The library calls a state machine's `view` method in the member's thread after each batch of commands, and `view`
+notifies the listeners. The returned view holds a reference to the listener registry, so a handle needs only its
+member to subscribe.
 """
 
 from __future__ import annotations
@@ -18,37 +19,37 @@ from failover.machines.coding import Reader, number
 log = logging.getLogger("failover")
 
 LOOK_S = 1.0
-"""A member that has stopped does not say so to its machine: waiting callers look at it this often."""
+"""How often waiting callers check whether the member has stopped, since its state machine is not notified."""
 INDEX_SIZE = 8
 
 
 class Full(failover.FailoverError):
-    """There is no room for this in the state; nothing happened. Delete or take something first."""
+    """The dictionary or queue has reached its capacity, so the operation had no effect. Free some space first."""
 
 
 class NotHeld(failover.FailoverError):
-    """The item is not held any more: it was given out again, or given back or done by an earlier call."""
+    """This process no longer holds the queue item: it was redelivered, or already acknowledged or returned."""
 
 
 class Hub:
-    """What is called for each new picture. Calls come from the member's thread; listening may begin in any."""
+    """Callbacks to run for each new view. They run in the member's thread, but any thread may register one."""
 
     def __init__(self) -> None:
         self._listeners: dict[object, Callable[[], None]] = {}
         self.is_used = False
-        """Whether there is a `Queue`: a member has one at most, since a second would count as its next process."""
+        """True while a `Queue` is open on this member. A second one would be mistaken for a restarted process."""
 
     def tell(self) -> None:
-        """There is a new picture."""
+        """Call every listener, logging any exception that a listener raises."""
         for heard in list(self._listeners.values()):
             try:
                 heard()
-            except Exception:  # a window that is closed already must not take the member with it
+            except Exception:  # a failing listener, such as a closed window, must not stop the member
                 log.exception("what was to hear of a new picture raised")
 
     @contextmanager
     def listening(self, heard: Callable[[], None]) -> Iterator[None]:
-        """Call `heard` for each new picture, for the length of a block."""
+        """Call `callback` for each new view until the `with` block exits."""
         key = object()
         self._listeners[key] = heard
         try:
@@ -58,7 +59,7 @@ class Hub:
 
 
 async def wait_until(member: failover.Member, hub: Hub, condition: Callable[[], object]) -> None:
-    """Return when the condition holds for the newest picture. Raises Closed if the member ends before."""
+    """Wait until `condition` is true, rechecking at each new view. Raises Closed if the member stops first."""
     await trio.lowlevel.checkpoint_if_cancelled()
     while not condition():
         member.check_open()
@@ -68,23 +69,26 @@ async def wait_until(member: failover.Member, hub: Hub, condition: Callable[[], 
 
 
 async def wait_for_index(member: failover.Member, hub: Hub, index: Callable[[], int], reached: int) -> None:
-    """Return when the picture holds what a reply spoke of; or when the member ends: accepted is accepted."""
+    """Wait until the local view includes the log index `reached`, which a reply reported.
+
+    Returns normally if the member stops first, because the command is committed either way.
+    """
     with suppress(failover.Closed):
         await wait_until(member, hub, lambda: index() >= reached)
 
 
-# --- replies: a code, the index at which the command was carried out, and what else there is to say ---
+# --- replies: a status code, the log index at which the command was applied, and an optional payload ---
 
 DONE, MALFORMED, FULL, UNMET, NOTHING, NO_TAKER, NOT_HELD = range(7)
 
 
 def reply(code: int, index: int, more: bytes = b"") -> bytes:
-    """A reply of a machine."""
+    """Encode a state machine's reply."""
     return number(code, 1) + number(index, INDEX_SIZE) + more
 
 
 def read_reply(data: bytes) -> tuple[int, int, Reader]:
-    """A reply's code, its index, and the rest."""
+    """Decode a reply into its status code, its log index and a reader for its payload."""
     reader = Reader(data)
     try:
         code, index = reader.number_untrusted(1), reader.number_untrusted(INDEX_SIZE)

@@ -1,4 +1,4 @@
-"""Snapshots of the ready machines: many small parts, made into pieces that take well under 5 ms, and read back."""
+"""Splits the built-in state machines' snapshots into chunks that take well under 5 ms each, and reads them."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from collections.abc import Iterable, Iterator
 from failover import MalformedBytes
 
 PIECE_SIZE = 64 * 1024
-"""Of small entries, 64 KiB take 0.3 ms to put together."""
+"""Target chunk size in bytes. Assembling 64 KiB of small entries takes 0.3 ms."""
 
 
 def in_pieces(parts: Iterable[bytes]) -> Iterator[bytes]:
-    """Yield the parts, joined to pieces of about `PIECE_SIZE`."""
+    """Concatenate `parts` and yield the result in chunks of about `CHUNK_SIZE` bytes."""
     held, size = [], 0
     for part in parts:
         held.append(part)
@@ -23,7 +23,7 @@ def in_pieces(parts: Iterable[bytes]) -> Iterator[bytes]:
 
 
 class Chunks:
-    """Reads a snapshot as it comes, however it was cut. Raises MalformedBytes for what is none."""
+    """Reads a snapshot as a byte stream, ignoring chunk boundaries. Raises MalformedBytes if it is invalid."""
 
     def __init__(self, chunks: Iterable[bytes], form: bytes) -> None:
         self._chunks = iter(chunks)
@@ -32,7 +32,7 @@ class Chunks:
         self.check(self.take(len(form)) == form, "of another kind or version")
 
     def take(self, size: int) -> bytes:
-        """The next `size` bytes."""
+        """Read the next `size` bytes."""
         while self._at + size > len(self._data):
             chunk = next(self._chunks, None)
             if chunk is None:
@@ -43,14 +43,14 @@ class Chunks:
         return self._data[self._at - size : self._at]
 
     def number(self, size: int = 8) -> int:
-        """A whole number."""
+        """Read a big-endian unsigned integer of `size` bytes."""
         return int.from_bytes(self.take(size), "big")
 
     def end(self) -> None:
-        """Nothing follows."""
+        """Raise MalformedBytes if the snapshot has unread data."""
         self.check(self._at == len(self._data) and not any(self._chunks), "too long")
 
     def check(self, condition: bool, otherwise: str) -> None:
-        """What a snapshot must be."""
+        """Raise MalformedBytes, describing `problem`, unless `condition` is true."""
         if not condition:
             raise MalformedBytes(f"this snapshot is {otherwise}")

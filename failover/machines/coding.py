@@ -1,7 +1,8 @@
-"""Bytes of the ready machines: read with bounds, written plainly; and the codecs for what their users put in.
+"""Binary encoding helpers for the built-in state machines, and the codecs for user keys and values.
 
-What members compare and store is bytes. A codec stands between them and the user's own values, and runs on the
-user's side alone: `apply` never decodes a value, so no value can make it fail or differ.
+Members store and compare only bytes. A codec converts between those bytes and the application's values, and it
+runs only in the caller. The dictionary and the queue never decode a value in `apply`, so no value can make them
+fail or diverge.
 """
 
 from __future__ import annotations
@@ -17,31 +18,31 @@ from failover import MalformedBytes, UsageError
 T = TypeVar("T")
 
 DEPTH_MAX = 32
-"""Lists in lists, so deep."""
+"""Maximum nesting depth of lists and dicts in a `PLAIN` value."""
 
 
-# --- the bytes of commands and snapshots ---
+# --- encoding of commands and snapshots ---
 
 
 def number(value: int, size: int = 8) -> bytes:
-    """A whole number, the most significant byte first, so that bytes sort as numbers do."""
+    """Encode an unsigned integer as big-endian bytes, which sort in numeric order."""
     return value.to_bytes(size, "big")
 
 
 def sized(data: bytes, size: int = 2) -> bytes:
-    """Bytes behind their length."""
+    """Encode a length-prefixed byte string. The prefix is `size` bytes long."""
     return len(data).to_bytes(size, "big") + data
 
 
 class Reader:
-    """Reads what `number` and `sized` wrote. Raises MalformedBytes, and nothing else."""
+    """Parses data encoded by `number` and `sized`. Invalid input raises only MalformedBytes."""
 
     def __init__(self, data: bytes) -> None:
         self._data = data
         self._at = 0
 
     def take_untrusted(self, size: int) -> bytes:
-        """The next `size` bytes."""
+        """Read the next `size` bytes."""
         taken = self._data[self._at : self._at + size]
         if len(taken) < size:
             raise MalformedBytes("cut off")
@@ -49,32 +50,33 @@ class Reader:
         return taken
 
     def number_untrusted(self, size: int = 8, at_most: int | None = None) -> int:
-        """A whole number."""
+        """Read a big-endian unsigned integer of `size` bytes, rejecting values above `at_most`."""
         value = int.from_bytes(self.take_untrusted(size), "big")
         if at_most is not None and value > at_most:
             raise MalformedBytes(f"{value} is more than {at_most}")
         return value
 
     def sized_untrusted(self, at_most: int, size: int = 2) -> bytes:
-        """Bytes behind their length."""
+        """Read a length-prefixed byte string of up to `at_most` bytes."""
         return self.take_untrusted(self.number_untrusted(size, at_most))
 
     def rest(self) -> bytes:
-        """All that follows."""
+        """Read all remaining bytes."""
         taken, self._at = self._data[self._at :], len(self._data)
         return taken
 
     def end_untrusted(self) -> None:
-        """Nothing follows."""
+        """Raise MalformedBytes if any bytes remain unread."""
         if self._at != len(self._data):
             raise MalformedBytes("bytes after the end")
 
 
 class Sum:
-    """A digest of a set of facts that each cost one hash to add and one to take away, however many there are.
+    """An incremental hash of a multiset: adding or removing an element costs one hash, whatever the set's size.
 
-    The sum of the facts' hashes, modulo 2**256 (Bellare and Micciancio 1997, AdHash): equal sets have equal sums,
-    in whatever order they came about. It finds accidents; it does not bind somebody who makes up facts at will.
+    The value is the sum of the elements' hashes modulo 2**256 (AdHash, Bellare and Micciancio 1997), so it does
+    not depend on insertion order. It detects accidental divergence, but it is not collision-resistant against an
+    attacker that can choose the elements.
     """
 
     __slots__ = ("value",)
@@ -83,42 +85,44 @@ class Sum:
         self.value = 0
 
     def add(self, *parts: bytes) -> None:
-        """One more fact."""
+        """Add the element made up of `parts`."""
         self.value = (self.value + _hash(parts)) % 2**256
 
     def take_away(self, *parts: bytes) -> None:
-        """Take away one that was added."""
+        """Remove an element that was added earlier."""
         self.value = (self.value - _hash(parts)) % 2**256
 
     def digest(self, *parts: bytes) -> bytes:
-        """16 bytes of all facts, and of `parts`."""
+        """Return a 16-byte digest of the multiset and the extra `parts`."""
         return hashlib.blake2b(number(self.value, 32) + b"".join(parts), digest_size=16).digest()
 
 
 def _hash(parts: tuple[bytes, ...]) -> int:
-    """Of the parts, each behind its length: otherwise ("ab", "c") and ("a", "bc") would be one fact."""
+    """Hash the parts with length prefixes, so that ("ab", "c") and ("a", "bc") hash differently."""
     joined = b"".join([sized(part, 4) for part in parts])
     return int.from_bytes(hashlib.blake2b(joined, digest_size=32).digest(), "big")
 
 
-# --- the user's values ---
+# --- codecs for user values ---
 
 
 class Codec(Protocol[T]):
-    """Bytes of a value, and back. Equal values must have equal bytes, since it is those that are compared."""
+    """Converts values to and from bytes. Equal values must encode to equal bytes, because members compare
+    bytes.
+    """
 
     def encode(self, value: T) -> bytes:
-        """Return its bytes. UsageError: it has none."""
+        """Return the encoding of `value`. Raises UsageError if the value cannot be encoded."""
         ...
 
     def decode(self, data: bytes) -> T:
-        """Return the value. MalformedBytes: `encode` did not write this."""
+        """Return the value encoded in `data`. Raises MalformedBytes if `data` is not a valid encoding."""
         ...
 
 
 class _Text:
     def encode(self, value: str) -> bytes:
-        """In UTF-8."""
+        """Encode a string as UTF-8."""
         if not isinstance(value, str):
             raise UsageError(f"expected text (str), not {type(value).__name__}")
         try:
@@ -127,7 +131,7 @@ class _Text:
             raise UsageError("this text is not Unicode: it holds half of a surrogate pair") from None
 
     def decode(self, data: bytes) -> str:
-        """Of UTF-8."""
+        """Decode a UTF-8 string."""
         try:
             return data.decode()
         except UnicodeDecodeError:
@@ -136,32 +140,34 @@ class _Text:
 
 class _Raw:
     def encode(self, value: bytes) -> bytes:
-        """As it is."""
+        """Return the bytes unchanged."""
         if not isinstance(value, bytes):
             raise UsageError(f"expected bytes, not {type(value).__name__}")
         return value
 
     def decode(self, data: bytes) -> bytes:
-        """As it is."""
+        """Return the bytes unchanged."""
         return data
 
 
+# `Rules.apply` copies the error messages of `_refuse`, `_Plain` and `round_trip` into its replies. Replicas of
+# different versions must return identical replies, so do not reword these messages.
 def _refuse(*_: object) -> NoReturn:
     raise ValueError("only None, bool, int, float, str, bytes, list and dict can be stored")
 
 
-# Every tag that cbor2 acts upon by itself; all others reach `tag_hook`.
+# The CBOR tags that cbor2 decodes natively. All other tags are passed to `tag_hook`.
 _KNOWN_TAGS = (*range(6), 25, 28, 29, 30, 35, 36, 37, 52, 54, 100, 256, 258, 260, 261, 1004, 43000, 55799)
 _REFUSED_TAGS = dict.fromkeys(_KNOWN_TAGS, _refuse)
 
 
 class _Plain:
     def encode(self, value: Any) -> bytes:
-        """In canonical CBOR."""
+        """Encode a value as canonical CBOR."""
         return written(value, is_canonical=True)[0]
 
     def decode(self, data: bytes) -> Any:
-        """Of CBOR, without its tags."""
+        """Decode CBOR, rejecting all tags."""
         stream = io.BytesIO(data)
         try:
             value = cbor2.load(
@@ -181,21 +187,24 @@ class _Plain:
 
 
 TEXT: Codec[str] = _Text()
-"""Text; as keys it is sorted by its characters."""
+"""Codec for strings, encoded as UTF-8. Keys that use it are sorted by code point."""
 RAW: Codec[bytes] = _Raw()
-"""Bytes as they are: bring your own coding."""
+"""Codec that passes bytes through unchanged, for applications with their own encoding."""
 PLAIN: Codec[Any] = _Plain()
-"""None, bool, int of up to 64 bits, float, str, bytes, and lists and dicts of these. A tuple comes back as a list.
+"""Codec for None, bool, int (up to 64 bits), float, str, bytes, and lists and dicts of these.
 
-`1`, `1.0` and `True` are three different values here, unlike in Python.
+Tuples are decoded as lists. Unlike in Python, `1`, `1.0` and `True` are three different values.
 """
 
 
 def written(value: Any, *, is_canonical: bool = False) -> tuple[bytes, Any]:
-    """The bytes of a plain value, and the value as they read; dictionaries keep their order unless canonical.
+    """Encode a plain value and decode it again. Return the bytes and the decoded copy.
+
+    Dicts keep their insertion order unless `is_canonical` is set.
 
     Raises:
-        UsageError: it is none: a set or a date would be written, and could not be read.
+        UsageError: If `PLAIN` does not support the value. For example, a set or a date can be encoded as CBOR, but
+            could not be decoded again.
     """
     try:
         data = cbor2.dumps(value, canonical=is_canonical, default=_refuse)

@@ -1,12 +1,12 @@
-"""The replicated dictionary, as trio programs hold it: a thin handle over the member whose state it is.
+"""The replicated dictionary's handle for trio programs: a thin wrapper around a member.
 
-Reading is local and at once, by the newest picture; writing asks the host, and returns when this member's own
-picture holds the change, so that a caller that writes and then reads sees its own writes. `latest` is for reads
-that must include everything that was accepted before.
+Reads use the latest local view and return immediately. Writes go through the host and return once the local view
+includes the change, so callers always read their own writes. Use `latest` for a read that must include every write
+committed before it.
 
-async with failover.machines.open_dictionary(storage="board.db", found=True) as board:
-    await board.set("a", 1)
-    print(board["a"])
+    async with failover.machines.open_dictionary(storage="board.db", create=True) as board:
+        await board.set("a", 1)
+        print(board["a"])
 """
 
 from __future__ import annotations
@@ -40,10 +40,10 @@ COMMAND_SIZE_MAX = 65_536
 
 
 class Reads(Generic[K, V]):
-    """Reading by the newest picture: from any thread, at once, without asking anybody.
+    """Read access to the local copy of the dictionary. Reads are thread-safe and never use the network.
 
-    This member may be a moment behind the host. Each call looks at the newest picture; take `picture` once for
-    several reads that belong together.
+    The local copy may lag slightly behind the host. Each call uses the latest view, so fetch `view` once if
+    several reads must be consistent with each other.
     """
 
     def __init__(self, member: failover.Member | failover.MemberThread) -> None:
@@ -53,11 +53,11 @@ class Reads(Generic[K, V]):
 
     @property
     def picture(self) -> Picture[K, V]:
-        """The whole dictionary as this member knows it now: a mapping that never changes."""
+        """An immutable view of the whole dictionary, as currently applied on this member."""
         return cast("Picture[K, V]", self._looks_at.state)
 
     def get(self, key: K, default: V | None = None) -> V | None:
-        """The value of a key, or `default`."""
+        """Return the value for `key`, or `default` if the key is absent."""
         return self.picture.get(key, default)
 
     def __getitem__(self, key: K) -> V:
@@ -74,17 +74,17 @@ class Reads(Generic[K, V]):
 
 
 class Dictionary(Reads[K, V]):
-    """A handle of the dictionary that all members share. Any number may be made of one member.
+    """A handle to the dictionary that all members share. A member can have any number of handles.
 
-    All that writes takes `timeout`: seconds; None = `Settings.request_timeout_s`. It raises:
+    Every write method takes a `timeout` in seconds (None means `Settings.request_timeout_s`) and can raise:
 
-    - `UsageError`: no key, no value, or too large for one command; nothing happened.
-    - `Full`: there is no room in the state; nothing happened.
-    - `OutcomeUnknown`: no answer in time; it may have happened, once, or may happen yet.
-    - `NotHost`: there was no host to ask within the timeout; nothing happened.
-    - `Closed`: the member was closed or had stopped before; nothing happened.
+    - `UsageError` if a key or value is invalid, or too large for one command. Nothing was written.
+    - `Full` if the dictionary has reached `size_max`. Nothing was written.
+    - `OutcomeUnknown` if no reply arrived in time. The write may have been applied or may still be, at most once.
+    - `NotHost` if no host was available within the timeout. Nothing was written.
+    - `Closed` if the member was already closed or stopped. Nothing was written.
 
-    If cancelled, it may happen or not, at most once.
+    A canceled write may or may not be applied, but it is never applied twice.
     """
 
     def __init__(self, member: failover.Member) -> None:
@@ -92,19 +92,19 @@ class Dictionary(Reads[K, V]):
         self.member = member
 
     async def latest(self) -> Picture[K, V]:
-        """The dictionary with everything that was accepted before this call (a linearizable read).
+        """Return a view that includes every write committed before this call (a linearizable read).
 
-        Waits as long as there is no host. Cancelling it does nothing.
+        Waits indefinitely while the cluster has no host. Canceling the call has no side effects.
         """
         await self.member.read_barrier()
         return self.picture
 
     async def set(self, key: K, value: V, *, timeout: float | None = None) -> None:  # noqa: ASYNC109  # a promise, too
-        """Give a key a value, whatever it had."""
+        """Set `key` to `value`, replacing any existing value."""
         await self._change({}, {key: value}, timeout)
 
     async def delete(self, key: K, *, timeout: float | None = None) -> None:  # noqa: ASYNC109  # as above
-        """Have the key not be there; no error if it was not."""
+        """Delete `key`. Does nothing if the key is absent."""
         await self._change({}, {key: ABSENT}, timeout)
 
     async def compare_and_set(
@@ -115,7 +115,10 @@ class Dictionary(Reads[K, V]):
         *,
         timeout: float | None = None,  # noqa: ASYNC109  # as above
     ) -> bool:
-        """Give a key a value if it has the expected one; returns whether it did. `ABSENT` says "not there"."""
+        """Set `key` to `value` only if its current value is `expected`. Return True if the write was applied.
+
+        Pass `ABSENT` as `expected` to require that the key is absent, or as `value` to delete the key.
+        """
         return await self._change({key: expected}, {key: value}, timeout)
 
     async def transact(
@@ -125,12 +128,13 @@ class Dictionary(Reads[K, V]):
         *,
         timeout: float | None = None,  # noqa: ASYNC109  # as above
     ) -> bool:
-        """Write all of `write` if all of `expect` holds at one moment, else nothing; returns whether it did.
+        """Atomically apply all of `write` if every condition in `expect` holds. Return True if it was applied.
 
         Args:
-            expect: keys and the values that they must have; `ABSENT` = not there. At most 256.
-            write: keys and their new values; `ABSENT` deletes. At most 256, and 65,536 bytes with the keys.
-            timeout: see the class.
+            expect: Up to 256 keys and the values that they must have. `ABSENT` means that the key must not exist.
+            write: Up to 256 keys and their new values. `ABSENT` deletes the key. The whole encoded transaction,
+                including keys, is limited to 65,536 bytes.
+            timeout: Seconds to wait for the reply. None means `Settings.request_timeout_s`.
         """
         return await self._change(expect, write, timeout)
 
@@ -140,12 +144,12 @@ class Dictionary(Reads[K, V]):
         *,
         timeout: float | None = None,  # noqa: ASYNC109  # as above
     ) -> T:
-        """Read, decide and write as if nobody else did meanwhile; returns what `function` returned.
+        """Run `function` as an optimistic read-modify-write transaction and return its result.
 
-        `function` gets a `Draft` to read and write like a dict. If something that it read has changed by the time
-        its writes arrive, nothing is written, and it is called again with a newer draft. So it may run several
-        times, and should do nothing but that. What it raises comes out if what it had read is still so, and
-        nothing is written.
+        `function` receives a `Draft`, which it reads and writes like a dict. If any key that it read has changed
+        by the time its writes are applied, nothing is written and it is called again with a newer draft. Because
+        it may run several times, it should have no other side effects. If it raises an exception, nothing is
+        written, and the exception propagates once its reads are confirmed to be current.
 
         Example:
             >>> def pay(draft):
@@ -157,7 +161,7 @@ class Dictionary(Reads[K, V]):
             draft, failure = Draft(self.picture), None
             try:
                 result = function(draft)
-            except Exception as error:  # of what may be the past: this member can be a moment behind
+            except Exception as error:  # may be caused by a stale read, since this member can lag the host
                 failure = error
             if await self._send(draft.command(with_writes=failure is None), timeout):
                 if failure is not None:
@@ -165,11 +169,11 @@ class Dictionary(Reads[K, V]):
                 return result
 
     def watch(self, *keys: K, since: Picture[K, V] | None = None) -> Watch[K, V]:
-        """Watch for changes of these keys, or of all: `async for change in board.watch(): ...`, or `poll`.
+        """Watch keys for changes. Iterate with `async for change in board.watch()`, or call `Watch.poll`.
 
         Args:
-            keys: none = all.
-            since: changes from this picture on; None = from now on.
+            keys: The keys to watch. If none are given, all keys are watched.
+            since: Report changes made after this view. None means the current view.
         """
         return Watch(self, keys, since)
 
@@ -196,9 +200,10 @@ class Dictionary(Reads[K, V]):
 
 
 class Draft(Generic[K, V]):
-    """What an `update` sees: the dictionary at one moment, with its own writes. It cannot be iterated over.
+    """The transaction passed to an `update` function: a fixed view of the dictionary plus its own pending writes.
 
-    What it read, also that a key was not there, is what its writes depend on.
+    The writes are applied only if every key that was read, including absent keys, is unchanged. A draft does not
+    support iteration.
     """
 
     def __init__(self, picture: Picture[K, V]) -> None:
@@ -213,7 +218,7 @@ class Draft(Generic[K, V]):
         return value
 
     def get(self, key: K, default: V | None = None) -> V | None:
-        """The value of a key, or `default`."""
+        """Return the value for `key`, or `default` if the key is absent."""
         value = self._look(key)
         return default if isinstance(value, Absent) else value
 
@@ -236,17 +241,17 @@ class Draft(Generic[K, V]):
         return self._picture.decode_value(value)
 
     def command(self, *, with_writes: bool) -> Command:
-        """What it comes to; without writes it asks only whether what was read is still so."""
+        """Build the transaction's command. Without writes, the command only checks that the reads are current."""
         conditions = tuple((key, mark(value)) for key, value in self._read.items())
         return Command(conditions, tuple(self._written.items()) if with_writes else ())
 
 
 class Watch(Generic[K, V]):
-    """What has changed since the last look: from one picture to the newest, key by key.
+    """Reports changes to the dictionary, key by key, by comparing the last view it saw with the latest view.
 
-    Nothing is kept for a slow reader but the picture that it saw last, so nothing is dropped either: of several
-    changes of one key between two looks it sees the first value and the last, and none if they are equal. That
-    holds through changes of host, and where a member takes over a snapshot.
+    A watch keeps only its last view, so there is no buffer for a slow reader to overflow. Several changes to one
+    key between two polls are merged into one change from the first value to the last, or into none if those values
+    are equal. A watch keeps working across host migrations and snapshot restores.
     """
 
     def __init__(self, reads: Reads[K, V], keys: tuple[K, ...], since: Picture[K, V] | None) -> None:
@@ -256,7 +261,7 @@ class Watch(Generic[K, V]):
         self._waiting: Iterator[Change[K, V]] = iter(())
 
     def poll(self) -> list[Change[K, V]]:
-        """Return what has changed since the last look; never blocks. For one thread at a time."""
+        """Return the changes since the previous poll, without blocking. Call it from one thread at a time."""
         found = list(self._waiting)
         self._look()
         return found + list(self._waiting)
@@ -265,7 +270,7 @@ class Watch(Generic[K, V]):
         return self
 
     async def __anext__(self) -> Change[K, V]:
-        """Wait for the next change. Cancelling it loses nothing. Raises Closed when the member ends."""
+        """Wait for the next change. Canceling does not lose a change. Raises Closed if the member stops."""
         assert isinstance(self._reads, Dictionary), "in a thread of your own, use poll"
         await trio.lowlevel.checkpoint_if_cancelled()
         while (change := next(self._waiting, None)) is None:
@@ -296,15 +301,17 @@ async def open_dictionary(
     size_max: int = SIZE_MAX,
     **options: Any,
 ) -> AsyncIterator[Dictionary[K, V]]:
-    """Open a member whose state is a dictionary: `open_member` and `Dictionary` in one step.
+    """Open a member that replicates a dictionary, and yield a `Dictionary` handle for it.
+
+    The codecs and `size_max` must be the same on all members. Raises the same errors as `open_member`.
 
     Args:
-        keys: codec of the keys: `TEXT` (str), `PLAIN`, `RAW` (bytes) or one of your own; at most 1,024 bytes each.
-        values: codec of the values; at most 60,000 bytes each.
-        size_max: bytes of all keys and values, with 100 for each key; 64 MiB unless said otherwise.
-        options: as for `open_member`: storage, ticket, found, and so on; and its errors.
-
-    The codecs and `size_max` must be equal on all members.
+        keys: The codec for keys: `TEXT` (str), `PLAIN`, `RAW` (bytes) or your own. An encoded key may be up to
+            1,024 bytes.
+        values: The codec for values. An encoded value may be up to 60,000 bytes.
+        size_max: Maximum total size of all keys and values in bytes, counting 100 bytes of overhead per key.
+            Defaults to 64 MiB.
+        options: Passed to `open_member`, for example `storage`, `ticket` and `create`.
     """
     async with failover.open_member(DictionaryMachine(keys, values, size_max=size_max), **options) as member:
         yield Dictionary(member)

@@ -1,7 +1,8 @@
-"""The replicated dictionary's state machine: conditions and writes on several keys at once, all or nothing.
+"""The replicated dictionary's state machine, which applies atomic conditional writes to several keys at once.
 
-It holds bytes. Every change is one command: keys that must have certain values (or be absent), and keys that get
-new ones (or are deleted). `set`, `delete` and `compare_and_set` are its small cases.
+Keys and values are stored as bytes. Every command is a transaction with a list of conditions (a key must have a
+given value, or be absent) and a list of writes (set or delete a key). `set`, `delete` and `compare_and_set` are
+single-key transactions.
 """
 
 from __future__ import annotations
@@ -22,13 +23,13 @@ K = TypeVar("K")
 V = TypeVar("V")
 
 KEY_SIZE_MAX = 1_024
-"""Bytes of a coded key."""
+"""Maximum size of an encoded key, in bytes."""
 VALUE_SIZE_MAX = 60_000
-"""Bytes of a coded value."""
+"""Maximum size of an encoded value, in bytes."""
 KEYS_MAX = 256
-"""Keys in the conditions of a transaction, and as many in its writes."""
+"""Maximum number of conditions in a transaction. The same limit applies separately to its writes."""
 ENTRY_COST = 100
-"""Each key counts this many bytes beside its own: what Python needs for it."""
+"""Bytes charged per key in addition to its data, to account for Python's memory overhead."""
 SIZE_MAX = 64 * 1024 * 1024
 MARK_SIZE = 16
 
@@ -36,7 +37,7 @@ _FORMAT = b"failover dictionary 1\n"
 
 
 class Absent(Enum):
-    """See `ABSENT`."""
+    """The type of the `ABSENT` sentinel."""
 
     ABSENT = "absent"
 
@@ -45,12 +46,12 @@ class Absent(Enum):
 
 
 ABSENT = Absent.ABSENT
-"""In place of a value: the key is not there, or is to be deleted. (None is a value like any other.)"""
+"""Sentinel for a key that does not exist or should be deleted. None is an ordinary value."""
 
 
 @dataclass(frozen=True, slots=True)
 class Change(Generic[K, V]):
-    """One key that has another value than before."""
+    """A change to one key. `before` is `ABSENT` for a new key, and `after` is `ABSENT` for a deleted key."""
 
     key: K
     before: V | Absent
@@ -59,15 +60,15 @@ class Change(Generic[K, V]):
 
 @dataclass(frozen=True, slots=True)
 class Command:
-    """What a member asks for, in bytes."""
+    """A dictionary transaction, with its keys and values already encoded."""
 
     conditions: tuple[tuple[bytes, bytes], ...]
-    """Keys, and marks of the values that they must have (`mark`)."""
+    """Pairs of a key and the hash (see `value_hash`) of the value that it must have."""
     writes: tuple[tuple[bytes, bytes | None], ...]
-    """Keys and their new values; None deletes."""
+    """Pairs of a key and its new value. None deletes the key."""
 
     def encode(self) -> bytes:
-        """Its bytes."""
+        """Serialize the command."""
         parts = [number(len(self.conditions), 2)]
         parts += [sized(key) + marked for key, marked in self.conditions]
         parts.append(number(len(self.writes), 2))
@@ -76,7 +77,7 @@ class Command:
 
 
 def decode_untrusted(data: bytes) -> Command:
-    """Read a command. Raises MalformedBytes, and nothing else."""
+    """Parse a dictionary command. Invalid input raises only MalformedBytes."""
     reader = Reader(data)
     conditions = tuple(
         (reader.sized_untrusted(KEY_SIZE_MAX), reader.take_untrusted(MARK_SIZE))
@@ -94,15 +95,16 @@ def decode_untrusted(data: bytes) -> Command:
 
 
 def mark(value: bytes | None) -> bytes:
-    """What stands for a value in a condition; for a key that is not there, zeros."""
+    """Return the hash that represents `value` in a condition. An absent key (None) is represented by zeros."""
     return bytes(MARK_SIZE) if value is None else hashlib.blake2b(value, digest_size=MARK_SIZE).digest()
 
 
 class Picture(Mapping[K, V], Generic[K, V]):
-    """The dictionary as it was at one moment: a mapping that never changes, for any thread.
+    """An immutable, thread-safe mapping with the dictionary's contents at one point in the log.
 
-    Keys come in the order of their bytes. Values are decoded again at each look: a list that you change is yours.
-    What a codec cannot decode, because another program wrote it, raises `MalformedBytes` when it is looked at.
+    Keys are ordered by their encoded bytes. Values are decoded on every access, so modifying a returned list does
+    not affect the view. Accessing data that the codec cannot decode, for example because a different program wrote
+    it, raises `MalformedBytes`.
     """
 
     __slots__ = ("_keys", "_values", "hub", "index", "tree")
@@ -110,7 +112,7 @@ class Picture(Mapping[K, V], Generic[K, V]):
     def __init__(self, tree: Tree[bytes], index: int, keys: Codec[K], values: Codec[V], hub: Hub) -> None:
         self.tree = tree
         self.index = index
-        """The place in the log of the last command that it holds."""
+        """The log index of the last command included in this view."""
         self.hub = hub
         self._keys = keys
         self._values = values
@@ -134,19 +136,19 @@ class Picture(Mapping[K, V], Generic[K, V]):
         return f"<Picture of {len(self)} keys at index {self.index}>"
 
     def changes_since(self, before: Picture[K, V]) -> Iterator[Change[K, V]]:
-        """Yield what differs, in the order of the keys; the work follows the number of changes."""
+        """Yield the changes since the view `before`, in key order. The cost scales with the number of changes."""
         for key, old, new in differences(before.tree, self.tree):
             yield Change(self._keys.decode(key), self.decode_value(old), self.decode_value(new))
 
     def encode_key(self, key: K) -> bytes:
-        """The bytes of a key. UsageError: it is no key, or too long."""
+        """Encode a key. Raises UsageError if the codec rejects it or the result is too long."""
         data = self._keys.encode(key)
         if len(data) > KEY_SIZE_MAX:
             raise failover.UsageError(f"a key has at most {KEY_SIZE_MAX} bytes, not {len(data)}")
         return data
 
     def encode_value(self, value: V | Absent) -> bytes | None:
-        """The bytes of a value. UsageError: it is none, or too long."""
+        """Encode a value, or return None for `ABSENT`. Raises UsageError if it is invalid or too long."""
         if isinstance(value, Absent):
             return None
         data = self._values.encode(value)
@@ -155,17 +157,18 @@ class Picture(Mapping[K, V], Generic[K, V]):
         return data
 
     def decode_value(self, data: bytes | None) -> V | Absent:
-        """A value, or `ABSENT`."""
+        """Decode a stored value, or return `ABSENT` if `data` is None."""
         return ABSENT if data is None else self._values.decode(data)
 
 
 class DictionaryMachine(Generic[K, V]):
-    """The replicated dictionary as a `failover.StateMachine`; give it to `open_member`, then use `Dictionary`.
+    """The replicated dictionary's `failover.StateMachine`. Pass it to `open_member`, then create a `Dictionary`.
 
     Args:
-        keys: codec of the keys; `TEXT`, `PLAIN`, `RAW` or one of your own.
-        values: codec of the values.
-        size_max: bytes of all keys and values, with 100 for each key; equal on all members.
+        keys: The codec for keys: `TEXT`, `PLAIN`, `RAW` or your own.
+        values: The codec for values.
+        size_max: Maximum total size of all keys and values in bytes, counting 100 bytes of overhead per key. Must
+            be the same on all members.
     """
 
     def __init__(
@@ -184,7 +187,7 @@ class DictionaryMachine(Generic[K, V]):
         self._index = 0
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
-        """Carry out one command if its conditions hold; nothing of it otherwise."""
+        """Apply a transaction's writes if all of its conditions hold. Otherwise, write nothing."""
         self._index = context.index
         try:
             asked = decode_untrusted(command)
@@ -192,7 +195,7 @@ class DictionaryMachine(Generic[K, V]):
             return reply(MALFORMED, self._index)
         if any(mark(self._tree.get(key)) != marked for key, marked in asked.conditions):
             return reply(UNMET, self._index)
-        writes = dict(asked.writes)  # of a key that is named twice, the last write counts
+        writes = dict(asked.writes)  # if a key appears twice, the last write wins
         growth = sum(_cost(key, value) - _cost(key, self._tree.get(key)) for key, value in writes.items())
         if growth > 0 and self._size + growth > self._size_max:
             return reply(FULL, self._index)
@@ -202,22 +205,22 @@ class DictionaryMachine(Generic[K, V]):
         return reply(DONE, self._index)
 
     def view(self) -> Picture[K, V]:
-        """Return the present picture: one reference, since what it is made of never changes."""
+        """Notify the listeners and return the current view. The tree is immutable, so no data is copied."""
         self._hub.tell()
         return Picture(self._tree, self._index, self._keys, self._values, self._hub)
 
     def snapshot(self) -> Iterator[bytes]:
-        """Yield all keys and values, 64 KiB at a time."""
+        """Yield a snapshot of all keys and values in chunks of about 64 KiB."""
         return in_pieces(_parts(self._index, self._tree))
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """Take over what `snapshot` wrote. MalformedBytes: it did not write this; nothing was changed."""
+        """Replace the state with a snapshot. Raises MalformedBytes, changing nothing, if it is invalid."""
         entries = _Entries(chunks)
         self._tree = Tree.from_sorted(entries.read())
         self._sum, self._size, self._index = entries.sum, entries.size, entries.index
 
     def digest(self) -> bytes:
-        """Return 16 bytes of the contents and of the index; the same work for any size."""
+        """Return a 16-byte digest of the contents and the log index, in constant time."""
         return self._sum.digest(number(self._index))
 
     def _write(self, key: bytes, value: bytes | None) -> None:
@@ -245,7 +248,7 @@ def _parts(index: int, tree: Tree[bytes]) -> Iterator[bytes]:
 
 
 class _Entries:
-    """Reads a snapshot."""
+    """Parses a dictionary snapshot, accumulating the total size and the hash of its entries."""
 
     def __init__(self, chunks: Iterable[bytes]) -> None:
         self._source = Chunks(chunks, _FORMAT)
@@ -254,7 +257,7 @@ class _Entries:
         self.sum = Sum()
 
     def read(self) -> Iterator[tuple[bytes, bytes]]:
-        """Yield keys and values."""
+        """Yield the snapshot's key-value pairs, checking that the keys are in ascending order."""
         source, last = self._source, None
         for _ in range(source.number()):
             sizes = source.take(4)

@@ -1,8 +1,10 @@
-"""The replicated dictionary for programs with their own loop: reads at once, writes as futures, changes by `poll`.
+"""The replicated dictionary for programs with their own main loop.
 
-with failover.machines.start_dictionary(storage="board.db", found=True) as board:
-    board.set("a", 1).result(10)
-    print(board["a"])
+Reads return immediately, writes return futures, and changes are fetched with `Watch.poll`.
+
+    with failover.machines.start_dictionary(storage="board.db", create=True) as board:
+        board.set("a", 1).result(10)
+        print(board["a"])
 """
 
 from __future__ import annotations
@@ -23,10 +25,10 @@ T = TypeVar("T")
 
 
 class DictionaryThread(Reads[K, V]):
-    """The same as `Dictionary`, over a `MemberThread`. Nothing blocks: what asks the host returns a future.
+    """A non-blocking version of `Dictionary` for a `MemberThread`. Methods that contact the host return futures.
 
-    `board.set("a", 1).result(10)` waits for it. Errors are those of `Dictionary`; they come out of the future.
-    Cancelling a future does not call the change back.
+    To wait for a write, call `result` on its future: `board.set("a", 1).result(10)`. The futures raise the same
+    errors as `Dictionary`. Canceling a future does not cancel the write.
     """
 
     def __init__(self, member: failover.MemberThread) -> None:
@@ -34,21 +36,21 @@ class DictionaryThread(Reads[K, V]):
         self.member = member
 
     def latest(self) -> Future[Picture[K, V]]:
-        """`Dictionary.latest`."""
+        """Return a future for a view that includes all previously committed writes. See `Dictionary.latest`."""
         return self.member.run(lambda member: Dictionary[K, V](member).latest())
 
     def set(self, key: K, value: V, *, timeout: float | None = None) -> Future[None]:
-        """`Dictionary.set`."""
+        """Set `key` to `value`, and return a future for the write. See `Dictionary.set`."""
         return self.member.run(lambda member: Dictionary[K, V](member).set(key, value, timeout=timeout))
 
     def delete(self, key: K, *, timeout: float | None = None) -> Future[None]:
-        """`Dictionary.delete`."""
+        """Delete `key`, and return a future for the write. See `Dictionary.delete`."""
         return self.member.run(lambda member: Dictionary[K, V](member).delete(key, timeout=timeout))
 
     def compare_and_set(
         self, key: K, expected: V | Absent, value: V | Absent, *, timeout: float | None = None
     ) -> Future[bool]:
-        """`Dictionary.compare_and_set`."""
+        """Set `key` to `value` only if its current value is `expected`. See `Dictionary.compare_and_set`."""
         return self.member.run(
             lambda member: Dictionary[K, V](member).compare_and_set(key, expected, value, timeout=timeout)
         )
@@ -56,22 +58,23 @@ class DictionaryThread(Reads[K, V]):
     def transact(
         self, expect: Mapping[K, V | Absent], write: Mapping[K, V | Absent], *, timeout: float | None = None
     ) -> Future[bool]:
-        """`Dictionary.transact`."""
+        """Atomically apply `write` if every condition in `expect` holds. See `Dictionary.transact`."""
         return self.member.run(lambda member: Dictionary[K, V](member).transact(expect, write, timeout=timeout))
 
     def update(self, function: Callable[[Draft[K, V]], T], *, timeout: float | None = None) -> Future[T]:
-        """`Dictionary.update`; `function` runs in the member's thread."""
+        """Run `function` as a transaction in the member's thread. See `Dictionary.update`."""
         return self.member.run(lambda member: Dictionary[K, V](member).update(function, timeout=timeout))
 
     def watch(self, *keys: K, since: Picture[K, V] | None = None) -> Watch[K, V]:
-        """Watch these keys, or all, by `Watch.poll`; see `Dictionary.watch`."""
+        """Watch the given keys, or all keys if none are given. Fetch the changes with `Watch.poll`."""
         return Watch(self, keys, since)
 
     @contextmanager
     def calling(self, wake: Callable[[], None]) -> Iterator[None]:
-        """For the length of a block, have `wake` called from the member's thread when the state may have changed.
+        """Call `wake` from the member's thread whenever the state may have changed, until the `with` block exits.
 
-        It must return at once: it posts something to the program's own loop, which then looks or polls.
+        `wake` must return immediately. Use it to post an event to the program's own main loop, which then reads
+        the dictionary or polls a watch.
         """
         with self.picture.hub.listening(wake):
             yield
@@ -85,6 +88,9 @@ def start_dictionary(
     size_max: int = SIZE_MAX,
     **options: Any,
 ) -> Iterator[DictionaryThread[K, V]]:
-    """Open a member whose state is a dictionary in a thread of its own; see `open_dictionary`, `start_member`."""
+    """Start a member that replicates a dictionary in a background thread, and yield a `DictionaryThread`.
+
+    This is a synchronous context manager. See `open_dictionary` and `start_member` for the arguments.
+    """
     with failover.start_member(DictionaryMachine(keys, values, size_max=size_max), **options) as member:
         yield DictionaryThread(member)

@@ -1,13 +1,13 @@
-"""The replicated queue, as trio programs hold it: put, get once, done.
+"""The replicated queue's handle for trio programs: put an item, deliver it to one consumer, acknowledge it.
 
-`get` waits on this member's own picture, and asks the host only when there is something; two that ask for the
-same item are told apart by the order of the log. Behind the handle a task says from time to time that this process
-still holds what it holds, and looks for takers that are gone.
+`get` waits on the local view and contacts the host only when the topic has an item. If two consumers compete for
+an item, the log order decides. A background task periodically renews this process's hold on its items and removes
+consumers that have disappeared.
 
-async with failover.machines.open_queue(storage="jobs.db", found=True) as queue:
-    await queue.put("mail", {"to": "ann"})
-    async with await queue.get("mail") as item:
-        send(item.value)
+    async with failover.machines.open_queue(storage="jobs.db", create=True) as queue:
+        await queue.put("mail", {"to": "ann"})
+        async with await queue.get("mail") as item:
+            send(item.value)
 """
 
 from __future__ import annotations
@@ -44,18 +44,18 @@ T = TypeVar("T")
 
 HOLD_S = 30.0
 TEND_S = 1.0
-"""Between two looks at who holds what."""
+"""Maximum interval between runs of the background task that renews holds and removes expired consumers."""
 OVERDUE_S = 2.0
-"""Handles beside the host leave it this long to notice that a taker is gone."""
+"""How much longer other members wait before removing an expired consumer, so that the host can do it first."""
 BYE_S = 1.0
-"""Leaving the block waits this long, at most, for what was held to be given back."""
+"""Maximum time to wait for held items to be returned to the queue when a `with` block exits."""
 MEMBER_ID_SIZE = 32
 
 
 class Item:
-    """Something that was taken: this process has it alone until it is done, given back, or this process is gone.
+    """A queue item, held exclusively by this process until it calls `done` or `nack`, or its hold expires.
 
-    As a context manager it is done at the end of the block, and given back if the block raises.
+    As an async context manager, the item calls `done` if the block succeeds and `nack` if it raises an exception.
     """
 
     __slots__ = ("_is_over", "_queue", "_taker", "body", "number", "topic")
@@ -66,37 +66,41 @@ class Item:
         self._is_over = False
         self.topic = topic
         self.number = item
-        """Rises from item to item; the same when it is given out again."""
+        """The item's ID. Later items have higher numbers, and a redelivered item keeps its number."""
         self.body = body
-        """The item's bytes."""
+        """The item's encoded value."""
 
     @property
     def value(self) -> Any:
-        """What was put. MalformedBytes: another program put something that the codec cannot read."""
+        """The decoded value. Raises MalformedBytes if the producer wrote data that this codec cannot decode."""
         return self._queue.picture.values.decode(self.body)
 
     @property
     def is_held(self) -> bool:
-        """Whether this process still has it, as far as this member knows."""
+        """True if this process still holds the item, according to the local view."""
         return not self._is_over and self._queue.picture.holds(self._taker, self.number)
 
     async def done(self) -> None:
-        """The work is done: nobody gets it again. Waits as long as there is no host.
+        """Acknowledge the item, removing it from the queue permanently. Waits indefinitely for a host.
+
+        If the call is canceled, the item may or may not have been acknowledged. Call `done` again to find out.
 
         Raises:
-            NotHeld: it was not this process's any more; somebody else may have got it, too.
-            Closed, OutcomeUnknown: the member was closed, before or meanwhile.
-
-        If cancelled, it may happen or not; call it again to know.
+            NotHeld: If this process no longer holds the item. It may have been delivered to another consumer.
+            Closed: If the member was already closed.
+            OutcomeUnknown: If the member was closed during the call.
         """
         self._check()
         await self._queue.finish(self._taker, self.number)
         self._is_over = True
 
     async def give_back(self) -> None:
-        """Have it given out again, at its old place. Raises as `done`; cancelled, it happens all the same."""
+        """Return the item to its original position in the queue for redelivery.
+
+        Raises the same errors as `done`. The item is returned even if the call is canceled.
+        """
         self._check()
-        self._is_over = True  # this process may take it again, and gets another object for it
+        self._is_over = True  # a redelivery to this process creates a new `Item`
         await self._queue.give_back(self._taker, self.number)
 
     def _check(self) -> None:
@@ -120,7 +124,7 @@ class Item:
 
 
 class _BackgroundCall(Generic[T]):
-    """A call in a task of its own, which goes on when its caller is cancelled."""
+    """A call that runs in its own task, so that it continues even if its caller is canceled."""
 
     def __init__(self) -> None:
         self.ended = trio.Event()
@@ -128,19 +132,19 @@ class _BackgroundCall(Generic[T]):
         self._error: Exception | None = None
 
     async def run(self, function: Callable[[], Awaitable[T]]) -> None:
-        """Do it, and keep what comes of it."""
+        """Call `function` and store its result or error."""
         try:
             self.result = await function()
         except failover.FailoverError as error:
             self._error = error
-        except trio.Cancelled:  # the handle is left while somebody outside of its block waits
+        except trio.Cancelled:  # the queue was closed while a task outside its `with` block was waiting
             self._error = failover.Closed("the queue was left; what was taken is given back")
             raise
         finally:
             self.ended.set()
 
     async def wait(self) -> T | None:
-        """Wait for what comes of it."""
+        """Wait for the call to finish, then return its result or raise its error."""
         await self.ended.wait()
         if self._error is not None:
             raise self._error
@@ -148,7 +152,10 @@ class _BackgroundCall(Generic[T]):
 
 
 class Queue:
-    """Items for one taker each. Made by `open_queue` or `use_queue`; a member has one, shared by its tasks."""
+    """A handle to a replicated work queue that delivers each item to one consumer at a time.
+
+    Create it with `open_queue` or `use_queue`. A member can have only one `Queue`, which its tasks share.
+    """
 
     def __init__(self, member: failover.Member, nursery: trio.Nursery, hold_s: float) -> None:
         self.member = member
@@ -162,25 +169,27 @@ class Queue:
 
     @property
     def picture(self) -> QueuePicture:
-        """The queue as this member knows it now: how many wait, and where."""
+        """An immutable view of the queue, as currently applied on this member, with item counts per topic."""
         return cast(QueuePicture, self.member.state)
 
-    # --- putting and getting ---
+    # --- producing and consuming ---
 
     async def put(self, topic: str, value: Any, *, timeout: float | None = None) -> int:  # noqa: ASYNC109  # a promise
-        """Put something behind all else in a topic; returns its number.
+        """Append an item to a topic and return the item's number.
+
+        If the call is canceled, the item may or may not be added, but it is never added twice. Concurrent calls
+        may be applied in any order.
 
         Args:
-            topic: at most 255 bytes of UTF-8; it need not be made before.
-            value: what the codec takes, at most 60,000 bytes.
-            timeout: seconds; None = `Settings.request_timeout_s`.
+            topic: The topic name, up to 255 bytes in UTF-8. Topics are created on first use.
+            value: Any value that the codec supports, up to 60,000 bytes when encoded.
+            timeout: Seconds to wait for the reply. None means `Settings.request_timeout_s`.
 
         Raises:
-            UsageError: no topic, no value, or too large; nothing happened.
-            Full: there is no room; nothing happened.
-            OutcomeUnknown: no answer in time; it may have been put, once, or may be yet.
-
-        If cancelled, it may be put or not, at most once. Of several calls at once any may be first.
+            UsageError: If the topic or value is invalid or too large. Nothing was added.
+            Full: If the queue has reached `size_max`. Nothing was added.
+            OutcomeUnknown: If no reply arrived in time. The item may have been added or may still be, at most
+                once.
         """
         body = self.picture.values.encode(value)
         if len(body) > BODY_SIZE_MAX:
@@ -193,14 +202,14 @@ class Queue:
         return rest.number_untrusted()
 
     async def get(self, topic: str) -> Item:
-        """Wait until a topic has something, and take the oldest. It goes to nobody else while this process lives.
+        """Wait for an item in `topic` and take the oldest one. No other consumer gets it while this one holds it.
 
-        It waits through changes of host, and as long as there is no host. Cancelling it loses nothing: what had
-        been taken already is given back.
+        The call keeps waiting across host migrations and while the cluster has no host. Canceling it does not lose
+        an item: one that was already taken is returned to the queue.
 
         Raises:
-            UsageError: no topic.
-            Closed: the member was closed, before or meanwhile; what it had taken is given out again.
+            UsageError: If the topic name is invalid.
+            Closed: If the member was closed before or during the call. Any items that it held are redelivered.
         """
         coded = _topic(topic)
         while True:
@@ -212,7 +221,7 @@ class Queue:
                 return item
 
     async def _take(self, topic: str, coded: bytes) -> Item | None:
-        """Ask on the handle's own behalf: whatever becomes of the caller, somebody must hear the answer."""
+        """Request an item in a background task, so that the reply is handled even if the caller is canceled."""
         call = self._begin(partial(self._ask_as_taker, topic, coded))
         try:
             return await call.wait()
@@ -242,7 +251,8 @@ class Queue:
             if code == NO_TAKER:
                 self._forgotten(taker)
                 continue
-            # Somebody else was quicker, or the item is ours: either way it must not look as if it were ready.
+            # Whether this consumer or a faster one got the item, wait until the local view stops showing it as
+            # ready.
             await self._seen(index)
             self.member.check_open()
             if code == NOTHING:
@@ -252,11 +262,11 @@ class Queue:
             return Item(self, taker, topic, number_, body)
 
     async def finish(self, taker: bytes, item: int) -> None:
-        """See `Item.done`."""
+        """Acknowledge an item by its consumer key and number. Applications should call `Item.done`."""
         await self._let_go(queue_machine.FINISH, taker, item)
 
     async def give_back(self, taker: bytes, item: int) -> None:
-        """See `Item.give_back`."""
+        """Return an item to the queue by its consumer key and number. Applications should call `Item.nack`."""
         await self._begin(partial(self._let_go, queue_machine.BACK, taker, item)).wait()
 
     async def _let_go(self, kind: int, taker: bytes, item: int) -> None:
@@ -266,16 +276,19 @@ class Queue:
         await self._seen(index)
 
     async def _seen(self, index: int) -> None:
-        """Wait until this member's own picture holds what a reply spoke of."""
+        """Wait until the local view includes the log index that a reply reported."""
         await wait_for_index(self.member, self.picture.hub, lambda: self.picture.index, index)
 
     async def _ask(self, command: bytes, timeout_s: float = math.inf) -> tuple[int, int, Reader]:
         return read_reply(await self.member.request(command, timeout_s))
 
-    # --- being a taker ---
+    # --- consumer registration and keepalive ---
 
     async def _introduced(self) -> bytes:
-        """This process's key as a taker. An earlier process of this member is forgotten with it."""
+        """Return this process's consumer key, registering first if needed.
+
+        Registering removes any consumer that an earlier process of this member left behind.
+        """
         async with self._introducing:
             self._check()
             if self._taker is None:
@@ -297,7 +310,11 @@ class Queue:
             self._taker = None
 
     async def tend(self) -> None:
-        """Take over from an earlier process of this member; then keep what is held, and look for gone takers."""
+        """Run the queue's background maintenance. `use_queue` starts this task automatically.
+
+        The task first replaces any consumer left by an earlier process of this member. It then periodically renews
+        this process's hold on its items and removes consumers that have expired or left the cluster.
+        """
         with suppress(failover.FailoverError):
             await self.member.read_barrier()
             if any(taker.member == self.member.id for _, taker in self.picture.takers):
@@ -309,7 +326,7 @@ class Queue:
                 await self._tidy()
             except failover.Closed:
                 return
-            except failover.FailoverError:  # no host for now
+            except failover.FailoverError:  # the cluster has no host at the moment
                 continue
 
     async def _renew(self) -> None:
@@ -324,7 +341,7 @@ class Queue:
                 self._forgotten(taker)
 
     async def _tidy(self) -> None:
-        """Have takers forgotten that have left, or whose time is up while nobody else asks for anything."""
+        """Remove consumers whose member has left, and trigger the expiry of others when the queue is idle."""
         picture, now = self.picture, trio.current_time()
         if picture.time_us != self._time_seen[0]:
             self._time_seen = (picture.time_us, now)
@@ -342,7 +359,7 @@ class Queue:
             await self._ask(encode(queue_machine.TIDY, number(len(gone), 1), *gone), self._hold_s / 3)
 
     async def say_goodbye(self) -> None:
-        """Give back what is held, if there is a host to hear it."""
+        """Close the handle and unregister its consumer, returning its held items if a host is reachable."""
         self._is_left = True
         self.picture.hub.tell()
         taker = self._taker
@@ -352,7 +369,7 @@ class Queue:
 
 
 def _is_member_id(taker: bytes) -> bool:
-    """Others, such as clients of a member, are gone when their time is up, and not before."""
+    """Return True if a consumer's owner is a member. Other owners, such as HTTP clients, can only time out."""
     return len(taker) == MEMBER_ID_SIZE
 
 
@@ -368,15 +385,17 @@ def _topic(topic: str) -> bytes:
 
 @asynccontextmanager
 async def use_queue(member: failover.Member, *, hold_s: float = HOLD_S) -> AsyncIterator[Queue]:
-    """Use the queue that is the state of a member; leaving the block gives back what is held.
+    """Yield a `Queue` handle for an open member. Any held items are returned to the queue when the block exits.
 
     Args:
-        member: opened with a `QueueMachine`.
-        hold_s: an item that is held is given out again when this process was not heard for this long, in cluster
-            time; 1 to 3,600. A process that lives says so by itself, so this is no limit to the work.
+        member: A member that was opened with a `QueueMachine`.
+        hold_s: The visibility timeout, from 1 to 3,600 seconds of cluster time. Held items are redelivered if this
+            process is unresponsive for this long. A running process renews its hold automatically, so this does
+            not limit the time spent processing an item.
 
     Raises:
-        UsageError: the member's state is no queue, or it has a `Queue` already.
+        UsageError: If the member does not run a `QueueMachine`, it already has a `Queue`, or `hold_s` is out of
+            range.
     """
     picture = member.state
     if not isinstance(picture, QueuePicture):
@@ -407,15 +426,16 @@ async def open_queue(
     hold_s: float = HOLD_S,
     **options: Any,
 ) -> AsyncIterator[Queue]:
-    """Open a member whose state is a queue: `open_member` and `use_queue` in one step.
+    """Open a member that replicates a queue, and yield a `Queue` handle. Combines `open_member` and `use_queue`.
+
+    The codec and `size_max` must be the same on all members. Raises the same errors as `open_member`.
 
     Args:
-        values: codec of the items: `PLAIN`, `TEXT` (str), `RAW` (bytes) or one of your own.
-        size_max: bytes of all items and their topics, with 300 for each item; 64 MiB unless said otherwise.
-        hold_s: see `use_queue`.
-        options: as for `open_member`: storage, ticket, found, and so on; and its errors.
-
-    The codec and `size_max` must be equal on all members.
+        values: The codec for items: `PLAIN`, `TEXT` (str), `RAW` (bytes) or your own.
+        size_max: Maximum total size of all items and their topic names in bytes, counting 300 bytes of overhead
+            per item. Defaults to 64 MiB.
+        hold_s: The visibility timeout in seconds. See `use_queue`.
+        options: Passed to `open_member`, for example `storage`, `ticket` and `create`.
     """
     async with (
         failover.open_member(QueueMachine(values, size_max=size_max), **options) as member,

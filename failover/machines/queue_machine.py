@@ -1,9 +1,10 @@
-"""The replicated queue's state machine: topics of items, who holds which, and until when.
+"""The replicated queue's state machine, which tracks items by topic and the consumers that hold them.
 
-An item is ready, or held by one taker, or gone. A taker is one process of one member; it says for how long it may
-be silent, in cluster time. One that is silent for longer, says goodbye, or is succeeded by a newer process of the
-same member is forgotten, and what it held is ready again, at its old place. So an item is given to one taker at a
-time, in the order in which it was put, and to another one only if its taker is gone or gave it back.
+An item is ready, held by one consumer, or acknowledged and deleted. A consumer (a "taker" in the public API) is
+one process of one member, and it chooses its own visibility timeout in cluster time. It is removed when that
+timeout expires, when it unregisters, or when a newer process of the same member registers. Its items then become
+ready again at their original positions. Items are therefore delivered in FIFO order to one consumer at a time, and
+are redelivered only if that consumer is removed or returns them.
 """
 
 from __future__ import annotations
@@ -17,31 +18,32 @@ from failover.machines.queue_snapshot import pieces, read
 from failover.machines.queue_state import Item, QueuePicture, State, Taker, place
 
 TOPIC_SIZE_MAX = 255
-"""Bytes of a topic's name in UTF-8."""
+"""Maximum size of a topic name, in bytes of UTF-8."""
 BODY_SIZE_MAX = 60_000
-"""Bytes of a coded item."""
+"""Maximum size of an encoded item, in bytes."""
 ITEM_COST = 300
-"""Each item counts this many bytes beside its own: what Python needs for it."""
+"""Bytes charged per item in addition to its data, to account for Python's memory overhead."""
 SIZE_MAX = 64 * 1024 * 1024
 HOLD_MIN_S, HOLD_MAX_S = 1.0, 3_600.0
 TAKERS_MAX = 256
 GONE_MAX = 64
-"""Takers that one command may report as gone."""
+"""Maximum number of consumers that one `TIDY` command can remove."""
 
 PUT, HELLO, TAKE, FINISH, BACK, RENEW, TIDY, BYE = range(1, 9)
 
 
 def encode(kind: int, *parts: bytes) -> bytes:
-    """A command."""
+    """Encode a queue command of the given kind."""
     return number(kind, 1) + b"".join(parts)
 
 
 class QueueMachine:
-    """The replicated queue as a `failover.StateMachine`; give it to `open_member`, then use `use_queue`.
+    """The replicated queue's `failover.StateMachine`. Pass it to `open_member`, then call `use_queue`.
 
     Args:
-        values: codec of the items: `PLAIN`, `TEXT`, `RAW` or one of your own.
-        size_max: bytes of all items and their topics, with 300 for each item; equal on all members.
+        values: The codec for items: `PLAIN`, `TEXT`, `RAW` or your own.
+        size_max: Maximum total size of all items and their topic names in bytes, counting 300 bytes of overhead
+            per item. Must be the same on all members.
     """
 
     def __init__(self, values: Codec[object] = DEFAULT_VALUES, *, size_max: int = SIZE_MAX) -> None:
@@ -52,7 +54,7 @@ class QueueMachine:
         self._sum = Sum()
         self._size = 0
         self._due_us = 0
-        """Nobody's time is up before; a hint, and no part of the state."""
+        """Lower bound on the earliest consumer expiry. It only avoids scans and is not replicated state."""
         self._kinds: dict[int, Callable[[Reader, bytes], bytes]] = {
             PUT: self._put,
             HELLO: self._hello,
@@ -65,7 +67,7 @@ class QueueMachine:
         }
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
-        """Forget the takers whose time is up, then carry out one command."""
+        """Remove any expired consumers, then apply one command."""
         state = self._state
         state.index = context.index
         state.time_us = max(state.time_us, round(context.time * 1_000_000))
@@ -76,20 +78,20 @@ class QueueMachine:
             if kind not in self._kinds:
                 raise failover.MalformedBytes("no command of this version")
             return self._kinds[kind](reader, context.sender or b"")
-        except failover.MalformedBytes:  # raised before anything was changed
+        except failover.MalformedBytes:  # handlers raise this before changing any state
             return self._reply(MALFORMED)
 
     def view(self) -> QueuePicture:
-        """Return the present picture: a few references, since what it is made of never changes."""
+        """Notify the listeners and return the current view. The trees are immutable, so no data is copied."""
         self._hub.tell()
         return QueuePicture(self._state, self._values, self._hub)
 
     def snapshot(self) -> Iterator[bytes]:
-        """Yield all items and takers, 64 KiB at a time."""
+        """Yield a snapshot of all items and consumers in chunks of about 64 KiB."""
         return pieces(self._state.copy())
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """Take over what `snapshot` wrote. MalformedBytes: it did not write this; nothing was changed."""
+        """Replace the state with a snapshot. Raises MalformedBytes, changing nothing, if it is invalid."""
         self._state = read(chunks)
         self._sum, self._size, self._due_us = Sum(), 0, 0
         for _, item in self._state.ready.items():
@@ -101,10 +103,10 @@ class QueueMachine:
             self._sum.add(key, taker.encode())
 
     def digest(self) -> bytes:
-        """Return 16 bytes of the contents, the index and the time; the same work for any size."""
+        """Return a 16-byte digest of the contents, the log index and the cluster time, in constant time."""
         return self._sum.digest(number(self._state.index), number(self._state.time_us))
 
-    # --- the commands: each reads all of itself, then changes something ---
+    # --- command handlers: each parses its whole command before changing any state ---
 
     def _put(self, reader: Reader, sender: bytes) -> bytes:
         topic = _topic_untrusted(reader)
@@ -121,7 +123,7 @@ class QueueMachine:
         hold_us = reader.number_untrusted(8, round(HOLD_MAX_S * 1_000_000))
         reader.end_untrusted()
         state = self._state
-        for key, taker in state.takers.items():  # of the picture before: what is forgotten does not disturb it
+        for key, taker in state.takers.items():  # the tree is immutable, so removals do not affect this loop
             if taker.member == sender:
                 self._forget(key)
         if len(state.takers) >= TAKERS_MAX:
@@ -166,7 +168,9 @@ class QueueMachine:
         return self._reply(DONE if self._heard(key, sender) else NO_TAKER)
 
     def _tidy(self, reader: Reader, sender: bytes) -> bytes:
-        """Somebody says who has left. Members are believed: one that lies could as well take everything itself."""
+        """Remove the listed consumers. The sender is trusted, since a malicious member could take every item
+        anyway.
+        """
         gone = [reader.take_untrusted(8) for _ in range(reader.number_untrusted(1, GONE_MAX))]
         reader.end_untrusted()
         for key in gone:
@@ -180,7 +184,7 @@ class QueueMachine:
             self._forget(key)
         return self._reply(DONE)
 
-    # --- what they are made of ---
+    # --- helpers ---
 
     def _reply(self, code: int, more: bytes = b"") -> bytes:
         return reply(code, self._state.index, more)
@@ -195,7 +199,7 @@ class QueueMachine:
         state.counts = state.counts.put(item.topic, (state.counts.get(item.topic) or 0) + 1)
 
     def _let_go(self, reader: Reader, sender: bytes) -> Item | None:
-        """Take the item that the command names from its taker, if that one holds it."""
+        """Release and return the item that the command names, or return None if the consumer does not hold it."""
         key, item_number = reader.take_untrusted(8), reader.take_untrusted(8)
         reader.end_untrusted()
         if not self._heard(key, sender):
@@ -210,7 +214,7 @@ class QueueMachine:
         self._sum.take_away(held)
 
     def _heard(self, key: bytes, sender: bytes) -> bool:
-        """Whether there is this taker, and it is the sender's; then its time begins again."""
+        """Restart a consumer's timeout. Return False if the consumer does not exist or is not the sender's."""
         taker = self._state.takers.get(key)
         if taker is None or taker.member != sender:
             return False
@@ -230,11 +234,11 @@ class QueueMachine:
         for key, taker in state.takers.items():
             if taker.until_us <= state.time_us:
                 self._forget(key)
-        # With nobody here this is 0, so that whoever comes first is looked at.
+        # With no consumers this is 0, so the first one to register is included in the next scan.
         self._due_us = min((taker.until_us for _, taker in state.takers.items()), default=0)
 
     def _forget(self, key: bytes) -> None:
-        """The taker is gone; all that it held is ready again."""
+        """Remove a consumer and make all of its held items ready again."""
         taker = self._state.takers.get(key)
         if taker is None:
             return

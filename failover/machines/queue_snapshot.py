@@ -1,4 +1,4 @@
-"""A replicated queue's state as a snapshot, and back."""
+"""Serializes the replicated queue's state to a snapshot, and parses it again."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _FORMAT = b"failover queue 1\n"
 
 
 def pieces(state: State) -> Iterator[bytes]:
-    """Yield the whole state, which nobody changes any more."""
+    """Yield a snapshot of `state` in chunks. The caller must not modify `state` afterward."""
     return in_pieces(_parts(state))
 
 
@@ -37,7 +37,7 @@ def _coded(item: Item) -> bytes:
 
 
 def read(chunks: Iterable[bytes]) -> State:
-    """Read what `pieces` yielded. Raises MalformedBytes for anything else."""
+    """Parse a snapshot written by `snapshot_chunks`. Raises MalformedBytes if it is invalid."""
     source, state = Chunks(chunks, _FORMAT), State()
     state.index, state.time_us = source.number(), source.number()
     takers, ready, held = source.number(), source.number(), source.number()

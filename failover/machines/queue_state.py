@@ -1,4 +1,4 @@
-"""What a replicated queue consists of, and the picture of it that everybody may look at."""
+"""The replicated queue's data structures, and the read-only view of them that applications use."""
 
 from __future__ import annotations
 
@@ -11,40 +11,40 @@ from failover.machines.tree import Tree
 
 @dataclass(frozen=True, slots=True)
 class Item:
-    """Something that was put."""
+    """A queue item as the state machine stores it."""
 
     number: int
-    """The index of the command that put it: larger than all before it."""
+    """The log index of the command that added the item, so later items have higher numbers."""
     topic: bytes
     body: bytes
 
     def fact(self) -> tuple[bytes, bytes, bytes]:
-        """What of it counts in the digest."""
+        """Return the fields that represent this item in the state digest."""
         return number(self.number), self.topic, self.body
 
 
 @dataclass(frozen=True, slots=True)
 class Taker:
-    """One process of one member that takes items. Its key is the index of the command that made it."""
+    """A member's process that consumes items. Its key is the log index of the command that registered it."""
 
     member: bytes
     hold_us: int
-    """It may be silent for this long."""
+    """The visibility timeout: how long the consumer may be unresponsive, in microseconds."""
     until_us: int
-    """If it is not heard until then, in cluster time, it is gone."""
+    """The cluster time, in microseconds, at which the consumer expires unless it sends another command."""
 
     def encode(self) -> bytes:
-        """Its bytes."""
+        """Serialize the consumer for snapshots and digests."""
         return sized(self.member, 1) + number(self.hold_us) + number(self.until_us)
 
 
 def place(topic: bytes, item: int = 0) -> bytes:
-    """Where an item stands among the ready ones: topic by topic, first put first."""
+    """Return an item's key in `State.ready`. Keys sort by topic, then in insertion order."""
     return sized(topic, 1) + number(item)
 
 
 class State:
-    """Everything. The trees are never written to, so a copy of the references is a frozen state."""
+    """The queue's complete state. The trees are immutable, so a shallow copy is a consistent snapshot."""
 
     __slots__ = ("counts", "held", "index", "ready", "takers", "time_us")
 
@@ -52,28 +52,28 @@ class State:
         self.index = 0
         self.time_us = 0
         self.ready: Tree[Item] = Tree()
-        """By `place`."""
+        """Items waiting for delivery, keyed by `ready_key`."""
         self.counts: Tree[int] = Tree()
-        """How many are ready, by topic; a topic with none is not there."""
+        """The number of ready items per topic. Topics with no ready items are omitted."""
         self.held: Tree[Item] = Tree()
-        """By the taker's key and the item's number."""
+        """Delivered but unacknowledged items, keyed by consumer key followed by item number."""
         self.takers: Tree[Taker] = Tree()
 
     def copy(self) -> State:
-        """The same, frozen."""
+        """Return a shallow copy that later commands do not affect."""
         other = State()
         for name in self.__slots__:
             setattr(other, name, getattr(self, name))
         return other
 
     def first(self, topic: bytes) -> Item | None:
-        """The ready item of a topic that was put first."""
+        """Return the oldest ready item in `topic`, or None if there is none."""
         start = sized(topic, 1)
         key, item = next(self.ready.items(start), (b"", None))
         return item if key.startswith(start) else None
 
     def unready(self, item: Item) -> None:
-        """It is not ready any more."""
+        """Remove an item from the ready items and update its topic's count."""
         self.ready = self.ready.without(place(item.topic, item.number))
         count = self.counts.get(item.topic)
         assert count is not None
@@ -81,57 +81,57 @@ class State:
 
 
 class QueuePicture:
-    """The queue as it was at one moment; never changes, for any thread."""
+    """An immutable, thread-safe view of the queue at one point in the log."""
 
     __slots__ = ("_state", "hub", "values")
 
     def __init__(self, state: State, values: Codec[object], hub: Hub) -> None:
         self._state = state.copy()
         self.values = values
-        """The codec of the items."""
+        """The codec for item values."""
         self.hub = hub
 
     @property
     def index(self) -> int:
-        """The place in the log of the last command that it holds."""
+        """The log index of the last command included in this view."""
         return self._state.index
 
     @property
     def time_us(self) -> int:
-        """Cluster time of that command, in microseconds."""
+        """The cluster time of the last command included in this view, in microseconds."""
         return self._state.time_us
 
     @property
     def topics(self) -> tuple[str, ...]:
-        """The topics with items that are ready, in order."""
+        """The sorted names of the topics that have items ready for delivery."""
         return tuple(topic.decode("utf-8", "replace") for topic, _ in self._state.counts.items())
 
     def waiting(self, topic: str) -> int:
-        """How many items of a topic are ready."""
+        """Return the number of items in `topic` that are ready for delivery."""
         return self._state.counts.get(topic.encode("utf-8", "surrogatepass")) or 0
 
     @property
     def ready_count(self) -> int:
-        """How many items are ready."""
+        """The number of items that are ready for delivery, across all topics."""
         return len(self._state.ready)
 
     @property
     def held_count(self) -> int:
-        """How many are held by somebody."""
+        """The number of items that have been delivered but not yet acknowledged."""
         return len(self._state.held)
 
     @property
     def takers(self) -> tuple[tuple[bytes, Taker], ...]:
-        """Who takes items, by their keys."""
+        """The registered consumers, as pairs of consumer key and consumer."""
         return tuple(self._state.takers.items())
 
     def holds_any(self, taker: bytes) -> bool:
-        """Whether this taker holds something."""
+        """Return True if the consumer with the key `taker` holds at least one item."""
         key, _ = next(self._state.held.items(taker), (b"", None))
         return key.startswith(taker)
 
     def holds(self, taker: bytes, item: int) -> bool:
-        """Whether this taker holds this item."""
+        """Return True if the consumer with the key `taker` holds the item with the number `item`."""
         return self._state.held.get(taker + number(item)) is not None
 
     def __repr__(self) -> str:

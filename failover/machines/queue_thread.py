@@ -1,6 +1,6 @@
-"""The replicated queue for programs with their own loop: what asks the host returns a future.
+"""The replicated queue for programs with their own main loop. Methods that contact the host return futures.
 
-with failover.machines.start_queue(storage="jobs.db", found=True) as queue:
+with failover.machines.start_queue(storage="jobs.db", create=True) as queue:
     queue.put("mail", {"to": "ann"}).result(10)
     item = queue.get("mail").result()
     send(item.value)
@@ -24,7 +24,7 @@ from failover.machines.queue_state import QueuePicture
 
 
 class QueueThread:
-    """The same as `Queue`, over a `MemberThread`. Nothing blocks; errors are those of `Queue`, in the futures."""
+    """A non-blocking version of `Queue` for a `MemberThread`. Its futures raise the same errors as `Queue`."""
 
     def __init__(self, member: failover.MemberThread, queue: Queue) -> None:
         self.member = member
@@ -32,18 +32,22 @@ class QueueThread:
 
     @property
     def picture(self) -> QueuePicture:
-        """The queue as this member knows it now; from any thread, at once."""
+        """An immutable view of the queue, as currently applied on this member. Safe to read from any thread."""
         return cast(QueuePicture, self.member.state)
 
     def put(self, topic: str, value: Any, *, timeout: float | None = None) -> Future[int]:
-        """`Queue.put`. Of several that are under way any may be first: wait for one if the order counts."""
+        """Append an item to a topic, and return a future for its number. See `Queue.put`.
+
+        Concurrent puts may be applied in any order. If the order matters, wait for each future in turn.
+        """
         return self.member.run(lambda _: self._queue.put(topic, value, timeout=timeout))
 
     def get(self, topic: str, *, timeout: float = float("inf")) -> Future[Item | None]:
-        """`Queue.get`; None if nothing came within `timeout` seconds.
+        """Return a future for the oldest item in `topic`, or for None if none arrives within `timeout` seconds.
 
-        Cancelling the future does not call it back: what comes is held all the same. Give a `timeout` instead.
-        If the member is closed meanwhile, `OutcomeUnknown`: what was taken is given out again.
+        Canceling the future does not cancel the request, so this process would still hold the item. Use `timeout`
+        instead. If the member is closed during the call, the future raises `OutcomeUnknown` and any item that was
+        taken is redelivered. See `Queue.get`.
         """
 
         async def get(_: failover.Member) -> Item | None:
@@ -54,11 +58,11 @@ class QueueThread:
         return self.member.run(get)
 
     def done(self, item: Item) -> Future[None]:
-        """`Item.done`."""
+        """Acknowledge an item, removing it from the queue permanently. See `Item.done`."""
         return self.member.run(lambda _: item.done())
 
     def give_back(self, item: Item) -> Future[None]:
-        """`Item.give_back`."""
+        """Return an item to the queue for redelivery. See `Item.nack`."""
         return self.member.run(lambda _: item.give_back())
 
 
@@ -70,7 +74,10 @@ def start_queue(
     hold_s: float = HOLD_S,
     **options: Any,
 ) -> Iterator[QueueThread]:
-    """Open a member whose state is a queue in a thread of its own; see `open_queue` and `start_member`."""
+    """Start a member that replicates a queue in a background thread, and yield a `QueueThread`.
+
+    This is a synchronous context manager. See `open_queue` and `start_member` for the arguments.
+    """
     with failover.start_member(QueueMachine(values, size_max=size_max), **options) as member:
         opened: Future[Queue] = Future()
         closing = trio.Event()
@@ -91,4 +98,4 @@ def start_queue(
             yield QueueThread(member, opened.result())
         finally:
             member.run(close)
-            living.exception(2 * BYE_S)  # it waits for the host for `BYE_S` at most
+            living.exception(2 * BYE_S)  # closing waits at most half this long for the host

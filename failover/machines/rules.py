@@ -1,4 +1,4 @@
-"""`Rules`: a state machine of which one writes only what a move does. The state is a dictionary of plain values.
+"""`Rules`: a base class for state machines that need only a move handler. The state is a dict of plain values.
 
 class Coins(Rules):
     def first_state(self):
@@ -27,11 +27,11 @@ PIECE_SIZE = 60_000
 
 
 class Rules:
-    """Subclass it, and give an object of it to `open_member` or `start_member`.
+    """Base class for a small game's state machine: override `first_state` and `play`.
 
-    Picture, snapshot, restoring and comparing come by themselves. The whole state is written again for each move,
-    which suits states of up to some 10 kB; a larger one deserves a `StateMachine` of its own, or
-    `open_dictionary`.
+    Pass an instance to `open_member` or `start_member`. Views, snapshots, restores and digests are provided. The
+    whole state is serialized after every move, which is fine up to about 10 kB. For a larger state, implement
+    `StateMachine` directly or use `open_dictionary`.
     """
 
     def __init__(self) -> None:
@@ -39,49 +39,50 @@ class Rules:
         self._stored, self._state = written(self._state)
 
     def first_state(self) -> dict[Any, Any]:
-        """The state of a new game: None, bool, int, float, str, bytes, and lists and dictionaries of these."""
+        """Return a new game's state. It may contain None, bool, int, float, str, bytes, and lists and dicts."""
         return {}
 
     def play(self, state: dict[Any, Any], move: Any, context: Context) -> Any:
-        """Change the state as a move wants it, or do not, and return what its player hears.
+        """Apply a move to `state` in place, or leave it unchanged, and return the reply for the player.
 
-        Nothing but the state, the move and the context may count: `context.time` for the clock, `context.random`
-        for dice. If it raises, the state stays as it was, and the player hears {"error": "KeyError: 'take'"}.
+        This method must be deterministic and depend only on its arguments: use `context.time` for the clock and
+        `context.random` for random numbers. If it raises an exception, the state is rolled back and the player
+        receives a reply such as `{"error": "KeyError: 'take'"}`.
         """
         raise NotImplementedError(f"{type(self).__name__} needs a method `play(self, state, move, context)`")
 
-    # --- what the library calls ---
+    # --- the StateMachine interface ---
 
     def apply(self, command: bytes, context: Context) -> bytes:
-        """Have `play` carry out a move."""
+        """Decode a move, pass it to `play` and encode the reply. Rolls the state back if `play` raises."""
         try:
             reply = PLAIN.encode(self.play(self._state, PLAIN.decode(command), context))
-            # As a restored member has it, so that nobody differs: a tuple is a list from now on.
+            # Round-trip the state so that it matches what a restored member would have: tuples become lists.
             self._stored, self._state = written(self._state)
-        except (MemoryError, RecursionError):  # not the same on every machine
+        except (MemoryError, RecursionError):  # not deterministic across computers, so must not become a reply
             raise
         except Exception as error:
-            if not isinstance(error, MalformedBytes):  # else the move was no plain value
+            if not isinstance(error, MalformedBytes):  # MalformedBytes means that the move was not a plain value
                 log.warning("%s.play failed, and nothing happened", type(self).__name__, exc_info=error)
             self._state = PLAIN.decode(self._stored)
             return PLAIN.encode({"error": f"{type(error).__name__}: {error}"[:200]})
         return reply
 
     def view(self) -> dict[Any, Any]:
-        """A copy of the state, which belongs to its readers."""
+        """Return a deep copy of the state, so that readers cannot affect the replicated state."""
         state: dict[Any, Any] = PLAIN.decode(self._stored)
         return state
 
     def snapshot(self) -> Iterator[bytes]:
-        """The state."""
+        """Yield the serialized state in chunks."""
         stored = self._stored
         return (stored[at : at + PIECE_SIZE] for at in range(0, len(stored), PIECE_SIZE))
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """The state."""
+        """Replace the state with one that `snapshot` produced."""
         self._stored = b"".join(chunks)
         self._state = PLAIN.decode(self._stored)
 
     def digest(self) -> bytes:
-        """Of the state."""
+        """Return a 16-byte hash of the serialized state."""
         return hashlib.blake2b(self._stored, digest_size=16).digest()

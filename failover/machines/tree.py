@@ -1,11 +1,11 @@
-"""An immutable sorted map of bytes, of which a changed copy costs a few nodes and shares all others.
+"""A persistent (immutable) sorted map with byte string keys, implemented as a B+ tree with path copying.
 
-So a picture of the state costs one reference, whoever holds it sees no change, and a snapshot is frozen by
-keeping the root. A B+ tree whose nodes are never written to: a change copies the way from the root to one leaf
-(Driscoll et al., "Making data structures persistent", 1989, section 2). It knows nothing of what it holds.
+Nodes are never modified. An update copies the path from the root to one leaf and shares all other nodes (Driscoll
+et al., "Making data structures persistent", 1989, section 2). A view or snapshot of the state therefore costs one
+reference to the root and is unaffected by later updates. Values are opaque to the tree.
 
-The shape depends on the order in which things came and went, the content and its order do not: what members
-compare and store is made of the content alone.
+The tree's shape depends on the order of insertions and deletions, but its contents and their order do not. Digests
+and snapshots must therefore be computed from the contents only.
 """
 
 from __future__ import annotations
@@ -17,13 +17,15 @@ from typing import Any, Generic, TypeVar
 V = TypeVar("V")
 
 FAN_MAX = 32
-"""A node has at most this many below it."""
+"""Maximum number of children or values in a node."""
 FAN_FEW = 8
-"""A node with fewer is joined to its neighbour, so that what was deleted leaves no trail of small nodes."""
+"""A node with fewer entries than this is merged with a neighbor, so that deletions do not leave many tiny
+nodes.
+"""
 
 
 class _Node:
-    """A leaf (height 0) holds keys and values; any other the first keys of its children, and the children."""
+    """A tree node. A leaf (height 0) holds keys and values; an inner node holds children and their first keys."""
 
     __slots__ = ("below", "height", "keys")
 
@@ -34,7 +36,7 @@ class _Node:
 
 
 class Tree(Generic[V]):
-    """See the module's docstring. `None` is no value: it stands for "not there"."""
+    """An immutable sorted map with byte string keys. None cannot be stored, because it marks an absent key."""
 
     __slots__ = ("_length", "_root")
 
@@ -44,7 +46,7 @@ class Tree(Generic[V]):
 
     @classmethod
     def from_sorted(cls, pairs: Iterable[tuple[bytes, V]]) -> Tree[V]:
-        """Build it at once. The keys rise; the caller has looked."""
+        """Bulk-load a tree. The caller must ensure that the keys are strictly ascending."""
         nodes, length = [], 0
         keys: list[bytes] = []
         values: list[V] = []
@@ -67,7 +69,7 @@ class Tree(Generic[V]):
         return self._length
 
     def get(self, key: bytes) -> V | None:
-        """The value of a key, None if it is not there."""
+        """Return the value for `key`, or None if the key is absent."""
         node = self._root
         while node.height:
             node = node.below[max(0, bisect_right(node.keys, key) - 1)]
@@ -78,18 +80,18 @@ class Tree(Generic[V]):
         return None
 
     def put(self, key: bytes, value: V) -> Tree[V]:
-        """The map in which the key has this value."""
+        """Return a new tree with `key` set to `value`."""
         assert value is not None
         return self._changed(key, value, self._length + (self.get(key) is None))
 
     def without(self, key: bytes) -> Tree[V]:
-        """The map in which the key is not there."""
+        """Return a tree that does not contain `key`."""
         if self.get(key) is None:
             return self
         return self._changed(key, None, self._length - 1)
 
     def items(self, start: bytes = b"") -> Iterator[tuple[bytes, V]]:
-        """Keys from `start` on and their values, in the order of the keys."""
+        """Yield the key-value pairs in key order, beginning at `start`."""
         waiting = [self._root]
         while waiting:
             node = waiting.pop()
@@ -109,20 +111,20 @@ class Tree(Generic[V]):
 
 
 def differences(before: Tree[V], after: Tree[V]) -> Iterator[tuple[bytes, V | None, V | None]]:
-    """Yield keys whose values differ, in order, with the value before and after.
+    """Yield `(key, old value, new value)` for each key that differs between two trees, in key order.
 
-    What both share is passed by without a look: the work follows the number of changes, not of keys.
+    Shared subtrees are skipped, so the cost scales with the number of changes rather than the number of keys.
     """
     old: list[Any] = [before._root]
     new: list[Any] = [after._root]
     while old or new:
         one: Any = old[-1] if old else None
         two: Any = new[-1] if new else None
-        if one is two:  # all before it was compared already
+        if one is two:  # a shared subtree, and all smaller keys have already been compared
             old.pop()
             new.pop()
         elif isinstance(one, _Node) and not (isinstance(two, _Node) and two.height > one.height):
-            _open(old)  # the higher one first, so that equal parts meet at equal height
+            _open(old)  # expand the taller node first, so that shared subtrees line up
         elif isinstance(two, _Node):
             _open(new)
         elif two is None or (one is not None and one[0] < two[0]):
@@ -139,7 +141,7 @@ def differences(before: Tree[V], after: Tree[V]) -> Iterator[tuple[bytes, V | No
 
 
 def _open(waiting: list[Any]) -> None:
-    """Replace the node at the top by what is in it."""
+    """Replace the node on top of the stack with its children or key-value pairs."""
     node: _Node = waiting.pop()
     inside = node.below if node.height else tuple(zip(node.keys, node.below, strict=True))
     waiting.extend(reversed(inside))
@@ -150,7 +152,7 @@ def _above(nodes: list[_Node]) -> _Node:
 
 
 def _put(node: _Node, key: bytes, value: Any) -> list[_Node]:
-    """The nodes that take the place of this one: none, one or two. None as value deletes."""
+    """Set `key` in a subtree, or delete it if `value` is None. Return the zero to two replacement nodes."""
     if node.height:
         return _put_below(node, key, value)
     at = bisect_left(node.keys, key)
@@ -185,11 +187,11 @@ def _joined(left: _Node, right: _Node) -> _Node:
 
 
 def _cut(node: _Node) -> list[_Node]:
-    """In two if it is too large, left out if it is empty."""
+    """Return the node as a list: split in two if it is too large, or omitted if it is empty."""
     size = len(node.keys)
     if size <= FAN_MAX:
         return [node] if size else []
-    # What comes in rising order, as most keys do, should leave full nodes behind.
+    # Split unevenly, so that inserting keys in ascending order (the common case) leaves nodes mostly full.
     at = FAN_MAX - FAN_FEW if size == FAN_MAX + 1 else size // 2
     return [
         _Node(node.height, node.keys[:at], node.below[:at]),
