@@ -45,7 +45,7 @@ class Hub:
             try:
                 heard()
             except Exception:  # a failing listener, such as a closed window, must not stop the member
-                log.exception("what was to hear of a new picture raised")
+                log.exception("a state change listener raised an exception")
 
     @contextmanager
     def listening(self, heard: Callable[[], None]) -> Iterator[None]:
@@ -96,6 +96,7 @@ def read_reply(data: bytes) -> tuple[int, int, Reader]:
         code, index = MALFORMED, 0
     if code == MALFORMED:
         raise failover.FailoverError(
-            "an older program applied this and did not understand it; nothing happened: update it"
+            "the command had no effect because an older version of the program could not parse it; update "
+            "that program"
         )
     return code, index, reader

@@ -29,14 +29,14 @@ class Chunks:
         self._chunks = iter(chunks)
         self._data = b""
         self._at = 0
-        self.check(self.take(len(form)) == form, "of another kind or version")
+        self.check(self.take(len(form)) == form, "wrong type or format version")
 
     def take(self, size: int) -> bytes:
         """Read the next `size` bytes."""
         while self._at + size > len(self._data):
             chunk = next(self._chunks, None)
             if chunk is None:
-                raise MalformedBytes("this snapshot is cut off")
+                raise MalformedBytes("invalid snapshot: data is truncated")
             self._data = self._data[self._at :] + chunk
             self._at = 0
         self._at += size
@@ -48,9 +48,9 @@ class Chunks:
 
     def end(self) -> None:
         """Raise MalformedBytes if the snapshot has unread data."""
-        self.check(self._at == len(self._data) and not any(self._chunks), "too long")
+        self.check(self._at == len(self._data) and not any(self._chunks), "unexpected trailing data")
 
     def check(self, condition: bool, otherwise: str) -> None:
         """Raise MalformedBytes, describing `problem`, unless `condition` is true."""
         if not condition:
-            raise MalformedBytes(f"this snapshot is {otherwise}")
+            raise MalformedBytes(f"invalid snapshot: {otherwise}")

@@ -45,7 +45,7 @@ class Reader:
         """Read the next `size` bytes."""
         taken = self._data[self._at : self._at + size]
         if len(taken) < size:
-            raise MalformedBytes("cut off")
+            raise MalformedBytes("data is truncated")
         self._at += size
         return taken
 
@@ -53,7 +53,7 @@ class Reader:
         """Read a big-endian unsigned integer of `size` bytes, rejecting values above `at_most`."""
         value = int.from_bytes(self.take_untrusted(size), "big")
         if at_most is not None and value > at_most:
-            raise MalformedBytes(f"{value} is more than {at_most}")
+            raise MalformedBytes(f"{value} exceeds the limit of {at_most}")
         return value
 
     def sized_untrusted(self, at_most: int, size: int = 2) -> bytes:
@@ -68,7 +68,7 @@ class Reader:
     def end_untrusted(self) -> None:
         """Raise MalformedBytes if any bytes remain unread."""
         if self._at != len(self._data):
-            raise MalformedBytes("bytes after the end")
+            raise MalformedBytes("unexpected trailing bytes")
 
 
 class Sum:
@@ -124,25 +124,25 @@ class _Text:
     def encode(self, value: str) -> bytes:
         """Encode a string as UTF-8."""
         if not isinstance(value, str):
-            raise UsageError(f"expected text (str), not {type(value).__name__}")
+            raise UsageError(f"the TEXT codec requires a str, got {type(value).__name__}")
         try:
             return value.encode()
         except UnicodeEncodeError:
-            raise UsageError("this text is not Unicode: it holds half of a surrogate pair") from None
+            raise UsageError("cannot encode the string as UTF-8: it contains an unpaired surrogate") from None
 
     def decode(self, data: bytes) -> str:
         """Decode a UTF-8 string."""
         try:
             return data.decode()
         except UnicodeDecodeError:
-            raise MalformedBytes("no UTF-8") from None
+            raise MalformedBytes("data is not valid UTF-8") from None
 
 
 class _Raw:
     def encode(self, value: bytes) -> bytes:
         """Return the bytes unchanged."""
         if not isinstance(value, bytes):
-            raise UsageError(f"expected bytes, not {type(value).__name__}")
+            raise UsageError(f"the RAW codec requires bytes, got {type(value).__name__}")
         return value
 
     def decode(self, data: bytes) -> bytes:

@@ -48,7 +48,7 @@ class Reads(Generic[K, V]):
 
     def __init__(self, member: failover.Member | failover.MemberThread) -> None:
         if not isinstance(member.state, Picture):
-            raise failover.UsageError("the machine of this member is no DictionaryMachine")
+            raise failover.UsageError("this member must be opened with a DictionaryMachine")
         self._looks_at = member
 
     @property
@@ -99,7 +99,7 @@ class Dictionary(Reads[K, V]):
         await self.member.read_barrier()
         return self.picture
 
-    async def set(self, key: K, value: V, *, timeout: float | None = None) -> None:  # noqa: ASYNC109  # a promise, too
+    async def set(self, key: K, value: V, *, timeout: float | None = None) -> None:  # noqa: ASYNC109  # has its own exceptions
         """Set `key` to `value`, replacing any existing value."""
         await self._change({}, {key: value}, timeout)
 
@@ -187,13 +187,15 @@ class Dictionary(Reads[K, V]):
 
     async def _send(self, command: Command, timeout_s: float | None) -> bool:
         if max(len(command.conditions), len(command.writes)) > KEYS_MAX:
-            raise failover.UsageError(f"a transaction reads and writes at most {KEYS_MAX} keys")
+            raise failover.UsageError(
+                f"a transaction may read at most {KEYS_MAX} keys and write at most {KEYS_MAX} keys"
+            )
         body = command.encode()
         if len(body) > COMMAND_SIZE_MAX:
-            raise failover.UsageError(f"a transaction has at most {COMMAND_SIZE_MAX} bytes, not {len(body)}")
+            raise failover.UsageError(f"a transaction must be at most {COMMAND_SIZE_MAX} bytes, got {len(body)}")
         code, index, _ = read_reply(await self.member.request(body, timeout_s))
         if code == FULL:
-            raise Full("the dictionary is full: delete something, or found the cluster with a larger size_max")
+            raise Full("the dictionary is full; delete some keys, or create the cluster with a larger size_max")
         assert code in (DONE, UNMET)
         await wait_for_index(self.member, self.picture.hub, lambda: self.picture.index, index)
         return code == DONE
@@ -271,7 +273,9 @@ class Watch(Generic[K, V]):
 
     async def __anext__(self) -> Change[K, V]:
         """Wait for the next change. Canceling does not lose a change. Raises Closed if the member stops."""
-        assert isinstance(self._reads, Dictionary), "in a thread of your own, use poll"
+        assert isinstance(self._reads, Dictionary), (
+            "a DictionaryThread's watch does not support async iteration; use poll()"
+        )
         await trio.lowlevel.checkpoint_if_cancelled()
         while (change := next(self._waiting, None)) is None:
             await wait_until(self._reads.member, self._seen.hub, self._has_news)

@@ -144,7 +144,7 @@ class Picture(Mapping[K, V], Generic[K, V]):
         """Encode a key. Raises UsageError if the codec rejects it or the result is too long."""
         data = self._keys.encode(key)
         if len(data) > KEY_SIZE_MAX:
-            raise failover.UsageError(f"a key has at most {KEY_SIZE_MAX} bytes, not {len(data)}")
+            raise failover.UsageError(f"an encoded key must be at most {KEY_SIZE_MAX} bytes, got {len(data)}")
         return data
 
     def encode_value(self, value: V | Absent) -> bytes | None:
@@ -153,7 +153,7 @@ class Picture(Mapping[K, V], Generic[K, V]):
             return None
         data = self._values.encode(value)
         if len(data) > VALUE_SIZE_MAX:
-            raise failover.UsageError(f"a value has at most {VALUE_SIZE_MAX} bytes, not {len(data)}")
+            raise failover.UsageError(f"an encoded value must be at most {VALUE_SIZE_MAX} bytes, got {len(data)}")
         return data
 
     def decode_value(self, data: bytes | None) -> V | Absent:
@@ -263,7 +263,7 @@ class _Entries:
             sizes = source.take(4)
             key = source.take(int.from_bytes(sizes[:2], "big"))
             value = source.take(int.from_bytes(sizes[2:], "big"))
-            source.check(last is None or key > last, "not in order")
+            source.check(last is None or key > last, "keys are out of order")
             last = key
             self.sum.add(key, value)
             self.size += _cost(key, value)

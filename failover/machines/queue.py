@@ -105,7 +105,7 @@ class Item:
 
     def _check(self) -> None:
         if self._is_over:
-            raise NotHeld(f"item {self.number} was done or given back before")
+            raise NotHeld(f"item {self.number} was already acknowledged or returned to the queue")
 
     async def __aenter__(self) -> Item:
         return self
@@ -138,7 +138,7 @@ class _BackgroundCall(Generic[T]):
         except failover.FailoverError as error:
             self._error = error
         except trio.Cancelled:  # the queue was closed while a task outside its `with` block was waiting
-            self._error = failover.Closed("the queue was left; what was taken is given back")
+            self._error = failover.Closed("the queue was closed; any held items are returned for redelivery")
             raise
         finally:
             self.ended.set()
@@ -174,7 +174,7 @@ class Queue:
 
     # --- producing and consuming ---
 
-    async def put(self, topic: str, value: Any, *, timeout: float | None = None) -> int:  # noqa: ASYNC109  # a promise
+    async def put(self, topic: str, value: Any, *, timeout: float | None = None) -> int:  # noqa: ASYNC109  # see Raises
         """Append an item to a topic and return the item's number.
 
         If the call is canceled, the item may or may not be added, but it is never added twice. Concurrent calls
@@ -193,11 +193,11 @@ class Queue:
         """
         body = self.picture.values.encode(value)
         if len(body) > BODY_SIZE_MAX:
-            raise failover.UsageError(f"an item has at most {BODY_SIZE_MAX} bytes, not {len(body)}")
+            raise failover.UsageError(f"an encoded item must be at most {BODY_SIZE_MAX} bytes, got {len(body)}")
         command = encode(queue_machine.PUT, _topic(topic), sized(body))
         code, index, rest = read_reply(await self.member.request(command, timeout))
         if code == FULL:
-            raise Full("the queue is full: get and finish something first")
+            raise Full("the queue is full; consume and acknowledge some items first")
         await self._seen(index)
         return rest.number_untrusted()
 
@@ -247,7 +247,9 @@ class Queue:
                 taker = await self._introduced()
                 code, index, rest = await self._ask(encode(queue_machine.TAKE, taker, coded))
             except failover.OutcomeUnknown:
-                raise failover.Closed("this member is closed; what it had taken is given out again") from None
+                raise failover.Closed(
+                    "this member is closed; any items that it held will be redelivered"
+                ) from None
             if code == NO_TAKER:
                 self._forgotten(taker)
                 continue
@@ -272,7 +274,7 @@ class Queue:
     async def _let_go(self, kind: int, taker: bytes, item: int) -> None:
         code, index, _ = await self._ask(encode(kind, taker, number(item)))
         if code == NOT_HELD:
-            raise NotHeld(f"item {item} is not held by this process any more")
+            raise NotHeld(f"this process no longer holds item {item}")
         await self._seen(index)
 
     async def _seen(self, index: int) -> None:
@@ -296,14 +298,14 @@ class Queue:
                 code, index, rest = await self._ask(encode(queue_machine.HELLO, number(hold_us)))
                 if code == FULL:
                     most = queue_machine.TAKERS_MAX
-                    raise Full(f"{most} processes take from this queue already; close one, then ask again")
+                    raise Full(f"the queue already has the maximum of {most} consumers; close one and try again")
                 await self._seen(index)
                 self._taker, self._renewed_at = rest.take_untrusted(8), trio.current_time()
             return self._taker
 
     def _check(self) -> None:
         if self._is_left:
-            raise failover.Closed("this queue was left; open it again")
+            raise failover.Closed("this queue is closed; open it again")
 
     def _forgotten(self, taker: bytes) -> None:
         if self._taker == taker:
@@ -377,9 +379,9 @@ def _topic(topic: str) -> bytes:
     try:
         coded = topic.encode()
     except (AttributeError, UnicodeEncodeError):
-        raise failover.UsageError("a topic is text") from None
+        raise failover.UsageError(f"topic must be a valid Unicode string, got {topic!r}") from None
     if len(coded) > TOPIC_SIZE_MAX:
-        raise failover.UsageError(f"a topic has at most {TOPIC_SIZE_MAX} bytes, not {len(coded)}")
+        raise failover.UsageError(f"topic must be at most {TOPIC_SIZE_MAX} bytes, got {len(coded)}")
     return sized(coded, 1)
 
 
@@ -399,11 +401,11 @@ async def use_queue(member: failover.Member, *, hold_s: float = HOLD_S) -> Async
     """
     picture = member.state
     if not isinstance(picture, QueuePicture):
-        raise failover.UsageError("the machine of this member is no QueueMachine")
+        raise failover.UsageError("this member must be opened with a QueueMachine")
     if not queue_machine.HOLD_MIN_S <= hold_s <= queue_machine.HOLD_MAX_S:
-        raise failover.UsageError(f"hold_s = {hold_s} must be 1 to 3600 seconds")
+        raise failover.UsageError(f"hold_s must be between 1 and 3600 seconds, got {hold_s}")
     if picture.hub.is_used:
-        raise failover.UsageError("this member's queue is in use: share that Queue among your tasks")
+        raise failover.UsageError("this member already has an open Queue; share it among your tasks")
     picture.hub.is_used = True
     try:
         async with open_hidden_nursery() as nursery:

@@ -76,7 +76,7 @@ class QueueMachine:
         try:
             kind = reader.number_untrusted(1)
             if kind not in self._kinds:
-                raise failover.MalformedBytes("no command of this version")
+                raise failover.MalformedBytes("unknown command kind")
             return self._kinds[kind](reader, context.sender or b"")
         except failover.MalformedBytes:  # handlers raise this before changing any state
             return self._reply(MALFORMED)

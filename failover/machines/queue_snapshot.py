@@ -77,6 +77,6 @@ def _item(source: Chunks) -> Item:
 def _rising(pairs: Iterator[tuple[bytes, V]], source: Chunks) -> Iterator[tuple[bytes, V]]:
     last = b""
     for key, value in pairs:
-        source.check(key > last, "not in order")
+        source.check(key > last, "keys are out of order")
         last = key
         yield key, value

@@ -63,7 +63,9 @@ class Rules:
             raise
         except Exception as error:
             if not isinstance(error, MalformedBytes):  # MalformedBytes means that the move was not a plain value
-                log.warning("%s.play failed, and nothing happened", type(self).__name__, exc_info=error)
+                log.warning(
+                    "%s.play raised an exception; the state was rolled back", type(self).__name__, exc_info=error
+                )
             self._state = PLAIN.decode(self._stored)
             return PLAIN.encode({"error": f"{type(error).__name__}: {error}"[:200]})
         return reply
