@@ -1,26 +1,31 @@
-"""failover keeps a game alive when the player who hosts it leaves.
+"""Host migration for multiplayer games: the game continues when the player who hosts it leaves or crashes.
 
-    member.py          Member, open_member: what a game calls
-    member_thread.py   the same for programs with their own loop: MemberThread, start_member
-    witness.py         a vote without a copy of the game
-    settings.py, events.py, errors.py, ids.py    plain values
-    messages.py        what members say to each other
+Every player runs a member that keeps a copy of the game state. The members replicate commands with Raft over
+encrypted UDP and elect one of them as host. Start with `open_member` (trio) or `start_member` (any other main
+loop).
 
-    encoding/          typed values to bytes and back
-    raft/              consensus: decides, and does nothing else
-    storage/           log, votes and snapshots on disk
+    member.py          Member and open_member: the main API
+    member_thread.py   MemberThread and start_member: the same API, running in a background thread
+    witness.py         a member that votes but does not run the game
+    settings.py, events.py, errors.py, ids.py    settings, events, exceptions and id types
+    messages.py        the messages that members exchange
+
+    encoding/          serialization of typed values
+    raft/              the consensus algorithm, without I/O
+    storage/           durable storage of the log, votes and snapshots
     net/               encrypted datagrams between members
-    state/             the replicated state: members, versions, answered requests, the game's own machine
-    node/              one running member, built around the Raft core
+    state/             the replicated state: membership, versions, deduplication, the game's state machine
+    node/              the runtime of one member, built around the Raft core
 
-    machines/          a ready dictionary and a message queue
-    testing/           your game on simulated computers; checkers
-    service/           a command on one of several machines; shared state over HTTP, a status page
-    sidecar/           a member beside a game in any language
+    machines/          built-in state machines: a dictionary and a message queue
+    testing/           a simulator and checkers for testing your game
+    service/           runs a command on one of several computers; HTTP API and status page
+    sidecar/           a member in a separate process, for games in other languages
     cli/               the command line
 
-Each imports only what stands above it, `messages` and `settings` after `state`; the order is in
-tests/unit/test_packages.py, and the way of a move in docs/explanation/architecture.md.
+Each package imports only the packages listed above it. `messages` and `settings` rank just after `state`.
+tests/unit/test_packages.py enforces this order, and docs/explanation/architecture.md traces a request through the
+layers.
 """
 
 from __future__ import annotations
@@ -104,7 +109,7 @@ if _typing.TYPE_CHECKING:
 else:
 
     def __getattr__(name: str) -> object:
-        """Import the names that many programs never use. Plain import statements keep them visible to freezers."""
+        """Lazily import rarely used names. Plain import statements let tools such as PyInstaller find them."""
         if name in ("MemberThread", "start_member"):
             import failover.member_thread as module  # noqa: PLC0415
         elif name == "ListedGame":

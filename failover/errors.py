@@ -1,143 +1,176 @@
-"""Everything that can go wrong, whose fault it is, and what to do now.
+"""The library's exceptions. "No effect" means that the failed call changed nothing.
 
 FailoverError
-├── UsageError              the caller's mistake; nothing happened; fix the call
-│   ├── BadTicket           the text is no ticket, is cut off, or is for another cluster
-│   ├── BadAddress          not an address, or not one of this machine
-│   └── BadSettings         a value out of its range; says which and what would do
-├── NotHost                 nobody hosts, or not this member (any more); nothing happened; ask again
-│   └── Overloaded          still the host, but too many commands wait for a quorum; nothing happened; retry
-├── OutcomeUnknown          it may have happened or not; look at the state before trying again
-├── Refused                 the host or its server function said no; nothing happened
-├── LossNotAccepted         going on alone would lose what is known to be accepted; nothing happened
-├── Superseded              the others went on as another generation; open the storage again to rejoin
-├── FoundedElsewhere        the machines of its group founded another cluster; open a new storage to join it
-├── WrongVersion            the cluster's rules or library are newer, or older, than this program knows; update it
-├── NotAdmitted             joining failed: invite used up, expired or refused, or wrong version of the game
-├── Unreachable             nobody answered at the addresses given, or the ticket's invite was closed
-├── Closed                  this member is closed or has stopped; nothing happened
-├── PortInUse               another program holds the port; choose another or 0
-├── StorageInUse            another process has this storage open
-├── StorageCorrupt          the file is damaged; names it and says what to do; nothing was changed
-├── StorageCopied           the file is a copy or an old backup, which must not run; join again with a new file
-├── StorageMissing          no identity stored, and neither `ticket` nor `found` was given
-├── StorageFailed           the disk refused (full, read-only); what was accepted before is kept
-├── MachineFailed           the application's machine raised; has the method, the index, the original as cause
-│   └── ApplyFailed         the same in `apply`: at this very entry
-└── MalformedBytes          bytes from outside break a rule; caught, counted and dropped inside the library
+├── UsageError              the call is invalid; no effect
+│   ├── BadTicket           the ticket is malformed, truncated or for another cluster
+│   ├── BadAddress          the address is malformed or does not belong to this computer
+│   └── BadSettings         a setting is unknown or out of range
+├── NotHost                 there is no host, or this member is not the host; no effect; retry
+│   └── Overloaded          still the host, but too many commands are uncommitted; no effect; retry
+├── OutcomeUnknown          the command may or may not have been applied; check the state before retrying
+├── Refused                 the host or its server function rejected the request; no effect
+├── LossNotAccepted         `continue_alone` would lose committed commands; no effect
+├── Superseded              the cluster continued as another generation; reopen the storage to rejoin
+├── FoundedElsewhere        the rest of the group created another cluster; join it with a new storage file
+├── WrongVersion            this program does not support the cluster's rules version or feature level
+├── NotAdmitted             joining failed: the invite is used up or expired, refused, or wrong game version
+├── Unreachable             no member responded at the given addresses, or the invite was closed
+├── Closed                  this member is closed or has stopped; no effect
+├── PortInUse               another program is using the port; choose another port, or 0
+├── StorageInUse            another process has the storage file open
+├── StorageCorrupt          the storage file is damaged; it was not modified
+├── StorageCopied           the storage file is a copy or an old backup; join again with a new file
+├── StorageMissing          the storage is empty, and neither `ticket` nor `create` was given
+├── StorageFailed           a disk operation failed (full, read-only); earlier writes are intact
+├── MachineFailed           a method of the application's state machine raised an exception
+│   └── ApplyFailed         that method was `apply`
+└── MalformedBytes          untrusted input is invalid; the library catches this, counts it and drops the input
 """
 
 from __future__ import annotations
 
 
 class FailoverError(Exception):
-    """Base of all errors that this library raises on purpose."""
+    """Base class of all exceptions that this library raises deliberately."""
 
 
 class UsageError(FailoverError):
-    """The call cannot work as it was made. Nothing happened; fix the call."""
+    """The call is invalid and had no effect. Fix the calling code."""
 
 
 class BadTicket(UsageError):
-    """The text is no ticket, is cut off or mistyped, or is for another cluster than this storage. Ask for a new
-    one, or use a new storage for it. (A ticket whose time is over is `NotAdmitted`.)"""
+    """The ticket is malformed, truncated or mistyped, or belongs to a different cluster than the storage file.
+
+    Ask for a new ticket, or use a new storage file to join a different cluster. An expired ticket raises
+    `NotAdmitted` instead.
+    """
 
 
 class BadAddress(UsageError):
-    """The text is not an address, or this machine has no such address."""
+    """The address cannot be parsed, or does not belong to this computer."""
 
 
 class BadSettings(UsageError):
-    """A setting is out of its range; the message names it and its range."""
+    """A setting is unknown, has the wrong type or is out of range. The message names it and the valid values."""
 
 
 class NotHost(FailoverError):
-    """Nothing happened. From `Member.request`: there was no host to ask within its timeout; ask again. From a
-    `Host`: its tenure is over; the requester asks the next host by itself."""
+    """There is no host, or this member is no longer the host. The call had no effect.
+
+    `Member.request` raises this if no host was available within the timeout; it is safe to retry. The methods of
+    `Host` raise it once this member has stopped hosting; the requesting member then retries with the next host
+    automatically.
+    """
 
 
 class Overloaded(NotHost):
-    """Nothing happened, because too many commands are waiting for a quorum (`Timing.uncommitted_bytes`). This
-    member is still the host, so `Host.propose` and `Host.commit` may be tried again shortly."""
+    """Too many commands are waiting to be committed (`Timing.uncommitted_bytes`). The call had no effect.
+
+    This member is still the host, so you can retry `Host.propose` or `Host.commit` shortly.
+    """
 
 
 class OutcomeUnknown(FailoverError):
-    """The command may have happened or not. Never retried by itself; look at the state before trying again."""
+    """The command may or may not have been applied.
+
+    The library does not retry after raising this. Check the state before you retry, or the command could be
+    applied twice.
+    """
 
 
 class Refused(FailoverError):
-    """The host or its server function refused before anything happened. The text is its reason."""
+    """The host or its server function rejected the request, which had no effect. The message gives the reason."""
 
 
 class LossNotAccepted(FailoverError):
-    """`continue_alone` would lose what is known to be accepted. Nothing happened; ask people, then accept it."""
+    """`Member.continue_alone` would lose commands that are known to be committed, so it did nothing.
+
+    Ask the players, then call it again with `accept_loss=True` if they agree.
+    """
 
 
 class Superseded(FailoverError):
-    """The cluster went on as another generation, and this member gave its own up. Open the storage again: it
-    rejoins there, and what only this member had is kept in a file beside the storage."""
+    """The cluster continued as another generation, and this member has abandoned its own.
+
+    Open the storage file again to rejoin the new generation. Log entries that only this member had are saved in a
+    file next to it.
+    """
 
 
 class FoundedElsewhere(FailoverError):
-    """This machine's cluster never had a host, and never will: most machines of its group (`Group`) do not know of
-    it. Nothing was ever accepted in this storage: start again with a new one, and it is one of them."""
+    """The other computers of this member's `Group` created a different cluster.
+
+    A majority of the group does not know this member's cluster, so it never had a host and never will. No command
+    was ever committed in it. Start again with a new storage file to join the group's cluster.
+    """
 
 
 class WrongVersion(FailoverError):
-    """This program does not know the version of the rules that the cluster plays, or needs a newer library.
-    The message says both. Update the game, then open the same storage again: it stays as it is."""
+    """This program does not support the cluster's version of the game rules, or needs a newer library.
+
+    The message gives the required and the supported version. The storage file is unchanged: update the game and
+    open it again.
+    """
 
 
 class NotAdmitted(FailoverError):
-    """The cluster did not admit this member: invite used up, expired or refused (ask for a new ticket), or this
-    program does not know the version of the rules that is played (the message says both; update the game)."""
+    """The cluster did not admit this member.
+
+    If the invite is used up or expired, or the host refused, ask for a new ticket. If this program does not
+    support the cluster's version of the game rules, the message gives both versions; update the game.
+    """
 
 
 class Unreachable(FailoverError):
-    """Nobody answered at the addresses given. Check that the game runs, and that UDP passes the firewall. Or the
-    ticket's invite was closed (the removal of a member closes all): ask for a new ticket."""
+    """No member responded at the given addresses.
+
+    Check that the game is running and that the firewall allows UDP. Members also ignore a ticket whose invite was
+    closed, and removing a member closes all invites; in that case, ask for a new ticket.
+    """
 
 
 class Closed(FailoverError):
-    """This member is closed or has stopped. Nothing happened."""
+    """This member is closed or has stopped. The call had no effect."""
 
 
 class PortInUse(FailoverError):
-    """Another program holds the UDP port. Choose another port, or 0 for any free one."""
+    """Another program is using the UDP port. Choose another port, or 0 for any free port."""
 
 
 class StorageInUse(FailoverError):
-    """Another process has this storage open. Close it there, or use another file."""
+    """Another process has the storage file open. Close it there, or use another file."""
 
 
 class StorageCorrupt(FailoverError):
-    """The storage is damaged, or not one of ours. Nothing was changed; the message names the file."""
+    """The storage file is damaged or was not written by this library. It is left unmodified."""
 
 
 class StorageCopied(FailoverError):
-    """The storage is a copy of another, or an old backup of itself: it may have forgotten what it promised.
+    """The storage file is a copy or an old backup, so it may lack votes and entries that the member acknowledged.
 
-    Raised when it is opened; in `Stopped` where another member finds it out. Nothing was sent or accepted with it
-    since. Move the file away, and join again with a new one and a ticket.
+    This is raised when the file is opened, or reported in the `Stopped` event if another member detects it later.
+    After detection, the member sends and commits nothing. Move the file away, and join again with a new file and a
+    ticket.
     """
 
 
 class StorageMissing(FailoverError):
-    """The storage is new, and neither a ticket to join with nor `found=True` was given."""
+    """The storage is empty, and neither a `ticket` nor `create=True` was given."""
 
 
 class StorageFailed(FailoverError):
-    """The disk refused a write (full, read-only, failing). Everything accepted before is kept."""
+    """A disk operation failed, for example because the disk is full or read-only. Earlier writes are intact."""
 
 
 class MachineFailed(FailoverError):
-    """The application's machine raised in `method`, with the log applied up to `index`; the cause is the original.
+    """A method of the application's state machine raised an exception, which is available as `__cause__`.
 
-    This member has stopped, since nobody knows what state its machine is in; the others go on.
+    The attribute `method` names the method, and `index` is the log index at which it was called. The member stops,
+    because its state may be half updated. All members apply the same commands, so a deterministic failure stops
+    every member that applies the command. Fix the state machine and reopen the storage file to resume.
     """
 
     def __init__(self, method: str, index: int, message: str) -> None:
-        """Say where it happened and what was raised."""
         super().__init__(
             f"{method} raised at log index {index}: {message}; fix the machine, then open the same storage "
             "again: it goes on from there"
@@ -152,19 +185,18 @@ class MachineFailed(FailoverError):
 
 
 class ApplyFailed(MachineFailed):
-    """The application's `apply` raised at `index`; the original exception is the cause."""
+    """`StateMachine.apply` raised an exception for the command at log index `index`. See `MachineFailed`."""
 
     def __init__(self, index: int, message: str) -> None:
-        """Say where it happened and what was raised."""
         super().__init__("apply", index, message)
         self._arguments = (index, message)
 
 
 class MalformedBytes(FailoverError):
-    """Bytes from outside break a rule of the format. Raised by functions named `..._untrusted` alone."""
+    """Bytes from the network or the disk violate their format. The `..._untrusted` parsers raise this."""
 
 
 def require(holds: object, why: object = "") -> None:
-    """Assert something of what comes from outside, also under `python -O`, as many frozen games are built."""
+    """Like `assert`, but also checked under `python -O`, which many packaged games use. For external input."""
     if not holds:
         raise AssertionError(why)

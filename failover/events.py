@@ -1,7 +1,8 @@
-"""What the application hears, as frozen values.
+"""The events that a member reports to the application, as immutable values.
 
-Role events (`BecomeHost`, `StopHost`) are level: a slow reader sees the present. The others queue, 256 of them.
-An event may be read late: before acting as host, look at `member.is_host`, and do not go by remembered events.
+A new role event (`BecomeHost`, `StopHost`) replaces any unread one, so a slow reader sees only the current role.
+Up to 256 other events are queued. An event may be stale by the time it is read, so check `member.is_host` before
+acting as host.
 """
 
 from __future__ import annotations
@@ -41,190 +42,204 @@ def _shown(value: object) -> str:
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class BecomeHost(_Event):
-    """This member hosts from now on; all that earlier hosts accepted is applied."""
+    """This member has become the host. It has applied every command that earlier hosts committed."""
 
     epoch: Epoch
-    """The number of this tenure, above those of all earlier ones."""
+    """Identifies this period as host. Its term is higher than that of any earlier host."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class StopHost(_Event):
-    """The tenure is over; no `Host` method of this epoch does anything any more."""
+    """This member is no longer the host. Methods of this epoch's `Host` object have no further effect."""
 
     epoch: Epoch
-    """Which tenure."""
+    """The period as host that has ended."""
     reason: str
-    """`lease lost`, `higher term`, `handed over` or `closed`."""
+    """Why it ended: `lease lost`, `higher term`, `handed over` or `closed`."""
     error: BaseException | None = None
-    """What the server function raised, if that ended the tenure."""
+    """The exception that the server function raised, if that is why this member stopped hosting."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class HostChanged(_Event):
-    """Another tenure began somewhere. Times are measured on this member's clock."""
+    """A member, possibly this one, has become the host. Durations are measured on this member's clock."""
 
     host: MemberId
-    """Who hosts now."""
+    """The id of the new host."""
     epoch: Epoch
-    """The new tenure."""
+    """The new host's epoch."""
     silence_ms: float
-    """From the last heartbeat of the old host to the first sign of an election; 0 for the first host. After a
-    crash or a hand-over, the normal interval between two heartbeats is not counted."""
+    """Failure detection time in milliseconds, from the old host's last heartbeat to the first sign of an election.
+
+    It is 0 for the first host. After a crash or a handover, the normal heartbeat interval is not counted.
+    """
     election_ms: float
-    """From there to the first entry of the new host."""
+    """Milliseconds from the first sign of the election to the new host's first log entry."""
     reason: str
-    """`founded` (the first host that this member has met since it was opened), `handed over` or `silent`, which
-    includes a crash."""
+    """Why the host changed: `founded` (the first host that this member has seen since it was opened), `handed
+    over`, or `silent` (the old host crashed or stopped responding).
+    """
     name: str = ""
-    """As the others know the new host; empty if this member does not know it."""
+    """The new host's display name; empty if this member does not know it."""
     cause: str = field(default="", compare=False)
-    """Like `reason`, but tells a crash from a timeout: `founded`, `handed over` (the host quit, went to sleep or
-    made way), `crashed` (its watchdog reported that its process died) or `silent` (it stopped responding)."""
+    """Like `reason`, but distinguishes a crash from a timeout: `founded`, `handed over` (the host quit, went to
+    sleep or stepped down), `crashed` (its watchdog reported that its process died) or `silent` (it stopped
+    responding).
+    """
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class QuorumLost(_Event):
-    """Too few voters are reachable; nothing is accepted until `QuorumRegained`.
+    """Too few voters are reachable to form a quorum. No command is committed until `QuorumRegained`.
 
-    Or this member was away while four members or more went: nobody answers it before its storage is opened with a
-    new ticket.
+    A member also gets this event if four or more members left the cluster while it was offline. The others then
+    ignore it until its storage file is reopened with a new ticket.
     """
 
     reachable: int
-    """How many voters are in reach, this member included if it votes."""
+    """The number of reachable voters, including this member if it is a voter."""
     voters: int
-    """How many there are."""
+    """The total number of voters."""
     missing: tuple[str, ...] = ()
-    """The names of the voters that did not answer. Who closed last is among them: only that one may know what was
-    accepted then."""
+    """The names of the voters that did not respond. This includes the member that shut down last, which may hold
+    the only copy of the latest committed entries.
+    """
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class QuorumRegained(_Event):
-    """There is a host again."""
+    """The cluster has a quorum and a host again, after a `QuorumLost` event."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class GenerationBegan(_Event):
-    """This member goes on alone: from here on the cluster has another history than where it came from."""
+    """This member has started a new generation with `Member.continue_alone`, forking the cluster's history."""
 
     generation: Generation
-    """The new one."""
+    """The id of the new generation."""
     parent: Generation
-    """The generation that it came from."""
+    """The generation from which the new one was forked."""
     index: LogIndex
-    """Up to which entry both are the same."""
+    """The last log index that the two generations share."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class GenerationMet(_Event):
-    """A member went on in another generation than this one. The two never mix: one of them must be given up.
+    """This member has found another member that is in a different generation (a fork of the cluster's history).
 
-    A member without a host gives up its own by itself, unless `Settings.rejoins` is off: `Stopped` follows, with
-    `Superseded`. Where both went on, somebody must decide and call `Member.rejoin` on the one or the other side.
+    Generations are never merged, so one must be abandoned. A member without a host abandons its own automatically,
+    unless `Settings.rejoins` is off; a `Stopped` event with `Superseded` follows. If both generations have a host,
+    the players must choose one and call `Member.rejoin` on the other side.
     """
 
     member: MemberId
-    """That member."""
+    """The id of the member that is in the other generation."""
     generation: Generation
-    """That it is in."""
+    """The generation that the other member belongs to."""
     index: LogIndex
-    """Up to which entry the two are the same."""
+    """The last log index that the two generations share."""
     has_host: bool
-    """Whether play goes on there."""
+    """Whether the other generation has a host."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class Rejoined(_Event):
-    """This member gave up a generation for another; the first event after the storage was opened again."""
+    """This member has abandoned its generation for another. It is the first event after reopening the storage."""
 
     left: Generation
-    """The generation that was given up."""
+    """The generation that this member abandoned."""
     generation: Generation
-    """The one that it is in now."""
+    """The generation that this member belongs to from here on."""
     kept_entries: int
-    """What only this member had, and is not in this generation."""
+    """The number of log entries that only this member had and that the new generation lacks."""
     kept_in: str
-    """The file with these, beside the storage; empty if there were none, or the storage is no file."""
+    """The path of the file, next to the storage file, in which those entries were saved. Empty if there were none
+    or the storage is not a file.
+    """
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class JoinRequested(_Event):
-    """Somebody with a valid ticket wants to join, and this member hosts: call `Member.admit` or `Member.refuse`.
+    """A joiner with a valid ticket is waiting for approval: call `Member.admit` or `Member.refuse`.
 
-    Only with `Settings.confirm_identity`. If another member becomes host first, it is asked there again.
+    Only the host gets this event, and only if `Settings.confirm_identity` is on. If the host changes before the
+    decision, the new host gets the event again.
     """
 
     member: MemberId
-    """Its id, for the answer."""
+    """The joiner's id, to pass to `Member.admit` or `Member.refuse`."""
     name: str
-    """As it calls itself: anybody may use any name."""
+    """The display name that the joiner chose. It is not verified and proves nothing."""
     fingerprint: str
-    """Of its key, such as 3MDA-K7QF-22XY-QZ5A: this is who it is. `failover.fingerprint` makes it of any id."""
+    """The fingerprint of the joiner's public key, such as 3MDA-K7QF-22XY-QZ5A. Unlike the name, it identifies the
+    joiner. See `failover.fingerprint`.
+    """
     is_witness: bool = False
-    """It wants to be a witness: it would vote and hold the log, and never host."""
+    """Whether the joiner is a witness, which votes and stores the log but never hosts."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class MemberJoined(_Event):
-    """A committed entry admitted this member."""
+    """A member has joined the cluster: the log entry that admits it is committed."""
 
     member: MemberId
-    """Its id."""
+    """The new member's id."""
     name: str
-    """As it calls itself."""
+    """The display name that the new member chose."""
     is_witness: bool = False
-    """It votes where that is of use and holds the log, and never hosts (`failover.open_witness`)."""
+    """Whether the new member is a witness (`failover.open_witness`), which stores the log and votes when needed
+    but never hosts.
+    """
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class MemberLeft(_Event):
-    """A committed entry ended this member's membership, by its own wish or by removal."""
+    """A member has left the cluster permanently or was removed: the log entry that says so is committed."""
 
     member: MemberId
-    """Its id."""
+    """The former member's id."""
     name: str
-    """As the others knew it; empty if this member did not know it any more."""
+    """The former member's display name; empty if this member no longer knows it."""
     was_removed: bool = field(default=False, compare=False)
-    """By another member; tickets and short codes from before let nobody in any more."""
+    """Whether another member removed it. A removal invalidates all existing tickets and short codes."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class VersionRaised(_Event):
-    """All members know a newer version of the rules, and from here on it is played (`Context.version`)."""
+    """The cluster has upgraded to a newer version of the game rules, which all members support."""
 
     version: int
-    """The one that is played now."""
+    """The rules version in effect from here on (`Context.version`)."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class StateDiverged(_Event):
-    """Members that applied the same entries have different states: `apply` is not deterministic.
+    """Two members applied the same log entries but have different states: the state machine is not deterministic.
 
-    A member that differs from the host hears it, and the host hears it of each such member. Nothing else is done:
-    docs/how-to/ask-once.md says what you can do.
+    A member whose digest differs from the host's gets this event, and the host gets one for each such member. The
+    library takes no other action; see docs/how-to/ask-once.md for your options.
     """
 
     index: LogIndex
-    """Where they were compared; they may differ since any entry after the last comparison."""
+    """The log index at which the digests were compared. The cause may be any entry since the last comparison."""
     member: MemberId
-    """With whom the digests differ."""
+    """The member whose digest differs from this member's."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class EventsDropped(_Event):
-    """The queue was full: this many events before this one were lost to the reader."""
+    """The event queue overflowed because the application read it too slowly, and events were dropped."""
 
     count: int
-    """How many."""
+    """The number of events that were dropped before this one."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class Stopped(_Event):
-    """The member has ended; the last event."""
+    """The member has stopped. This is always the last event."""
 
     error: BaseException | None = None
-    """Why, if it stopped by itself; None after `close` and `leave`."""
+    """The exception that stopped the member; None if it was closed or left the cluster normally."""
 
 
 Event = (

@@ -13,22 +13,24 @@ from typing import Any, NamedTuple, NewType, TypeVar, cast, dataclass_transform
 _T = TypeVar("_T")
 
 MemberId = NewType("MemberId", bytes)
-"""One running copy with one storage: the 32 raw bytes of its public key, drawn with the storage, never reused."""
+"""A member's identity: its 32-byte public key. It is generated with the member's storage and never reused."""
 
 ClusterId = NewType("ClusterId", bytes)
-"""16 random bytes, drawn when a cluster is founded."""
+"""Identifies a cluster: 16 random bytes, generated when the cluster is created."""
 
 Generation = NewType("Generation", bytes)
-"""16 random bytes for one line of history, from the founding or from a `continue_alone()` on."""
+"""Identifies one branch of a cluster's history: 16 random bytes, generated when the cluster is created and by each
+`continue_alone()`.
+"""
 
 Term = NewType("Term", int)
-"""A term of Raft; 0 = none yet."""
+"""A Raft term number; 0 means that there has been no term yet."""
 
 LogIndex = NewType("LogIndex", int)
-"""A place in the log, 1-based; 0 = before the first entry."""
+"""A position in the log, starting at 1; 0 is the position before the first entry."""
 
 SecretKey = NewType("SecretKey", bytes)
-"""32 random bytes that members share."""
+"""A 32-byte random key that the members of a cluster share."""
 
 MEMBER_ID_SIZE = 32
 CLUSTER_ID_SIZE = 16
@@ -36,7 +38,7 @@ GENERATION_SIZE = 16
 SECRET_KEY_SIZE = 32
 
 NO_GENERATION = Generation(bytes(GENERATION_SIZE))
-"""Of a newcomer that has yet to join."""
+"""The placeholder generation of a member that has not joined yet."""
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(dataclasses.field,))
@@ -57,7 +59,8 @@ def mutable(cls: type[_T]) -> type[_T]:
 
 def _define(cls: Any, *, is_hashable: bool) -> Any:
     """Make a slotted dataclass whose methods come from shared code, because `dataclass` compiles each one."""
-    cls.__doc__ = cls.__doc__ or cls.__name__  # or `dataclass` derives one from the signature, which is slow
+    # Otherwise `dataclass` derives one from the signature, which is slow.
+    cls.__doc__ = cls.__doc__ or cls.__name__
     is_plain = (
         cls.__bases__ == (object,)
         and not {"__init__", "__post_init__"} & vars(cls).keys()
@@ -105,24 +108,31 @@ def _repr(self: Any) -> str:
 
 
 class Epoch(NamedTuple):
-    """The fencing token of one tenure. Within a generation a larger term is a later tenure."""
+    """Identifies one member's uninterrupted period as host. Use it as a fencing token.
 
+    Within one generation, an epoch with a higher term is later.
+    """
+
+    # Do not rename this class or its fields: their `repr` seeds `Context.random`.
     generation: Generation
+    """The generation (branch of the cluster's history) that the host belonged to."""
     term: Term
+    """The Raft term in which the host was elected."""
 
     def __str__(self) -> str:
         return f"{self.generation.hex()[:6]}/{self.term}"
 
 
 def short(member: MemberId) -> str:
-    """The first 8 hex digits of a member's id: for people and logs, never for comparing."""
+    """Return the first 8 hex digits of a member id, for display only. Never compare members by it."""
     return member.hex()[:8]
 
 
 def fingerprint(member: MemberId) -> str:
-    """A member's key in 16 letters and digits, for two people to compare by voice.
+    """Return a member id as 16 letters and digits, short enough for two players to compare by voice.
 
-    They are 80 bits of a hash of the key: nobody can make a key that has the fingerprint of another.
+    The fingerprint is an 80-bit hash of the public key, so generating another key with the same fingerprint is
+    infeasible.
     """
     digest = blake2s(b"failover member" + member, digest_size=10).digest()
     letters = base64.b32encode(digest).decode()

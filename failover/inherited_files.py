@@ -1,4 +1,4 @@
-"""Files that a forked child must not keep: it would hold their locks and ports when this process has ended."""
+"""Closes registered file descriptors in forked children, which would otherwise keep locks and ports in use."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ _open: set[int] = set()
 
 
 def keep_from_children(descriptor: int) -> None:
-    """Have it closed in every process that forks off this one. Those of `subprocess` inherit nothing anyway."""
+    """Close `descriptor` in every forked child. Children started by `subprocess` do not inherit it anyway."""
     _open.add(descriptor)
 
 
 def is_closed(descriptor: int) -> None:
-    """It is closed, or about to be."""
+    """Stop tracking `descriptor`, which has been closed or is about to be."""
     _open.discard(descriptor)
 
 

@@ -1,4 +1,4 @@
-"""What a game calls. One `Member` is one running copy with one storage.
+"""The main API. A `Member` is one running instance of the game, with its own storage.
 
 async with failover.open_member(Board(), storage="game.db", ticket=ticket, serve=serve) as member:
     reply = await member.request(move)
@@ -60,13 +60,15 @@ log = logging.getLogger("failover")
 
 @unbroken
 class Member(Generic[View]):
-    """This member of its cluster. Made by `open_member`; used from the trio loop that opened it."""
+    """The local member of a cluster. Create it with `open_member`, and use it from the trio loop that opened
+    it.
+    """
 
     def __init__(self, node: Node, address: Address) -> None:
         self.id = node.parts.context.me
-        """This member's id: the public key that was drawn with its storage."""
+        """This member's id: the public key that was generated with its storage."""
         self.address = address
-        """Where this member listens first of all."""
+        """The primary local address on which this member listens."""
         self._node = node
         self._parts = parts = node.parts
         self._settings = parts.context.settings
@@ -76,23 +78,26 @@ class Member(Generic[View]):
 
     @property
     def state(self) -> View:
-        """The newest picture of the application's state (`StateMachine.view`), by one reference."""
+        """The latest immutable view of the application's state, as returned by `StateMachine.view`.
+
+        Reading it is cheap and copies nothing. It may lag behind the host; see `read_barrier`.
+        """
         return cast(View, self._parts.replica.view)
 
     @property
     def is_host(self) -> bool:
-        """Whether this member is host at this very moment, by the caller's own look at the clock."""
+        """Whether this member is the host right now. Each access checks the lease against the clock."""
         session = self._parts.server.session
         return session is not None and session.is_running()
 
     @property
     def epoch(self) -> Epoch | None:
-        """The tenure that runs here, None if this member is not host."""
+        """The epoch in which this member is hosting, or None if it is not the host."""
         session = self._parts.server.session
         return session.epoch if session is not None and session.is_running() else None
 
     def status(self) -> Status:
-        """A frozen picture of this member and of what it knows of the others."""
+        """Return an immutable report on this member and on what it knows about the other members."""
         from failover.node.status import status_of  # noqa: PLC0415  # loaded right after opening
 
         return status_of(self._parts, self.epoch)
@@ -106,81 +111,90 @@ class Member(Generic[View]):
         *,
         key: bytes | None = None,
     ) -> bytes:
-        """Ask the host, whoever that is by then, and return the reply.
+        """Send a request to the host and return the reply. The request survives host migration.
+
+        At most 64 requests per member are in flight; further calls wait. A cancelled request may or may not be
+        applied, but never more than once.
 
         Args:
-            body: 1 to 65,536 bytes, for the server function, or for `apply` where there is none.
-            timeout: seconds; None = `Settings.request_timeout_s`.
-            key: 1 to 64 bytes that name this request, such as `new_key` gives. A request that repeats it, also
-                after a restart from the same storage, gets the same reply, and nothing is done twice. New keys
-                must be above this member's earlier ones, as bytes. The largest 256 are kept, and 4 MiB of the
-                replies of all members; a key that is not above those forgotten is never carried out.
+            body: 1 to 65,536 bytes. The server function receives them; without one, they go straight to `apply`.
+            timeout: How long to wait, in seconds. Defaults to `Settings.request_timeout_s`.
+            key: An idempotency key of 1 to 64 bytes, usually from `new_key`. A request that repeats a key gets the
+                original reply and is not applied again, even after a restart from the same storage. Each new key
+                must compare greater, as bytes, than this member's earlier keys. The cluster remembers each
+                member's 256 greatest keys, within 4 MiB of replies for all members together. A request whose key
+                is not greater than every forgotten key is never applied.
 
         Returns:
-            `apply`'s reply. The request took effect exactly once.
+            The reply from `StateMachine.apply`. The request was applied exactly once.
 
         Raises:
-            Refused: the server function refused; nothing happened.
-            OutcomeUnknown: no answer in time, or this member was closed, or the key is past the horizon; it may
-                have happened.
-            NotHost: there was no host to ask within the timeout; nothing happened.
-            Closed: this member was closed before; nothing happened.
-            UsageError: a wrong size, or this key was used for another body; nothing happened.
-
-        If cancelled, it may happen or not, at most once. At most 64 requests of a member are under way; more wait.
+            Refused: The server function refused the request. It had no effect.
+            OutcomeUnknown: No reply arrived in time, this member was closed while waiting, or the key is too old
+                to be remembered. The request may have been applied.
+            NotHost: No host was available within the timeout. The request had no effect.
+            Closed: This member was already closed. The request had no effect.
+            UsageError: `body` or `key` has an invalid size, or the key was already used with a different body. The
+                request had no effect.
         """
         limit = self._settings.request_timeout_s if timeout is None else timeout
         return await self._parts.requests.request(body, timeout_s=limit, key=key)
 
     def new_key(self) -> bytes:
-        """Make a key for `request`, above all keys that this member made before, also in earlier runs.
+        """Return an idempotency key for `request` that is greater than all earlier ones, even across restarts.
 
-        Keep it where it survives a crash before you ask with it. It is good for this member's storage alone.
+        Save the key durably before you send the request, so that you can retry after a crash. The key is valid
+        only with this member's storage.
         """
         return self._parts.requests.new_key()
 
     def events(self) -> AsyncIterator[Event]:
-        """Yield what happens, for one reader; ends after `Stopped`. The loop may be left and entered again."""
+        """Return an async iterator over this member's events. It ends after `Stopped`.
+
+        Only one task may read events. It can leave the `async for` loop and resume it later.
+        """
         return self._reader
 
     def poll(self) -> list[Event]:
-        """Return what happened since the last call; never blocks."""
+        """Return the events that have occurred since the last call. Never blocks."""
         return self._parts.context.events.take()
 
     def send_unreliable(self, body: bytes, to: MemberId | Literal["host", "all"] = "host") -> None:
-        """Send what is not worth a commit, such as this player's position, 60 times a second. Never blocks.
+        """Send a best-effort message that bypasses the log, such as a position update every frame. Never blocks.
+
+        The message may be lost, duplicated or reordered. It carries the sender's current epoch and is delivered
+        only to members in the same epoch, so a message from before a host migration never arrives after one from
+        after it.
+
+        The message is dropped if there is no host, if there is no connection to the recipient yet, or if it would
+        exceed `Settings.unreliable_peer_bytes_per_s`. Drops are counted in `status().dropped`, under reasons that
+        start with "lane:".
 
         Args:
-            body: 1 to 1,024 bytes; with everything around it that is one datagram.
-            to: the "host": its server function, on this machine too; "all" other members; or one member.
-
-        It carries the epoch of the tenure that this member follows, and is delivered only where the very same
-        tenure is followed: nothing that belongs to an earlier host comes after what belongs to a later one.
-
-        Not promised: that it arrives, or arrives once, or in order. It is dropped, and counted in
-        `status().dropped` (reasons that begin with "lane:"), where there is no host, no connection to the
-        receiver yet, or `Settings.unreliable_peer_bytes_per_s` is used up.
+            body: 1 to 1,024 bytes, so that the message and its headers fit in one datagram.
+            to: "host" for the host's server function (even if this member is the host), "all" for all other
+                members, or a member id.
 
         Raises:
-            UsageError: the size, or nobody to send to.
-            Closed: this member is closed.
+            UsageError: `body` has an invalid size, or `to` is not a valid recipient.
+            Closed: This member is closed.
         """
         self._parts.lifecycle.check_open()
         self._parts.unreliable.member_sends(body, to)
 
     def poll_unreliable(self) -> list[Unreliable]:
-        """Return what was sent to this member since the last call, oldest first; never blocks; from any thread.
+        """Return the unreliable messages received since the last call, oldest first. Thread-safe; never blocks.
 
-        The newest 1,024 are kept, and none of a tenure that is over. What is sent to the "host" does not come
-        here but to `Host.poll_unreliable`, and `wake` is not called for any of it.
+        Only the newest 1,024 messages are kept, and messages from an earlier epoch are discarded. Messages
+        addressed to "host" go to `Host.poll_unreliable` instead. Unreliable messages do not trigger `wake`.
         """
         return self._parts.unreliable.for_member.take()
 
     def unreliable(self) -> AsyncIterator[Unreliable]:
-        """Yield what is sent to this member, each to one reader; ends when the member has stopped.
+        """Return an async iterator over received unreliable messages. It ends when the member stops.
 
-        The same as `poll_unreliable`, for those who would rather wait. Cancelling it loses nothing, and the loop
-        may be left and entered again.
+        This is the waiting counterpart of `poll_unreliable`. Each message goes to one reader. Cancellation loses
+        no message, and you can leave the `async for` loop and resume it later.
         """
         return self._parts.unreliable.member_reader()
 
@@ -189,43 +203,45 @@ class Member(Generic[View]):
         self._parts.lifecycle.check_open()
 
     async def read_barrier(self) -> None:
-        """Return when `state` holds everything that was accepted before this call (a linearizable read).
+        """Wait until `state` includes every command that was committed before this call (a linearizable read).
 
-        Waits as long as there is no host. Cancelling it does nothing.
+        If there is no host, this waits until there is one. It is safe to cancel.
         """
         self._parts.lifecycle.check_open()
         await self._parts.reads.barrier()
 
     async def invite(self, *, uses: int = 1, expires_s: float = 86_400.0) -> str:
-        """Open an invite and return the ticket for it.
+        """Open an invite and return its ticket, a string that other players use to join.
 
         Args:
-            uses: how many members it lets in, 1 to 64.
-            expires_s: for how long, in seconds; 0 = for ever.
+            uses: How many members may join with the ticket, from 1 to 64.
+            expires_s: How long the ticket is valid, in seconds; 0 means that it never expires.
 
         Raises:
-            OutcomeUnknown: no host in time; ask again.
+            OutcomeUnknown: No host responded in time; try again.
             UsageError: `uses` or `expires_s` is out of range or has the wrong type.
         """
         return await self._parts.invites.open(uses, expires_s)
 
     async def short_code(self, *, uses: int = 1, valid_s: float = CODE_S, listed: str = "") -> str:
-        """Open a short code, such as K7QF-3MDA: read aloud and typed on the same LAN, it is as good as a ticket.
+        """Open and return a short code, such as K7QF-3MDA, that players on the same LAN can type instead of a
+        ticket.
 
-        A member has one code open at a time; this one takes the place of the last. While it is open, this member
-        answers strangers on its LAN, who learn that it has a code open, and may guess once in five seconds.
+        A member has at most one open code, so this replaces the previous one. While the code is open, this member
+        responds to unauthenticated queries on the LAN. They reveal that a code is open, and allow one guess every
+        five seconds.
 
         Args:
-            uses: how many members it lets in, 1 to 64.
-            valid_s: for how long, in seconds, at most a day.
-            listed: a title, for `failover.listed_games`: whoever on the LAN asks for open games is told it, **and
-                the code, so everybody there may join**. Control and invisible characters go; at most 96 bytes of
-                UTF-8 may be left. "" = nobody is told anything.
+            uses: How many members may join with the code, from 1 to 64.
+            valid_s: How long the code is valid, in seconds; at most one day.
+            listed: A title under which the game appears in `failover.listed_games`. **The listing includes the
+                code, so anyone on the LAN can join.** Control characters and invisible characters are removed, and
+                the rest must fit in 96 bytes of UTF-8. By default, the game is not listed.
 
         Raises:
-            OutcomeUnknown: no host in time; ask again.
-            PortInUse, Unreachable: no socket for it; use a ticket.
-            UsageError: the number of uses, the time, or the title.
+            OutcomeUnknown: No host responded in time; try again.
+            PortInUse, Unreachable: The socket for short codes could not be opened; use a ticket instead.
+            UsageError: `uses`, `valid_s` or `listed` is invalid.
         """
         title = codes.check(uses, valid_s, listed)
         await codes.preload(self._parts.context.surroundings)
@@ -235,30 +251,31 @@ class Member(Generic[View]):
         return self._parts.own_short_code.open(ticket, uses, valid_s, lambda: replica.knows_invite(invite), title)
 
     def relist(self, title: str) -> None:
-        """Change the title of the code that is listed, such as to "Ada · 2 of 4 seats"; it is told from then on.
+        """Change the title under which the short code is listed on the LAN, for example to "Ada · 2 of 4 seats".
 
-        Where that code was used up or too old meanwhile, nothing happens: it is not listed any more.
+        This does nothing if the code has expired or is used up, because it is no longer listed.
 
         Raises:
-            UsageError: the newest code was opened without `listed`, or closed, or there was none; or the title.
-            Closed: this member is closed.
+            UsageError: The title is invalid, no code was opened, or the latest code was closed or was opened
+                without `listed`.
+            Closed: This member is closed.
         """
         self._parts.lifecycle.check_open()
         self._parts.own_short_code.relist(title)
 
     def close_short_code(self) -> None:
-        """Close the code that is open, if one is; newcomers that have its ticket already may still join."""
+        """Close the open short code, if any. Joiners that already exchanged it for a ticket can still join."""
         self._parts.own_short_code.close()
 
     def invites(self) -> tuple[Invite, ...]:
-        """The invites that are open, as far as this member knows by now, oldest first."""
+        """Return the open invites, oldest first, according to this member's copy of the state."""
         return open_invites(self._parts.replica.cluster_info, self._parts.context.surroundings.unix_time())
 
     async def close_invite(self, invite_id: bytes) -> None:
-        """Close an invite for good (`Invite.id`): newcomers that still hold its ticket get no answer.
+        """Permanently close the invite with this `Invite.id`. Joiners that use its ticket then get no response.
 
         Raises:
-            OutcomeUnknown: no host in time; ask again.
+            OutcomeUnknown: No host responded in time; try again.
             UsageError: `invite_id` is not an `Invite.id`.
         """
         self._parts.lifecycle.check_open()
@@ -267,7 +284,7 @@ class Member(Generic[View]):
 
     @property
     def fingerprint(self) -> str:
-        """This member's key in 16 letters and digits, to compare by voice with what others see of it."""
+        """A hash of this member's public key as 16 letters and digits, for players to compare by voice."""
         return fingerprint(self.id)
 
     @property
@@ -276,18 +293,22 @@ class Member(Generic[View]):
         return self._parts.approval.waiting
 
     def admit(self, member: MemberId) -> None:
-        """Let a joiner in (`JoinRequested`); `MemberJoined` follows. Nothing happens if it does not wait any more.
+        """Approve a joiner that `JoinRequested` announced. A `MemberJoined` event follows.
+
+        This does nothing if the joiner is no longer waiting.
 
         Raises:
-            NotHost: this member does not host any more; the next host asks again.
+            NotHost: This member is no longer the host. The new host gets its own `JoinRequested` event.
         """
         self._decide(member, is_yes=True)
 
     def refuse(self, member: MemberId, reason: str = "") -> None:
-        """Refuse a joiner: it gets `NotAdmitted` with the reason, to 160 characters. It may try again after 30 s.
+        """Reject a joiner that `JoinRequested` announced. It may try again after 30 seconds.
+
+        The joiner gets `NotAdmitted` with `reason`, truncated to 160 characters.
 
         Raises:
-            NotHost: this member does not host any more; the next host asks again.
+            NotHost: This member is no longer the host. The new host gets its own `JoinRequested` event.
         """
         self._decide(member, is_yes=False, reason=reason)
 
@@ -297,12 +318,16 @@ class Member(Generic[View]):
         self._parts.approval.answer(member, is_yes=is_yes, reason=reason)
 
     async def hand_over(self, to: MemberId | None = None) -> None:
-        """Have the host hand over to `to`, or to whoever is furthest along; watch `HostChanged`.
+        """Ask the host to hand over its role (leadership transfer). A `HostChanged` event reports success.
 
-        It waits a second for its target to catch up and for a change of membership to end; then it is given up.
+        The host waits up to a second for the target to catch up and for any membership change to finish. After
+        that, it abandons the transfer.
+
+        Args:
+            to: The member that should become the host. Defaults to the most up-to-date member.
 
         Raises:
-            NotHost: there is no host at present, or nobody could take over; nothing happened.
+            NotHost: There is no host, or no other member can take over. The call had no effect.
         """
         self._parts.lifecycle.check_open()
         loop, leader = self._parts.loop, self._parts.engine.view.leader
@@ -314,28 +339,30 @@ class Member(Generic[View]):
             raise NotHost("nobody else can take over now: no other voter that may host is in reach")
 
     def loss(self) -> Loss:
-        """What `continue_alone` would give up now, as far as this member knows. Nothing happens."""
+        """Return what `continue_alone` would lose right now, as far as this member knows. Changes nothing."""
         return self._parts.generations.loss()
 
     async def continue_alone(self, *, accept_loss: bool = False) -> Loss:
-        """Go on without a quorum, because people decided so: this member alone becomes the cluster, and its host.
+        """Recover from quorum loss by force: make this member the cluster's only member and its host.
 
-        For two players of whom one crashed for good, after `QuorumLost`. All that this member holds stays. What
-        the others accepted and it does not hold is lost to it, and it cannot know all of that. If the others play
-        on somewhere, there are two games from now on; they never mix (`GenerationMet`).
+        Use this after `QuorumLost`, if the players agree that the missing members will not return, for example
+        when one of two players has crashed permanently. This member keeps its whole log and starts a new
+        generation. It loses any commands that the others committed without it, and cannot always know about them.
+        If the others continue too, the game forks, and the two generations are never merged (see `GenerationMet`).
+
+        Cancelling the call does not undo it.
 
         Args:
-            accept_loss: whether to go on though something is known to be lost; ask people first, with `loss()`.
+            accept_loss: Continue even if committed commands are known to be lost. Show the players the result of
+                `loss()` first.
 
         Returns:
-            What was given up. This member hosts by then, unless that takes longer than
+            What was lost. This member is the host by then, unless becoming host takes longer than
             `Settings.request_timeout_s`.
 
         Raises:
-            Refused: there is a host, or a quorum may be in reach; nothing happened.
-            LossNotAccepted: something is known to be lost; nothing happened.
-
-        If cancelled, it has happened all the same.
+            Refused: There is a host, or a quorum may be reachable. The call had no effect.
+            LossNotAccepted: Committed commands would be lost, and `accept_loss` is false. The call had no effect.
         """
         self._parts.lifecycle.check_open()
         loss = self._parts.generations.begin(accept_loss=accept_loss)
@@ -346,28 +373,30 @@ class Member(Generic[View]):
         return loss
 
     def rejoin(self, generation: Generation) -> None:
-        """Give this member's generation up for another one that it has met (`GenerationMet`); no way back.
+        """Abandon this member's generation for one that `GenerationMet` reported. This cannot be undone.
 
-        `Stopped` follows, with `Superseded`. Open the storage again: what only this member had is kept in a file
-        beside it (`Rejoined` says where), and it joins the other generation, as the member that it was.
+        The member stops with `Superseded`. When you reopen its storage file, it joins the other generation under
+        the same id. Log entries that only this member had are saved in a file next to the storage file; `Rejoined`
+        gives the path.
 
         Raises:
-            UsageError: no member of that generation was met.
-            Refused: a quorum there went on without this member, which cannot come back with another past.
-            Closed: this member is closed.
+            UsageError: This member has not seen any member of that generation.
+            Refused: A quorum of that generation continued without this member, which cannot return with a
+                different history.
+            Closed: This member is closed.
         """
         self._parts.lifecycle.check_open()
         self._parts.generations.rejoin(generation)
 
     async def remove(self, member: MemberId) -> None:
-        """End another member's membership for good: from then on nothing is taken from it.
+        """Permanently remove another member from the cluster. The cluster accepts nothing from it afterwards.
 
-        All open invites are closed with it, since it knows them; the secrets of all members are changed.
-        If it is out of reach, it hears of its removal when it is back, within ten minutes.
+        Removal closes all open invites and rotates the cluster's shared secrets, because the removed member knows
+        them. If that member is unreachable, it is notified of its removal if it reconnects within ten minutes.
 
         Raises:
-            Refused: it is no member, or the only voter.
-            OutcomeUnknown: no host in time.
+            Refused: `member` is not in the cluster, or is the only voter.
+            OutcomeUnknown: No host responded in time. The removal may still take effect.
             UsageError: `member` is not a member id.
         """
         self._parts.lifecycle.check_open()
@@ -375,14 +404,14 @@ class Member(Generic[View]):
         await self._parts.requests.act(Depart(member))
 
     async def leave(self) -> None:
-        """End this member's own membership for good, handing over first; the storage can be deleted then.
+        """Permanently leave the cluster, handing over first if this member is the host.
 
-        It returns once the others no longer need it, even if they crash at this moment; if they fall silent, after
-        `Settings.request_timeout_s`.
+        This returns once the other members no longer need this one, even if they were to crash immediately. If
+        they stop responding, it returns after `Settings.request_timeout_s`. The storage file can then be deleted.
 
         Raises:
-            Refused: it is the only voter: close it instead.
-            OutcomeUnknown: no host in time; it may happen yet.
+            Refused: This member is the only voter; close it instead.
+            OutcomeUnknown: No host responded in time. The departure may still take effect.
         """
         self._parts.lifecycle.check_open()
         await self._node.leave()
@@ -408,56 +437,65 @@ async def open_member(
     fitness: Fitness | None = None,
     surroundings: Surroundings | None = None,
 ) -> AsyncIterator[Member[View]]:
-    """Open a member: resume what the storage holds, else join with the ticket, else found a cluster.
+    """Open a member, as an async context manager.
+
+    If the storage already belongs to a cluster, the member resumes from it. Otherwise it joins with `ticket`, or
+    creates a new cluster if `create` is true.
 
     Args:
-        machine: the application's state machine, in its first state.
-        storage: a file's path, a `Storage`, or None for memory (a member that nobody can resume).
-        ticket: what `invite()` or `short_code()` returned, for joining. A storage that was admitted before ignores
-            it, unless it was away while four members or more went: then a new ticket lets it back in as the member
-            that it is (a ticket, not a short code).
-        found: found a cluster if the storage is new and there is no ticket.
-        serve: the server function; runs on exactly one member at a time. None proposes every request as it comes.
-        name: at most 64 bytes of UTF-8; for people.
-        bind: the address to listen on; "::" = all, of IPv6 and of IPv4; "0.0.0.0" = all of IPv4.
-        port: the UDP port; 0 = that of the last run, or any free one.
-        addresses: where else others may reach this member, for tickets and for the others: "203.0.113.5:7777",
-            "[2001:db8::1]:7777", "game.example.org:7777" (all addresses of the name, asked for again and again, so
-            they may change); at most 4, of them 2 names.
-        settings: timings and limits; equal on all members.
-        transport: one's own network in place of UDP; what it carries is encrypted all the same.
-        group: machines that are named beforehand, in place of `ticket` and `found`: a majority of them founds the
-            cluster, in whatever order they start, and those that come later join. Waits for the others.
-        wake: called, from the member's thread, when an event was queued.
-        fitness: the game's own word on how fit this computer is to host, 1 to 255, larger is fitter, 0 = not
-            known; called every few seconds, must return at once. None: measured.
-        surroundings: clock, dice and the like; None = the real ones.
+        machine: The application's state machine, in its initial state.
+        storage: The path of the storage file, or a `Storage`. None keeps everything in memory, so the member
+            cannot be resumed.
+        ticket: A ticket from `invite()` or a code from `short_code()`, for joining. A member that has already
+            joined ignores it, with one exception: if four or more members left while it was offline, it needs a
+            new ticket (not a short code) to reconnect under its existing id.
+        create: Create a new cluster if the storage is empty and there is no ticket.
+        serve: The server function, which runs only on the host. By default, the host proposes every request as a
+            command, in order of arrival.
+        name: This member's display name; at most 64 bytes of UTF-8.
+        bind: The local address to listen on. "::" means all IPv6 and IPv4 interfaces, and "0.0.0.0" all IPv4
+            interfaces.
+        port: The UDP port. 0 reuses the port of the previous run, or picks a free one.
+        addresses: Additional addresses at which this member is reachable, such as "203.0.113.5:7777",
+            "[2001:db8::1]:7777" or "game.example.org:7777". They are put in tickets and sent to the other members.
+            A DNS name stands for all its addresses and is resolved repeatedly, so they may change. At most 4
+            addresses, of which at most 2 are names.
+        settings: Timeouts and limits. All members should use the same settings.
+        transport: A custom transport to use instead of UDP. The traffic is still encrypted.
+        group: A static bootstrap list of computers, instead of `ticket` and `create`. They may start in any order:
+            opening waits until a majority is up and creates the cluster, and the rest join later.
+        wake: Called from the member's thread whenever an event has been queued.
+        fitness: Returns how suitable this computer is as host, from 1 (worst) to 255 (best), or 0 if unknown. It
+            is called every few seconds and must not block. By default, the library measures fitness itself.
+        surroundings: Replacements for the clock, the random number generator and other parts of the environment,
+            mainly for tests.
 
     Raises:
-        BadTicket, Unreachable, NotAdmitted: joining failed; nothing of it is kept but the member's key.
-        WrongVersion: this program does not know the rules that the cluster plays; nothing was changed.
-        StorageInUse, StorageCorrupt, StorageFailed: see there; nothing was changed.
-        StorageMissing: there is nothing to resume, no ticket and no `found`; what was made is an empty file.
-        StorageCopied: the storage is a copy or an old backup. Where that is found out later, by another member,
-            it is the error of the event `Stopped`.
-        PortInUse, BadAddress: the socket could not be opened, or one of `addresses` is none.
-        MachineFailed: the machine could not be restored from the storage.
-        BadSettings: a file that `settings.net` asks for cannot be made.
+        BadTicket, Unreachable, NotAdmitted: Joining failed. The storage keeps only the member's key.
+        WrongVersion: This program does not support the cluster's rules version. The storage is unchanged.
+        StorageInUse, StorageCorrupt, StorageFailed: The storage could not be opened. It is unchanged.
+        StorageMissing: There is nothing to resume, and neither `ticket` nor `create` was given. An empty storage
+            file is left behind.
+        StorageCopied: The storage file is a copy or an old backup. If another member detects this later, the error
+            is reported in the `Stopped` event instead.
+        PortInUse, BadAddress: The socket could not be opened, or one of `addresses` is invalid.
+        MachineFailed: The state machine could not be restored from the storage.
+        BadSettings: A file named in `settings.net` cannot be created.
 
-    A stored state is restored before anything else in this thread runs on: 64 MiB in about a second, as fast as
-    the machine is. A program that must not stand still for that uses `start_member`.
+    Restoring the stored state blocks the calling thread: about one second for 64 MiB, depending on the state
+    machine. Use `start_member` if your program cannot pause for that long.
 
-    For the whole process, `sys.setswitchinterval` is lowered to 0.1 ms (on Windows 1 ms), since the library has
-    threads of its own, and what is there already is kept out of garbage collections until the block is left
-    (`gc.freeze`, so that no collection costs a heartbeat); `Surroundings(tends_garbage=False)` leaves the
-    collector alone, and so does a member in a program that calls `gc.freeze` itself. While the member is open,
-    Windows uses 1 ms timers and macOS disables App Nap for this process.
+    Opening a member affects the whole process. It lowers `sys.setswitchinterval` to 0.1 ms (1 ms on Windows), so
+    that the library's threads run promptly. It also calls `gc.freeze` for the duration of the block, so that
+    garbage collections stay too short to delay a heartbeat; it skips this if you pass
+    `Surroundings(tends_garbage=False)` or call `gc.freeze` yourself. While the member is open, Windows uses 1 ms
+    timers and macOS disables App Nap for this process.
 
-    Leaving the block, also by cancellation, hands over and stays a member; `leave()` ends the membership. Ctrl+C
-    ends the block as cleanly, and `KeyboardInterrupt` comes out of `trio.run`, in a group where the
-    program has a nursery: `except* KeyboardInterrupt` around `trio.run` takes both. It is put off while the
-    library, the machine or the server function runs, until the program waits for something; so it cannot break a
-    loop there that never ends.
+    Leaving the block, even by cancellation, hands over the host role but keeps the membership; call `leave()` to
+    end it. Ctrl+C exits the block just as cleanly, and `trio.run` then raises `KeyboardInterrupt`, wrapped in an
+    exception group if your program has a nursery. Use `except* KeyboardInterrupt` around `trio.run` to catch both
+    forms. While the library, the state machine or the server function is running, the interrupt is deferred until
+    the program next waits, so it cannot break an infinite loop there.
     """
     own_addresses = given.check(machine, serve, name, port, addresses)
     settings, surroundings = settings or Settings(), surroundings or Surroundings()

@@ -1,4 +1,4 @@
-"""A member in a thread of its own, for programs with their own loop: pyglet, pygame, asyncio, `while True`.
+"""Runs a member in a background thread, for programs with their own main loop, such as pygame, pyglet or asyncio.
 
 with failover.start_member(Board(), storage="game.db", ticket=ticket, serve=serve, wake=post) as member:
     while running:
@@ -6,7 +6,7 @@ with failover.start_member(Board(), storage="game.db", ticket=ticket, serve=serv
             show(event)
         draw(member.state)
 
-In an asyncio program, what its calls return can be awaited:
+An asyncio program can await the futures that the methods return:
 
 async with failover.start_member(Board(), storage="game.db", ticket=ticket) as member:
     reply = await member.request(move)
@@ -52,25 +52,27 @@ log = logging.getLogger("failover")
 _T = TypeVar("_T")
 
 TO_SEND_MAX = 256
-"""Unreliable sendings on their way to the member's thread; the newest are kept."""
+"""The most unreliable messages that can be queued for the member's thread. On overflow, the oldest is dropped."""
 
 CLOSE_S = 10.0
-"""A server function that needs longer to end is told of; in an asyncio loop nobody waits for it any more."""
+"""How long `close` waits for the server function before it logs the delay. In an asyncio loop, it then gives
+up.
+"""
 CTRL_C_S = 0.1
-"""On Windows, Ctrl+C may wait this long while a member is being opened."""
+"""On Windows, how often to check for Ctrl+C while a member is opening."""
 
 
 class MemberThread(Generic[View]):
-    """The same member as `Member`, seen from another thread. Nothing here blocks unless it says so.
+    """A `Member` that runs in a background thread and can be used from any other thread.
 
-    What its calls return is a `concurrent.futures.Future` that asyncio programs can `await`.
+    Methods do not block unless their documentation says so. Most return a `concurrent.futures.Future`, which
+    asyncio programs can also `await`. The future raises the same exceptions as the `Member` method. It also raises
+    `OutcomeUnknown` if the member is closed while the call is in progress, and `Closed` if the member was already
+    closed, in which case the call had no effect.
 
-    `start_member` makes and opens one. A program that may want to give up while it is being opened, since players
-    tire of waiting, makes it from the same options as a dictionary, calls `start` in one thread, and `close` in
-    another: `start` then raises `Closed`.
-
-    A future raises what the method of `Member` raises; `OutcomeUnknown` if the member is closed while the call is
-    under way, and `Closed` if that was before: then nothing happened.
+    `start_member` creates and opens a `MemberThread`. To let the player cancel a slow join, construct one
+    yourself, passing the keyword arguments of `open_member` as the dictionary `options`. Call `start` in one
+    thread and `close` in another; `start` then raises `Closed`.
     """
 
     def __init__(self, machine: StateMachine[View], options: dict[str, Any]) -> None:
@@ -79,31 +81,31 @@ class MemberThread(Generic[View]):
         self._opened: Future[Member[View]] = Future()
         self._token: trio.lowlevel.TrioToken | None = None
         self._has_begun = threading.Event()
-        """Whether there is a token, or never will be."""
+        """Set once the thread has a trio token, or has failed without getting one."""
         self._is_closed = False
         self._scope = trio.CancelScope()
         self._nursery: trio.Nursery | None = None
         self._to_send: deque[tuple[bytes, MemberId | Literal["host", "all"]]] = deque(maxlen=TO_SEND_MAX)
         self._thread = threading.Thread(target=self._run, name="failover member", daemon=True)
 
-    # --- life ---
+    # --- lifecycle ---
 
     def start(self) -> None:
-        """Open the member; blocks until it is open, and raises what `open_member` raises."""
+        """Start the thread and block until the member is open. Raises the same exceptions as `open_member`."""
         switch_threads_quickly()
         self._thread.start()
         try:
             _result_or_ctrl_c(self._opened)
-        except BaseException:  # Ctrl+C too: nobody else could close it
+        except BaseException:  # including Ctrl+C, because the caller may have no reference to close
             self.close()
             raise
 
     def close(self) -> None:
-        """Hand over if this member hosts, stop, and join the thread. Idempotent.
+        """Hand over the host role if this member has it, stop the member, and join its thread. Idempotent.
 
-        Blocks for up to two seconds, and for as long as the server function takes to end. In an asyncio loop use
-        `async with`, or `await asyncio.to_thread(member.close)`: a server function that ends by way of a loop
-        that stands still would never end, so there this gives up after ten seconds.
+        This blocks for up to two seconds, plus the time that the server function takes to exit. In an asyncio
+        loop, use `async with` or `await asyncio.to_thread(member.close)`. A direct call blocks the loop, which
+        deadlocks a server function that needs the loop to exit, so such a call gives up after ten seconds.
         """
         self._is_closed = True
         if self._thread.ident is None:
@@ -163,7 +165,7 @@ class MemberThread(Generic[View]):
                 self._opened.set_result(member)
                 await trio.sleep_forever()
 
-    # --- looking: from any thread, at once ---
+    # --- queries: thread-safe, return immediately ---
 
     @property
     def _member(self) -> Member[View]:
@@ -176,31 +178,33 @@ class MemberThread(Generic[View]):
 
     @property
     def state(self) -> View:
-        """The newest picture of the state, by one reference."""
+        """The latest immutable view of the application's state. See `Member.state`."""
         return self._member.state
 
     @property
     def is_host(self) -> bool:
-        """Whether this member is host at this very moment."""
+        """Whether this member is the host right now."""
         return self._member.is_host
 
     @property
     def epoch(self) -> Epoch | None:
-        """The tenure that runs here, None if this member is not host."""
+        """The epoch in which this member is hosting, or None if it is not the host."""
         return self._member.epoch
 
     def poll(self) -> list[Event]:
-        """Return what happened since the last call."""
+        """Return the events that have occurred since the last call."""
         return self._member.poll()
 
-    # --- unreliable messages: from any thread, at once ---
+    # --- unreliable messages: thread-safe, return immediately ---
 
     def send_unreliable(self, body: bytes, to: MemberId | Literal["host", "all"] = "host") -> None:
-        """`Member.send_unreliable`, by way of the member's thread. Never blocks. Dropped if the member is closed,
-        or if 256 newer ones wait for that thread; these are not counted.
+        """Queue a best-effort message for the member's thread to send. Never blocks. See `Member.send_unreliable`.
+
+        The message is also dropped if the member is closed, or if 256 newer messages are queued before the thread
+        sends it. These drops are not counted.
 
         Raises:
-            UsageError: the size, or nobody to send to.
+            UsageError: `body` has an invalid size, or `to` is not a valid recipient.
         """
         check_unreliable(body, to)
         self._to_send.append((body, to))
@@ -209,7 +213,7 @@ class MemberThread(Generic[View]):
             self._token.run_sync_soon(self._send_waiting, idempotent=True)
 
     def poll_unreliable(self) -> list[Unreliable]:
-        """`Member.poll_unreliable`."""
+        """Return the unreliable messages received since the last call. See `Member.poll_unreliable`."""
         return self._member.poll_unreliable()
 
     def _send_waiting(self) -> None:
@@ -219,26 +223,32 @@ class MemberThread(Generic[View]):
         except Closed:
             self._to_send.clear()
 
-    # --- calling: each returns a future at once ---
+    # --- calls that run in the member's thread and return a future ---
 
     def request(self, body: bytes, timeout: float | None = None, *, key: bytes | None = None) -> CallResult[bytes]:
-        """`Member.request`. Cancelling the future does not call the request back."""
+        """Send a request to the host and return a future for the reply. See `Member.request`.
+
+        Cancelling the future does not withdraw the request.
+        """
         return self._call(lambda: self._member.request(body, timeout, key=key))
 
     def new_key(self) -> bytes:
-        """`Member.new_key`, at once, from any thread."""
+        """Return a new idempotency key directly, not as a future. Thread-safe. See `Member.new_key`."""
         return self._member.new_key()
 
     def invite(self, *, uses: int = 1, expires_s: float = 86_400.0) -> CallResult[str]:
-        """`Member.invite`."""
+        """Open an invite and return a future for its ticket. See `Member.invite`."""
         return self._call(lambda: self._member.invite(uses=uses, expires_s=expires_s))
 
     def short_code(self, *, uses: int = 1, valid_s: float = CODE_S, listed: str = "") -> CallResult[str]:
-        """`Member.short_code`. With `listed`, everybody on the LAN may join."""
+        """Open a short code and return a future for it. See `Member.short_code`.
+
+        If you pass `listed`, anyone on the LAN can join.
+        """
         return self._call(lambda: self._member.short_code(uses=uses, valid_s=valid_s, listed=listed))
 
     def relist(self, title: str) -> CallResult[None]:
-        """`Member.relist`."""
+        """Change the title under which the short code is listed on the LAN. See `Member.relist`."""
 
         async def relist() -> None:
             self._member.relist(title)
@@ -246,7 +256,7 @@ class MemberThread(Generic[View]):
         return self._call(relist)
 
     def close_short_code(self) -> CallResult[None]:
-        """`Member.close_short_code`."""
+        """Close the open short code, if any. See `Member.close_short_code`."""
 
         async def close() -> None:
             self._member.close_short_code()
@@ -254,20 +264,20 @@ class MemberThread(Generic[View]):
         return self._call(close)
 
     def invites(self) -> tuple[Invite, ...]:
-        """`Member.invites`, at once."""
+        """Return the open invites directly, not as a future. See `Member.invites`."""
         return self._member.invites()
 
     def close_invite(self, invite_id: bytes) -> CallResult[None]:
-        """`Member.close_invite`."""
+        """Permanently close an invite. See `Member.close_invite`."""
         return self._call(lambda: self._member.close_invite(invite_id))
 
     @property
     def fingerprint(self) -> str:
-        """`Member.fingerprint`."""
+        """A hash of this member's public key as 16 letters and digits, for players to compare by voice."""
         return self._member.fingerprint
 
     def admit(self, member: MemberId) -> CallResult[None]:
-        """`Member.admit`, in the member's thread."""
+        """Approve a waiting joiner. See `Member.admit`."""
 
         async def admit() -> None:
             self._member.admit(member)
@@ -275,7 +285,7 @@ class MemberThread(Generic[View]):
         return self._call(admit)
 
     def refuse(self, member: MemberId, reason: str = "") -> CallResult[None]:
-        """`Member.refuse`, in the member's thread."""
+        """Reject a waiting joiner. See `Member.refuse`."""
 
         async def refuse() -> None:
             self._member.refuse(member, reason)
@@ -283,23 +293,23 @@ class MemberThread(Generic[View]):
         return self._call(refuse)
 
     def hand_over(self, to: MemberId | None = None) -> CallResult[None]:
-        """`Member.hand_over`."""
+        """Ask the host to hand over its role (leadership transfer). See `Member.hand_over`."""
         return self._call(lambda: self._member.hand_over(to))
 
     def read_barrier(self) -> CallResult[None]:
-        """`Member.read_barrier`."""
+        """Return a future that completes once `state` includes all earlier commits. See `Member.read_barrier`."""
         return self._call(self._member.read_barrier)
 
     def remove(self, member: MemberId) -> CallResult[None]:
-        """`Member.remove`."""
+        """Permanently remove another member from the cluster. See `Member.remove`."""
         return self._call(lambda: self._member.remove(member))
 
     def leave(self) -> CallResult[None]:
-        """`Member.leave`."""
+        """Permanently leave the cluster. See `Member.leave`."""
         return self._call(self._member.leave)
 
     def loss(self) -> CallResult[Loss]:
-        """`Member.loss`, in the member's thread."""
+        """Return a future for what `continue_alone` would lose right now. See `Member.loss`."""
 
         async def look() -> Loss:
             return self._member.loss()
@@ -307,11 +317,11 @@ class MemberThread(Generic[View]):
         return self._call(look)
 
     def continue_alone(self, *, accept_loss: bool = False) -> CallResult[Loss]:
-        """`Member.continue_alone`."""
+        """Recover from quorum loss by making this member the only member. See `Member.continue_alone`."""
         return self._call(lambda: self._member.continue_alone(accept_loss=accept_loss))
 
     def rejoin(self, generation: Generation) -> CallResult[None]:
-        """`Member.rejoin`, in the member's thread."""
+        """Abandon this member's generation for another one. See `Member.rejoin`."""
 
         async def rejoin() -> None:
             self._member.rejoin(generation)
@@ -319,7 +329,7 @@ class MemberThread(Generic[View]):
         return self._call(rejoin)
 
     def status(self) -> CallResult[Status]:
-        """`Member.status`, taken in the member's thread."""
+        """Return a future for a report on this member and its peers. See `Member.status`."""
 
         async def take() -> Status:
             return self._member.status()
@@ -327,11 +337,13 @@ class MemberThread(Generic[View]):
         return self._call(take)
 
     def run(self, function: Callable[[Member[View]], Awaitable[_T]]) -> CallResult[_T]:
-        """Run an async function of the `Member` in the member's thread, beside what else runs there.
+        """Run `await function(member)` as a task in the member's thread, and return a future for its result.
 
-        It is cancelled when the member closes, and the future then raises `OutcomeUnknown`; `Closed` means that it
-        never began. Cancelling the future after it has begun does nothing. The function must not block: heartbeats
-        come from the same thread.
+        Closing the member cancels the task, and the future then raises `OutcomeUnknown`. If the future raises
+        `Closed`, the task never started. Cancelling the future has no effect once the task has started.
+
+        The function must not block, because the member handles no requests or commands meanwhile. A separate
+        thread keeps sending heartbeats, but for no longer than `Settings.serve_hang_s`.
         """
         return self._call(lambda: function(self._member))
 
@@ -366,9 +378,10 @@ class MemberThread(Generic[View]):
 
 
 def _result_or_ctrl_c(future: Future[_T]) -> _T:
-    """Wait for a result so that Ctrl+C ends the waiting.
+    """Wait for the future's result in a way that Ctrl+C can interrupt.
 
-    On Windows it cannot interrupt a wait for a lock (CPython: Python/thread_nt.h), only come between two.
+    On Windows, Ctrl+C cannot interrupt a wait on a lock (CPython: Python/thread_nt.h), so this polls with a short
+    timeout.
     """
     while sys.platform == "win32" and not future.done():
         wait((future,), CTRL_C_S)
@@ -376,7 +389,7 @@ def _result_or_ctrl_c(future: Future[_T]) -> _T:
 
 
 def _only(error: BaseException) -> BaseException:
-    """The one error inside a group of one."""
+    """Return the exception inside nested single-exception groups, or `error` itself if there is none."""
     while isinstance(error, BaseExceptionGroup) and len(error.exceptions) == 1:
         error = error.exceptions[0]
     return error
@@ -400,9 +413,10 @@ def start_member(
     fitness: Fitness | None = None,
     surroundings: Surroundings | None = None,
 ) -> MemberThread[View]:
-    """Open a member in a thread of its own and return when it is open; options and errors as `open_member`.
+    """Open a member in a background thread, and block until it is open.
 
-    The machine, `serve` and `wake` run in that thread. Use the result as a context manager, or call `close`.
+    The arguments and exceptions are those of `open_member`. The state machine, `serve` and `wake` run in the
+    background thread. Use the result as a context manager, or call its `close` method.
     """
     options = {option: value for option, value in locals().items() if option != "machine"}
     member = MemberThread(machine, options)

@@ -1,6 +1,7 @@
-"""What members say to each other beside the core's messages, and the table of all message kinds.
+"""The messages that members exchange in addition to Raft's, and the table of all message kinds.
 
-Numbers from 64 on; a number is never used again (docs/reference/wire-format.md).
+See docs/reference/wire-format.md. `failover decode` prints class and field names in its JSON output, so renaming
+them changes that output.
 """
 
 from __future__ import annotations
@@ -42,31 +43,36 @@ CORE_KINDS: dict[int, type] = {
     13: messages.ExitCommitment,
     14: messages.ReleaseNotice,
 }
-"""The core's messages have kinds 1 to 63; the layers above add theirs from 64 on. A number is never used again."""
+"""Raft messages use kinds 1 to 63, and higher layers use 64 and above. A kind number is never reused."""
 
 INTRODUCED_MAX = 70
-"""Members in one message; whoever reads it sends something to some of them. There are `MEMBERS_MAX` at most;
-the first release let in 69, 64 of them without a vote."""
+"""The most members that an `Introduction` may list, which bounds the traffic that one message can trigger.
+
+It exceeds `MEMBERS_MAX` because the first release admitted up to 69 members, 64 of them learners.
+"""
 LINE_MAX = 5
-"""As many as fit into a datagram."""
+"""The most generations that a `Lineage` may list, so that it fits in one datagram."""
 
 
 @immutable
 class Ask:
-    """A request to the host of one term; a host of another term drops it, so a late copy does nothing."""
+    """A client request to the host of `term`. A host in any other term drops it, so a late duplicate is harmless.
+
+    `session`, `number` and `answered_below` are used for deduplication; see `Caller`.
+    """
 
     term: Term
     session: int
     number: int
     answered_below: int
     is_system: bool
-    """Whether `body` is an action of the library, or a request of the application."""
+    """True if `body` is an encoded system action, False if it is an application request."""
     body: Command
 
 
 @immutable
 class KeyedAsk:
-    """An `Ask` of the application that carries a key, by which it is known again after a restart of its sender."""
+    """An application request with an idempotency key, which deduplicates it even across restarts of its sender."""
 
     term: Term
     session: int
@@ -77,21 +83,21 @@ class KeyedAsk:
 
 
 class Verdict(IntEnum):
-    """How a request went."""
+    """The outcome of a request, as reported in an `Answer`."""
 
     APPLIED = 1
     REFUSED = 2
     UNKNOWN = 3
-    """Past the horizon of exactly once: it may have been carried out."""
+    """The request is older than the deduplication window, so it may or may not have been applied."""
     WAITING = 4
-    """Not decided yet: nothing happened, ask again as something new."""
+    """The host has not decided yet. The request had no effect, and the sender should retry it as a new request."""
     MISUSED = 5
-    """The key was used for a request with another body."""
+    """The idempotency key was already used for a request with a different body."""
 
 
 @immutable
 class Answer:
-    """The host's answer to an `Ask`."""
+    """The host's response to an `Ask` or `KeyedAsk`."""
 
     term: Term
     session: int
@@ -102,14 +108,16 @@ class Answer:
 
 @immutable
 class AskReadIndex:
-    """From where on may I read?"""
+    """Asks the leader for its commit index, for a linearizable read (Raft's ReadIndex)."""
 
     number: int
 
 
 @immutable
 class AnswerReadIndex:
-    """What was committed when the question came, said by a leader that held its lease."""
+    """The response to `AskReadIndex`: the commit index when the request arrived, from a leader holding its
+    lease.
+    """
 
     number: int
     index: int
@@ -117,14 +125,14 @@ class AnswerReadIndex:
 
 @immutable
 class AskHandOver:
-    """Please hand over, to `target` or to any other member; not kept, not answered: watch the host change."""
+    """Asks the host to transfer leadership to `target`, or to any member if it is None. There is no response."""
 
     target: MemberId | None
 
 
 @immutable
 class DigestReport:
-    """The state's digest at an index, for comparing."""
+    """A member's state digest at a log index, sent to detect divergence."""
 
     index: int
     digest: Key
@@ -132,28 +140,28 @@ class DigestReport:
 
 @immutable
 class Farewell:
-    """You are no longer a member, since this index."""
+    """Notifies a former member that its membership ended at log index `index`."""
 
     index: int
 
 
 @immutable
 class AskIntroduction:
-    """Who are the members? Asked by one that was away and hears no leader: maybe it does not know the host."""
+    """Asks for the current member list. Sent by a member that finds no leader, as it may not know the new host."""
 
     applied_index: int
 
 
 @immutable
 class Introduction:
-    """The members, as far as the sender knows; believed only by those that hear no leader."""
+    """The sender's member list, in response to `AskIntroduction`. A member that has a leader ignores it."""
 
     members: Annotated[tuple[MemberInfo, ...], MaxSize(INTRODUCED_MAX)]
 
 
 @immutable
 class JoinRequest:
-    """A guest asks to be admitted with the invite that it holds."""
+    """A joiner's request to be admitted with the given invite."""
 
     invite: Key
     name: Name
@@ -163,44 +171,44 @@ class JoinRequest:
 
 @immutable
 class JoinAsWitness(JoinRequest):
-    """The same of a guest that has no application. Members that do not know this kind drop it."""
+    """A `JoinRequest` from a witness. Older members that do not know this message kind drop it."""
 
 
 @immutable
 class JoinAccepted:
-    """A committed entry admitted the guest; this is what it needs to talk to the members as one of them."""
+    """Notifies a joiner that its admission is committed, and gives it what it needs to connect to the members."""
 
     secrets: Annotated[tuple[Secrets, ...], MaxSize(SECRETS_MAX)]
-    """Newest first; the first alone is sent, the others are for the storage's note."""
+    """The cluster's secrets, newest first. Only the newest is sent; the copy in storage also keeps older ones."""
     generation: Generation
     members: tuple[MemberInfo, ...]
-    """As many as fit into a datagram; the log brings the rest."""
+    """As many members as fit in one datagram. The joiner learns the rest from the log."""
     version: Version
-    """Of the game's rules, that is played."""
+    """The cluster's version of the game rules."""
     level: Level
-    """Of the library."""
+    """The cluster's library feature level."""
 
 
 @immutable
 class JoinPending:
-    """The host's application is being asked about the guest: go on asking."""
+    """Notifies a joiner that it is waiting for the application's approval and should keep retrying."""
 
 
 @immutable
 class JoinRefused:
-    """The guest was not admitted."""
+    """Notifies a joiner that it was not admitted, and why."""
 
     reason: Annotated[str, MaxSize(200)]
 
 
 @immutable
 class Lineage:
-    """Where the sender's generation comes from; all that members of two generations say to each other."""
+    """The ancestry of the sender's generation. It is the only message that passes between generations."""
 
     line: Annotated[tuple[Ancestor, ...], MaxSize(LINE_MAX)]
-    """Its own generation, with its log as it is now; then those before, newest first."""
+    """The sender's generation with the current end of its log, followed by its ancestors, newest first."""
     has_host: bool
-    """Whether play goes on there."""
+    """Whether the sender's generation has a host."""
 
 
 GUEST_KINDS: frozenset[type] = frozenset(

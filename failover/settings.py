@@ -1,4 +1,4 @@
-"""Options: frozen, checked at birth, in and out of TOML. A misspelt or impossible option is loud."""
+"""A member's settings: immutable, validated on construction, and convertible to and from TOML."""
 
 from __future__ import annotations
 
@@ -19,58 +19,73 @@ _KINDS: dict[object, tuple[tuple[type, ...], str]] = {
     "str": ((str,), "a text"),
     "bool": ((bool,), "true or false"),
 }
-"""What TOML may give for a field of this type."""
+"""For each field type, the TOML value types that it accepts, and their description in error messages."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Settings:
-    """How a member behaves. All members of a cluster should use equal settings.
+    """Timeouts, limits and options of a member. All members of a cluster should use the same settings.
 
-    `Settings()` suits games on any network, Wi-Fi and the internet included. `Settings.wired()` replaces a silent
-    host sooner on a wired LAN, and `Settings.steady()` is for services.
+    `Settings()` suits games on any network, including Wi-Fi and the internet. `Settings.wired()` replaces an
+    unresponsive host sooner on a wired LAN, and `Settings.steady()` is for services. Invalid values raise
+    `BadSettings`.
     """
 
     timing: Timing = field(default_factory=Timing)
-    """Durations of the core; see `Timing` for each."""
+    """Timeouts and limits of the Raft core; see `Timing`."""
     request_timeout_s: float = 30.0
-    """A request without an answer for this long ends with `OutcomeUnknown`; with `NotHost` if nobody was asked."""
+    """How long a request waits for its reply, in seconds. It then raises `OutcomeUnknown`, or `NotHost` if it was
+    never sent to a host.
+    """
     serve_hang_s: float = 5.0
-    """Requests that wait for longer while the server function takes none make the host hand over; so does a game
-    that keeps its member's thread busy for longer."""
+    """How long the server function may go without taking a waiting request, in seconds, before the host hands
+    over. A host also loses its role if the game blocks the member's thread for longer than this.
+    """
     alive_s: float = 2.0
-    """A server function that calls `host.alive()` must do so again within this time."""
+    """Once a server function has called `host.alive()`, the longest allowed gap between calls, in seconds."""
     serve_back_off_s: float = 10.0
-    """A member whose server function failed stands last for this long; doubled each time, to at most 300 s."""
+    """How long a member is deprioritized in elections after its server function fails, in seconds. The time
+    doubles with each failure, up to 300 seconds.
+    """
     digest_every: int = 256
-    """Members compare the digests of their states every so many entries."""
+    """The number of log entries between comparisons of the members' state digests."""
     confirm_identity: bool = False
-    """Whether the application is asked about each joiner (`JoinRequested`) before it is admitted, on the host."""
+    """Whether the application on the host must approve each joiner (see `JoinRequested`)."""
     confirm_within_s: float = 120.0
-    """A joiner about whom the application says nothing for this long is refused; at most 600."""
+    """How long a joiner waits for approval before it is refused, in seconds; from 1 to 600."""
     reads: str = "lease"
-    """How `read_barrier` makes sure that it is not told the past: by the host's "lease", at once, which trusts
-    that clocks run within a tenth of true time; or by a round of the "quorum", which trusts no clock."""
+    """How `read_barrier` rules out stale reads. "lease" relies on the host's lease, which needs no extra round
+    trip but assumes that clock rates are accurate to within 10%. "quorum" confirms with a quorum and assumes
+    nothing about clocks.
+    """
     unreliable_peer_bytes_per_s: int = 64_000
-    """This much leaves in unreliable messages for one other member; what is above is dropped. Whole datagrams
-    count, headers included: a body of n bytes counts n + 88. 0 = none leaves; may differ among members."""
+    """The rate limit for unreliable messages to each other member, in bytes per second; the excess is dropped.
+
+    Headers count, so a body of n bytes costs n + 88. With 0, none are sent. This may differ among members.
+    """
     unreliable_bytes_per_s: int = 256_000
-    """This much leaves in unreliable messages for all members together: 2 Mbit/s. It should be no more than half
-    of what the slowest player's line carries upwards, since a line that is full makes heartbeats late."""
+    """The rate limit for unreliable messages to all members together, in bytes per second (2 Mbit/s by default).
+
+    Keep it at or below half of the slowest player's upload bandwidth, because a saturated link delays heartbeats.
+    """
 
     rejoins: bool = True
-    """Whether a member without a quorum gives up its generation when it meets one that came from it and has a
-    host: another member went on with `continue_alone`. Off, the application decides (`Member.rejoin`)."""
+    """Whether a member without a quorum automatically abandons its generation when it finds one that was forked
+    from it with `continue_alone` and has a host. If false, the application decides by calling `Member.rejoin`.
+    """
     lan_discovery: bool = True
-    """Whether a member that misses others says on its LAN, to them alone, where it is, and looks for them."""
+    """Whether a member that cannot reach other members searches for them on the LAN with mDNS, and announces its
+    own address in a form that only they can recognize.
+    """
     exit_notice: bool = True
-    """Whether a watchdog process tells the other members when this process dies, so that they elect a new host
+    """Whether a watchdog process notifies the other members when this process dies, so that they elect a new host
     without waiting for the timeout. Turn it off if the server function starts processes that could keep acting as
-    host after this one has died. It may differ among members."""
+    host after this one has died. It may differ among members.
+    """
     net: NetSettings = field(default_factory=NetSettings)
-    """Looking inside the net, and faults on demand: see `NetSettings`."""
+    """Network diagnostics and fault injection; see `NetSettings`."""
 
     def __post_init__(self) -> None:
-        """Refuse what cannot work."""
         for name in ("request_timeout_s", "serve_hang_s", "alive_s", "serve_back_off_s"):
             value = getattr(self, name)
             if not 0 < value <= 86_400:
@@ -92,25 +107,25 @@ class Settings:
 
     @classmethod
     def wired(cls) -> Settings:
-        """For idle computers on a wired LAN: a silent host is replaced after 75 ms.
+        """Return settings for idle computers on a wired LAN, which replace an unresponsive host after 75 ms.
 
-        A stall of more than 30 ms causes a host migration, which rules out Wi-Fi, and heartbeats are five times
-        as frequent.
+        A stall of more than 30 ms causes a host migration, which rules out Wi-Fi, and heartbeats are five times as
+        frequent.
         """
         return cls(timing=Timing(heartbeat_s=0.020, promise_s=0.075))
 
     @classmethod
     def internet(cls) -> Settings:
-        """The default timeouts, with a larger window and fewer retransmissions for high-latency links."""
+        """Return the default timeouts, with a larger window and fewer retransmissions for high-latency links."""
         return cls(timing=Timing(stagger_s=0.060, repeat_min_s=0.020, notice_s=0.010, window_bytes=512 * 1024))
 
     @classmethod
     def steady(cls) -> Settings:
-        """For services, and for computers that are busy with other things: no stall below a second moves the host.
+        """Return settings for services and busy computers: no stall shorter than a second causes a host migration.
 
-        In return, a crash is noticed after up to two seconds. There is no exit notice, because a service's work
-        may outlive its process, and a healthy host never hands over to a fitter one. Any two of three computers
-        can start the cluster, whichever was stopped last, so one computer cannot continue alone.
+        In return, detecting a crash takes up to two seconds. There is no exit notice, because a service's work may
+        outlive its process, and a healthy host never hands over to a fitter one. Any two of three computers can
+        start the cluster, whichever was stopped last, so one computer cannot continue alone.
         """
         return cls(
             timing=Timing(
@@ -130,28 +145,29 @@ class Settings:
 
     @classmethod
     def from_toml(cls, text: str) -> Settings:
-        """Read settings; options that are not named keep their defaults.
+        """Parse settings from a TOML string. Omitted options keep their defaults.
 
         Raises:
-            BadSettings: no TOML, an unknown option, or a value of the wrong type or range.
+            BadSettings: The string is not valid TOML, names an unknown option, or has a value of the wrong type or
+                out of range.
         """
         import tomllib  # noqa: PLC0415
 
         try:
             values = tomllib.loads(text)
-        except (ValueError, RecursionError) as error:  # the second: brackets in brackets in brackets
+        except (ValueError, RecursionError) as error:  # RecursionError: deeply nested brackets
             raise BadSettings(f"the settings are not TOML: {error}") from None
         return cast(Settings, _read_table(cls, values, "the settings"))
 
     def to_toml(self) -> str:
-        """All settings as TOML that `from_toml` reads back to an equal value."""
+        """Return all settings as a TOML string, which `from_toml` parses back to an equal value."""
         import tomli_w  # noqa: PLC0415
 
         return tomli_w.dumps(dataclasses.asdict(self))
 
 
 def _tables(cls: type[Any]) -> dict[str, type[Any]]:
-    """The fields of `cls` that are tables of their own, and what they hold."""
+    """Return the name and class of each field of `cls` that is a nested TOML table."""
     found: dict[str, type[Any]] = {}
     for each in dataclasses.fields(cls):
         factory: Any = each.default_factory
@@ -161,7 +177,7 @@ def _tables(cls: type[Any]) -> dict[str, type[Any]]:
 
 
 def _read_table(cls: type[Any], values: dict[str, Any], where: str) -> object:
-    """An object of `cls` with these values, each known and of the type of its field."""
+    """Build an instance of `cls` from a TOML table, rejecting unknown options and values of the wrong type."""
     tables = _tables(cls)
     known = {f.name: f for f in dataclasses.fields(cls)}
     read: dict[str, Any] = {}

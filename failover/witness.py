@@ -1,11 +1,11 @@
-"""A witness: a third vote for two players, on a machine that is always on and has no copy of the game.
+"""Witnesses: members that vote but do not run the game, such as an always-on tiebreaker for two players.
 
 async with failover.open_witness(storage="witness.db", ticket=ticket) as witness:
     async for event in witness.events(): ...
 
-It is a member like any other, made of the same parts, whose state machine is `WitnessMachine`: it promises, votes,
-stores the log and the newest snapshot, and reads of both only who the members are. It never hosts, and asks for
-nothing.
+A witness is an ordinary member whose state machine is `WitnessMachine`. It votes, makes promises to the host, and
+stores the log and the latest snapshot, but ignores the application's data in them. It never hosts and sends no
+application requests.
 """
 
 from __future__ import annotations
@@ -28,44 +28,49 @@ from failover.storage.contract import Storage
 
 @unbroken
 class Witness:
-    """This witness of its cluster. Made by `open_witness`; used from the trio loop that opened it."""
+    """A running witness. Create it with `open_witness`, and use it from the trio loop that opened it."""
 
     def __init__(self, member: Member) -> None:
         self.id = member.id
-        """This member's id: the public key that was drawn with its storage."""
+        """The witness's member id: the public key that was generated with its storage."""
         self.address = member.address
-        """Where it listens first of all."""
+        """The primary local address on which the witness listens."""
         self._member = member
 
     @property
     def fingerprint(self) -> str:
-        """Its key in 16 letters and digits, to compare by voice with what the host sees of a joiner."""
+        """A hash of the witness's public key as 16 letters and digits, to compare with
+        `JoinRequested.fingerprint`.
+        """
         return self._member.fingerprint
 
     def status(self) -> Status:
-        """A frozen picture of this witness and of what it knows of the others; `digest` is empty."""
+        """Return an immutable report on the witness and on what it knows about the others. Its `digest` is
+        empty.
+        """
         return self._member.status()
 
     def events(self) -> AsyncIterator[Event]:
-        """Yield what happens, for one reader; ends after `Stopped`. The loop may be left and entered again.
+        """Return an async iterator over the witness's events. It ends after `Stopped`.
 
-        There is no `BecomeHost` and no `StateDiverged` among them; `MemberLeft` with the own id says that the
-        cluster has done with this witness: its storage is of no use any more.
+        Only one task may read events. It can leave the `async for` loop and resume it later. A witness never gets
+        `BecomeHost` or `StateDiverged`. A `MemberLeft` event with the witness's own id means that its membership
+        has ended and its storage file is no longer needed.
         """
         return self._member.events()
 
     def poll(self) -> list[Event]:
-        """Return what happened since the last call; never blocks."""
+        """Return the events that have occurred since the last call. Never blocks."""
         return self._member.poll()
 
     async def leave(self) -> None:
-        """End this witness's membership for good; the storage can be deleted then.
+        """Permanently leave the cluster. The storage file can then be deleted.
 
-        It returns once the others no longer need it, even if they crash at this moment; if they fall silent, after
-        `Settings.request_timeout_s`.
+        This returns once the other members no longer need the witness, even if they were to crash immediately. If
+        they stop responding, it returns after `Settings.request_timeout_s`.
 
         Raises:
-            OutcomeUnknown: no host in time; it may happen yet.
+            OutcomeUnknown: No host responded in time. The departure may still take effect.
         """
         await self._member.leave()
 
@@ -85,26 +90,29 @@ async def open_witness(
     wake: Callable[[], None] | None = None,
     surroundings: Surroundings | None = None,
 ) -> AsyncIterator[Witness]:
-    """Open a witness: resume what the storage holds, else join with the ticket.
+    """Open a witness, as an async context manager. It resumes from its storage, or else joins with `ticket`.
 
-    It makes two players survive a crash of either, and four survive two. It needs no code of the game, and serves
-    any game that uses this library. A cluster takes one; where it is of no use it holds the log and does not vote.
+    With a witness, a game of two players survives one crash, and a game of four survives two. The witness needs
+    none of the game's code, so it works with any game that uses this library. A cluster admits one witness. When
+    its vote would not help, it stores the log without voting.
 
     Args:
-        storage: a file's path, or a `Storage`. Not a player's: a storage stays what it was first opened as.
-        ticket: what `invite()` or `short_code()` returned, for joining. Any ticket will do; the application sees
-            that it let in a witness (`MemberJoined.is_witness`), and is asked before if it wants to be
-            (`Settings.confirm_identity`, `JoinRequested.is_witness`).
-        settings: as for `open_member`. The players' timings come to it with what they send, so the defaults fit
-            all; theirs are better where it is known that they have others.
+        storage: The path of the storage file, or a `Storage`. It must not be a player's, because a member cannot
+            switch between player and witness.
+        ticket: Any ticket from `invite()` or code from `short_code()`, for joining. The application can recognize
+            a witness by `MemberJoined.is_witness`, or before admission by `JoinRequested.is_witness` if
+            `Settings.confirm_identity` is on.
+        settings: As for `open_member`. The players' messages carry their timings, so the defaults work with any
+            cluster. If you know that the players use other settings, use the same ones.
 
     Raises:
-        NotAdmitted: the cluster said no; it may have a witness already.
-        UsageError: the storage is a player's.
+        NotAdmitted: The cluster refused the witness, possibly because it already has one.
+        UsageError: The storage belongs to a player.
 
-    All other options are those of `open_member`, which also says what else may be raised.
+    The other arguments and exceptions are those of `open_member`.
 
-    Leaving the block, also by cancellation, gives up its vote and stays a member; `leave()` ends the membership.
+    Leaving the block, even by cancellation, gives up the witness's vote but keeps its membership; call `leave()`
+    to end it.
     """
     async with open_member(
         WitnessMachine(),
@@ -129,5 +137,5 @@ async def _serve(host: Host) -> None:
 
 
 def _not_known() -> int:
-    """Nobody asks how fit it is: so the computer need not be looked at."""
+    """Report an unknown fitness. A witness never hosts, so this avoids measuring the computer."""
     return 0
