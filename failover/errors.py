@@ -172,8 +172,8 @@ class MachineFailed(FailoverError):
 
     def __init__(self, method: str, index: int, message: str) -> None:
         super().__init__(
-            f"{method} raised at log index {index}: {message}; fix the machine, then open the same storage "
-            "again: it goes on from there"
+            f"{method} raised at log index {index}: {message}; fix the state machine, then reopen the same "
+            "storage file to resume"
         )
         self.method = method
         self.index = index

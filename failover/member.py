@@ -314,7 +314,7 @@ class Member(Generic[View]):
 
     def _decide(self, member: MemberId, *, is_yes: bool, reason: str = "") -> None:
         if not self.is_host:
-            raise NotHost("another member hosts by now, and asks again")
+            raise NotHost("this member is not the host; only the current host can admit or refuse a joiner")
         self._parts.approval.answer(member, is_yes=is_yes, reason=reason)
 
     async def hand_over(self, to: MemberId | None = None) -> None:
@@ -332,11 +332,11 @@ class Member(Generic[View]):
         self._parts.lifecycle.check_open()
         loop, leader = self._parts.loop, self._parts.engine.view.leader
         if leader is None:
-            raise NotHost("there is no host at present")
+            raise NotHost("cannot hand over: there is currently no host")
         if leader != self.id:
             loop.send(leader, AskHandOver(to))
         elif not loop.command(lambda core, now: core.hand_over(to, now)):
-            raise NotHost("nobody else can take over now: no other voter that may host is in reach")
+            raise NotHost("cannot hand over: no other voter that can host is reachable")
 
     def loss(self) -> Loss:
         """Return what `continue_alone` would lose right now, as far as this member knows. Changes nothing."""

@@ -118,9 +118,13 @@ class MemberThread(Generic[View]):
         if not self._thread.is_alive():
             return
         if is_in_asyncio():
-            log.error("the server function has not ended for %g s, maybe since it waits for this loop", CLOSE_S)
+            log.error(
+                "the server function has not exited after %g s; it may be waiting for the asyncio loop that "
+                "close() is blocking",
+                CLOSE_S,
+            )
             return
-        log.warning("the server function has not ended for %g s; closing the member waits for it", CLOSE_S)
+        log.warning("the server function has not exited after %g s; close() is still waiting for it", CLOSE_S)
         self._thread.join()
 
     def __enter__(self) -> MemberThread[View]:
@@ -354,7 +358,10 @@ class MemberThread(Generic[View]):
             try:
                 future.set_result(await function())
             except trio.Cancelled:
-                words = "this member was closed meanwhile; it may have happened, look at the state"
+                words = (
+                    "this member was closed during the call, which may have taken effect; check the state "
+                    "before retrying"
+                )
                 future.set_exception(OutcomeUnknown(words))
                 raise
             except Exception as error:
@@ -367,13 +374,13 @@ class MemberThread(Generic[View]):
             try:
                 self._nursery.start_soon(carry_out)
             except RuntimeError:  # the nursery is closed
-                future.set_exception(Closed("this member is closed; nothing happened"))
+                future.set_exception(Closed("this member is closed; the call had no effect"))
 
         try:
             assert self._token is not None
             self._token.run_sync_soon(begin)
         except trio.RunFinishedError:
-            future.set_exception(Closed("this member is closed; nothing happened"))
+            future.set_exception(Closed("this member is closed; the call had no effect"))
         return future
 
 

@@ -15,8 +15,8 @@ READS = ("lease", "quorum")
 CONFIRM_WITHIN_MAX_S = 600.0
 _KINDS: dict[object, tuple[tuple[type, ...], str]] = {
     "float": ((int, float), "a number"),
-    "int": ((int,), "a whole number"),
-    "str": ((str,), "a text"),
+    "int": ((int,), "an integer"),
+    "str": ((str,), "a string"),
     "bool": ((bool,), "true or false"),
 }
 """For each field type, the TOML value types that it accepts, and their description in error messages."""
@@ -89,21 +89,21 @@ class Settings:
         for name in ("request_timeout_s", "serve_hang_s", "alive_s", "serve_back_off_s"):
             value = getattr(self, name)
             if not 0 < value <= 86_400:
-                raise BadSettings(f"{name} = {value} must be above 0 and at most 86400 seconds")
+                raise BadSettings(f"{name} must be greater than 0 and at most 86400 seconds, got {value}")
         for name in ("unreliable_peer_bytes_per_s", "unreliable_bytes_per_s"):
             if not 0 <= getattr(self, name) <= BYTES_PER_S_MAX:
-                raise BadSettings(f"{name} = {getattr(self, name)} must be 0 to {BYTES_PER_S_MAX}")
+                raise BadSettings(f"{name} must be from 0 to {BYTES_PER_S_MAX}, got {getattr(self, name)}")
         if not 1 <= self.confirm_within_s <= CONFIRM_WITHIN_MAX_S:
             raise BadSettings(
-                f"confirm_within_s = {self.confirm_within_s} must be 1 to {CONFIRM_WITHIN_MAX_S:g} s"
+                f"confirm_within_s must be from 1 to {CONFIRM_WITHIN_MAX_S:g} seconds, got {self.confirm_within_s}"
             )
         if self.digest_every < 1:
-            raise BadSettings(f"digest_every = {self.digest_every} must be at least 1")
+            raise BadSettings(f"digest_every must be at least 1, got {self.digest_every}")
         for name in ("rejoins", "lan_discovery", "exit_notice"):
             if not isinstance(getattr(self, name), bool):
-                raise BadSettings(f"{name} = {getattr(self, name)!r} must be true or false")
+                raise BadSettings(f"{name} must be true or false, got {getattr(self, name)!r}")
         if self.reads not in READS:
-            raise BadSettings(f"reads = {self.reads!r} must be one of {', '.join(READS)}")
+            raise BadSettings(f"reads must be one of {', '.join(READS)}, got {self.reads!r}")
 
     @classmethod
     def wired(cls) -> Settings:
@@ -156,7 +156,7 @@ class Settings:
         try:
             values = tomllib.loads(text)
         except (ValueError, RecursionError) as error:  # RecursionError: deeply nested brackets
-            raise BadSettings(f"the settings are not TOML: {error}") from None
+            raise BadSettings(f"the settings are not valid TOML: {error}") from None
         return cast(Settings, _read_table(cls, values, "the settings"))
 
     def to_toml(self) -> str:
@@ -183,7 +183,7 @@ def _read_table(cls: type[Any], values: dict[str, Any], where: str) -> object:
     read: dict[str, Any] = {}
     for name, value in values.items():
         if name not in known:
-            raise BadSettings(f"unknown option {name} in {where}; known are {', '.join(sorted(known))}")
+            raise BadSettings(f"unknown option {name} in {where}; valid options are {', '.join(sorted(known))}")
         if name in tables:
             if not isinstance(value, dict):
                 raise BadSettings(f"[{name}] must be a table")
@@ -191,6 +191,6 @@ def _read_table(cls: type[Any], values: dict[str, Any], where: str) -> object:
             continue
         wanted, kind = _KINDS[known[name].type]
         if not isinstance(value, wanted) or isinstance(value, bool) is not (wanted == (bool,)):
-            raise BadSettings(f"{name} = {value!r} must be {kind}")
+            raise BadSettings(f"{name} must be {kind}, got {value!r}")
         read[name] = value
     return cls(**read)
