@@ -1,6 +1,7 @@
-"""`Checked`: a game's state machine while it is being written. Mistakes that show late elsewhere show at once.
+"""`Checked`: a state machine wrapper that detects nondeterminism and incomplete snapshots during development.
 
-failover.start_member(Checked(Board), storage="game.db", found=True)
+Example:
+    failover.start_member(Checked(Board), storage="game.db", create=True)
 """
 
 from __future__ import annotations
@@ -17,17 +18,27 @@ from failover.testing.determinism.check import WHAT_MAKES_STATES_DIFFER
 log = logging.getLogger("failover")
 
 DEPTH_MAX = 8
+"""Maximum nesting depth that `difference` inspects."""
 PLAIN = (type(None), bool, int, float, str, bytes)
 
 
 class Checked(Generic[View]):
-    """Applies each command twice, restores a copy now and then, and names what differs.
+    """Wraps a state machine and checks its determinism while the application runs.
 
-    The member then stops, with `ApplyFailed`. It costs more than twice the time; take it out of what players get.
+    Each command is applied to two copies of the state machine, and their replies and digests are compared. One
+    copy is periodically restored from a snapshot of the other. On a mismatch, the member stops with `ApplyFailed`,
+    and the error names the field that differs.
+
+    The checks more than double the cost of a command, so remove the wrapper from release builds.
     """
 
     def __init__(self, make: Callable[[], StateMachine[View]], *, restore_every: int = 8) -> None:
-        """Check the machines that `make` makes, such as their class; what `apply` prints appears twice."""
+        """Create both copies of the state machine. Anything that its `apply` prints appears twice.
+
+        Args:
+            make: A callable that returns a new state machine, such as its class.
+            restore_every: Number of commands between snapshot checks.
+        """
         self._make, self._restore_every = make, restore_every
         self._machine, self._copy = make(), make()
         self._digest = self._machine.digest()
@@ -44,7 +55,7 @@ class Checked(Generic[View]):
         self._digest = self._machine.digest()
 
     def apply(self, command: bytes, context: Context) -> bytes:
-        """Apply it to both copies. Raises Violation, which says what differs."""
+        """Apply the command to both copies and return the reply. Raises Violation if the copies differ."""
         self._applied += 1
         what = f"command {self._applied} ({command!r:.60})"
         if self._machine.digest() != self._digest:
@@ -53,7 +64,7 @@ class Checked(Generic[View]):
                 "returned; return a copy"
             )
         reply = self._machine.apply(command, context)
-        other = self._copy.apply(command, replace(context))  # with dice of its own, which fall the same
+        other = self._copy.apply(command, replace(context))  # the new context has its own RNG with the same seed
         if reply != other:
             raise Violation(f"{what} gave {reply!r:.80}, then {other!r:.80}. {WHAT_MAKES_STATES_DIFFER}")
         self._digest = self._machine.digest()
@@ -65,7 +76,7 @@ class Checked(Generic[View]):
         return reply
 
     def _restored(self, what: str) -> StateMachine[View]:
-        """A new machine from a snapshot of the first."""
+        """Return a new state machine restored from a snapshot of the primary copy, after verifying its state."""
         restored = self._make()
         restored.restore(iter([b"".join(self._machine.snapshot())]))
         where = difference(self._machine, restored)
@@ -77,15 +88,15 @@ class Checked(Generic[View]):
         return restored
 
     def view(self) -> View:
-        """See `StateMachine.view`."""
+        """Return the view of the wrapped state machine."""
         return self._machine.view()
 
     def snapshot(self) -> Iterator[bytes]:
-        """See `StateMachine.snapshot`."""
+        """Return the snapshot chunks of the wrapped state machine."""
         return self._machine.snapshot()
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """See `StateMachine.restore`."""
+        """Replace both copies with new state machines restored from the snapshot chunks."""
         data = b"".join(chunks)
         self._machine, self._copy = self._make(), self._make()
         for machine in (self._machine, self._copy):
@@ -93,12 +104,12 @@ class Checked(Generic[View]):
         self._digest = self._machine.digest()
 
     def digest(self) -> bytes:
-        """See `StateMachine.digest`."""
+        """Return the digest of the wrapped state machine."""
         return self._machine.digest()
 
 
 def difference(one: object, other: object, name: str = "", depth: int = 0) -> str:
-    """The first field in which two objects differ, and its values; "" = none that can be compared."""
+    """Describe the first field in which two objects differ. Return "" if all comparable fields are equal."""
     if isinstance(one, PLAIN) or isinstance(other, PLAIN):
         return "" if (type(one), one) == (type(other), other) else f"{name} is {one!r:.60}, then {other!r:.60}"
     if type(one) is not type(other):
@@ -123,7 +134,7 @@ MISSING = _Missing()
 
 
 def _parts(one: Any, other: Any) -> Iterator[tuple[str, tuple[object, object]]]:
-    """What two objects of a type consist of."""
+    """Yield the label and both values of each element, key or attribute of two objects of the same type."""
     if isinstance(one, list | tuple):
         for at in range(max(len(one), len(other))):
             pair = [each[at] if at < len(each) else MISSING for each in (one, other)]

@@ -1,6 +1,6 @@
-"""Oracles for simulations: they see what happened, never which faults were injected.
+"""Invariant checkers for simulations. They observe what members do and never see which faults were injected.
 
-Each checker raises `Violation` at the first step that breaks its rule.
+Each checker raises `Violation` at the first step that breaks its invariant.
 """
 
 from __future__ import annotations
@@ -14,21 +14,22 @@ from failover.raft.messages import Entry, Message, VoteResponse
 
 
 class Violation(AssertionError):
-    """A guarantee was broken."""
+    """Raised when a check finds that the library or the application broke a guarantee."""
 
 
 class TwoHosts(Violation):
-    """Two tenures ran at one instant."""
+    """Raised when two members act as host at the same instant."""
 
 
 class NoProgress(Violation):
-    """Nothing wrong happened, but what should have happened did not."""
+    """A liveness violation: an expected event, such as an election, did not happen within its time limit."""
 
 
 def quorum_of(membership: Membership, agreeing: Collection[MemberId]) -> bool:
-    """Whether `agreeing` is more than half of the voters and, while joint, of the outgoing ones.
+    """Return True if `agreeing` is a majority of the voters and, in joint consensus, of the outgoing voters too.
 
-    The core knows that too; an oracle that asked the code under test would believe it.
+    This deliberately duplicates the Raft core's logic: a checker that called the code under test would share its
+    bugs.
     """
     for half in (membership.voters, membership.outgoing):
         if half and 2 * len([member for member in half if member in agreeing]) <= len(half):
@@ -37,16 +38,16 @@ def quorum_of(membership: Membership, agreeing: Collection[MemberId]) -> bool:
 
 
 class OneHost:
-    """At any instant of true time at most one tenure runs, and a term has at most one."""
+    """Checks that at most one member is host at any instant, and that a term has at most one host session."""
 
     def __init__(self) -> None:
         self._running: dict[MemberId, float] = {}
-        """Each host, and the true time at which its lease ends by its own clock, at the latest."""
+        """Maps each current host to the latest simulation time at which its lease expires."""
         self._terms: set[Term] = set()
         self.tenures = 0
 
     def begins(self, member: MemberId, term: Term, now: float, lease_ends: float) -> None:
-        """A tenure begins at true time `now`."""
+        """Record the start of a host session at simulation time `now`."""
         for other, ends in self._running.items():
             if other != member and ends > now:
                 raise TwoHosts(f"{member!r} hosts at {now:.6f} while {other!r} may until {ends:.6f}")
@@ -57,7 +58,7 @@ class OneHost:
         self.tenures += 1
 
     def lease_moved(self, member: MemberId, now: float, lease_ends: float) -> None:
-        """The lease of a running tenure was renewed (or cut)."""
+        """Record that a host's lease was extended or shortened."""
         if member not in self._running:
             return
         if lease_ends > self._running[member] < now:
@@ -68,57 +69,60 @@ class OneHost:
         self._running[member] = lease_ends
 
     def ends(self, member: MemberId) -> None:
-        """The server function has ended, or its process died. From `StopHost` to then it runs, by its lease."""
+        """Record that the member's server function returned or its process died.
+
+        Between `StopHost` and this call, the member counts as host for as long as its lease lasts.
+        """
         self._running.pop(member, None)
 
 
 class WitnessesNeverHost:
-    """A witness has no application: no tenure ever begins on it, whatever it leads."""
+    """Checks that a witness never becomes host, even when it is the Raft leader."""
 
     def __init__(self) -> None:
         self.witnesses: set[MemberId] = set()
-        """All that were made one; they stay one."""
+        """Every member that was made a witness. A witness never becomes a regular member."""
 
     def begins(self, member: MemberId, term: Term) -> None:
-        """A tenure begins."""
+        """Record the start of a host session."""
         if member in self.witnesses:
             raise Violation(f"the witness {member!r} hosts term {term}")
 
 
 class OneLeaderPerTerm:
-    """Election safety (Raft, figure 3)."""
+    """Checks election safety: each term has at most one leader (Raft paper, figure 3)."""
 
     def __init__(self) -> None:
         self._leaders: dict[Term, MemberId] = {}
 
     def leads(self, member: MemberId, term: Term) -> None:
-        """`member` is leader of `term`."""
+        """Record that `member` is the leader of `term`."""
         known = self._leaders.setdefault(term, member)
         if known != member:
             raise Violation(f"{member!r} and {known!r} both lead term {term}")
 
 
 class OneVotePerTerm:
-    """A member gives one vote in a term, whatever it forgets in a crash (Raft, 5.2).
+    """Checks that a member votes at most once per term, even across crashes (Raft paper, section 5.2).
 
-    A candidate's vote for itself is given when it is counted: one that asks, and crashes before that vote is
-    durable, has not given it.
+    A candidate's vote for itself is recorded only when the candidate wins. A candidate that requests votes and
+    crashes before its own vote is durable has not voted.
     """
 
     def __init__(self) -> None:
         self._votes: dict[tuple[MemberId, Term], MemberId] = {}
 
     def says(self, sender: MemberId, to: MemberId, message: Message) -> None:
-        """`sender` puts a message on the network."""
+        """Inspect an outgoing message and record the vote that it grants, if any."""
         if isinstance(message, VoteResponse) and message.granted:
             self._gives(sender, message.request_term, to)
 
     def leads(self, member: MemberId, term: Term) -> None:
-        """`member` won `term`, with its own vote among the others."""
+        """Record the vote for itself that `member` counted when it won `term`."""
         self._gives(member, term, member)
 
     def is_elected(self, member: MemberId, term: Term, membership: Membership) -> None:
-        """`member` won `term` under this membership: more than half must have said that they vote for it."""
+        """Check that a quorum of `membership` voted for `member` in `term`."""
         voters = {voter for (voter, at), candidate in self._votes.items() if at == term and candidate == member}
         if not quorum_of(membership, voters):
             raise Violation(f"{member!r} leads term {term} with the votes of {sorted(voters)}, of {membership}")
@@ -130,19 +134,24 @@ class OneVotePerTerm:
 
 
 class OneHistory:
-    """State-machine safety and leader completeness (Raft, figure 3): committed stays committed, everywhere."""
+    """Checks state machine safety and leader completeness (Raft paper, figure 3).
+
+    A committed entry must never be lost or replaced on any member.
+    """
 
     def __init__(self) -> None:
         self.committed: list[tuple[Term, bytes, Membership | None]] = []
         self.membership: Membership | None = None
-        """The newest committed one."""
+        """The latest committed membership configuration."""
         self._led = Term(0)
-        """The highest term that was led so far."""
+        """The highest term that has had a leader."""
         self._committed_by: list[Term] = []
-        """The term in which an entry was committed, or a higher one."""
+        """For each committed entry, an upper bound on the term in which it was committed."""
 
     def applies(self, member: MemberId, entries: Iterable[Entry]) -> None:
-        """`member` applies these entries."""
+        """Check that the entries that `member` applies match the committed log, and append new entries to that
+        log.
+        """
         for entry in entries:
             position, value = entry.index - 1, (entry.term, entry.command, entry.membership)
             if position < len(self.committed):
@@ -156,10 +165,10 @@ class OneHistory:
                 raise Violation(f"{member!r} applies {entry.index} before {len(self.committed) + 1}")
 
     def leads(self, member: MemberId, term: Term, last_index: LogIndex, entries: Iterable[Entry]) -> None:
-        """A new leader holds these entries (the tail of its log): nothing of earlier terms may be missing.
+        """Check that a new leader, whose log ends with `entries`, has every entry committed in an earlier term.
 
-        A member that was paused as a candidate may win on waking, in a term that is long over. It need not hold
-        what only a later term committed, even if it was appended in an earlier one.
+        A candidate that was paused can win an outdated term when it resumes. Such a leader may lack entries that
+        were committed only in a later term, even if they were appended in an earlier one.
         """
         needed = min(
             bisect.bisect_left(self.committed, term, key=lambda committed: committed[0]),
@@ -173,7 +182,7 @@ class OneHistory:
                 raise Violation(f"leader {member!r} has another entry at {entry.index}")
 
     def hosts(self, member: MemberId, term: Term, applied_index: LogIndex) -> None:
-        """`member` begins to host: it has applied everything that earlier hosts accepted."""
+        """Check that a new host has applied every entry committed by earlier hosts."""
         if applied_index < len(self.committed) and self.committed[applied_index][0] < term:
             raise Violation(
                 f"{member!r} hosts term {term} at {applied_index}, {len(self.committed)} are committed"
@@ -181,13 +190,13 @@ class OneHistory:
 
 
 class OnlyForwards:
-    """Term, commit index and applied index of one life of a member never fall (Raft, figure 2)."""
+    """Checks that term, commit index and applied index never decrease in one process (Raft paper, figure 2)."""
 
     def __init__(self) -> None:
         self._seen: dict[tuple[MemberId, int], tuple[int, int, int]] = {}
 
     def shows(self, member: MemberId, life: int, term: Term, commit: LogIndex, applied: LogIndex) -> None:
-        """`member` shows these numbers now."""
+        """Record the current term and indexes of `member`. `life` counts the member's process starts."""
         key, now = (member, life), (term, commit, applied)
         before = self._seen.get(key)
         if before == now:
@@ -198,19 +207,19 @@ class OnlyForwards:
 
 
 class HeldByQuorum:
-    """What a leader counts as committed is on the disks of a quorum at that moment."""
+    """Checks that an entry is durable on a quorum at the moment the leader commits it."""
 
     def __init__(self) -> None:
         self._checked = LogIndex(0)
 
     def is_news(self, index: LogIndex) -> bool:
-        """Whether `index` is beyond all that was looked at before."""
+        """Return True if `index` is higher than every commit index checked so far."""
         return index > self._checked
 
     def commits(
         self, member: MemberId, index: LogIndex, memberships: Iterable[Membership], holders: Iterable[MemberId]
     ) -> None:
-        """`member` leads, under one of these, and commits up to `index`, which the disks of `holders` hold."""
+        """Check that `holders`, the members with `index` on disk, form a quorum of one of `memberships`."""
         holding = frozenset(holders)
         if not any(quorum_of(membership, holding) for membership in memberships):
             raise Violation(f"{member!r} commits {index}, durable only on {sorted(holding)}")

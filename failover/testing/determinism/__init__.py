@@ -1,1 +1,1 @@
-"""Whether a state machine does the same in two processes."""
+"""Checks that a state machine behaves identically in two separate processes."""

@@ -1,8 +1,9 @@
-"""`check_deterministic`: does a state machine come to the same in every process, and do its snapshots hold it all?
+"""`check_deterministic`: verifies that a state machine is deterministic and that its snapshots are complete.
 
-Two processes with different `PYTHONHASHSEED`s are given the same commands, one after the other, and their replies
-and digests are compared after each. One of them goes on from its own snapshot now and then; the other takes
-snapshots while commands go on, which must not show in them. It needs no network and no virtual time.
+Two processes with different `PYTHONHASHSEED` values apply the same commands, and their replies and digests are
+compared after each command. One process periodically restores itself from its own snapshot. The other keeps
+applying commands while a snapshot is in progress, and those commands must not affect the snapshot. The check needs
+no network and no virtual time.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from failover.testing.determinism.worker import PIECE_MAX_MS, Copied, Twin
 
 SEED_MAX = 1_000_000_000
 SHOWN_MAX = 200
-"""Bytes of a command or a reply that are shown."""
+"""Maximum number of bytes of a command or reply to show in an error message."""
 
 WHAT_MAKES_STATES_DIFFER = (
     "Nothing but the state, the command and its context may count: no order of a set, no hash() or id(), no clock "
@@ -33,33 +34,35 @@ WHAT_MAKES_STATES_DIFFER = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Command:
-    """A command with what is said of it in its `Context`."""
+    """A command for `check_deterministic`, with the sender and timing that its `Context` will report."""
 
     body: bytes
+    """The bytes that are passed to the state machine's `apply`."""
     sender: int | None = 0
-    """The number of a made-up member (`made_up_member`); None = the host's own."""
+    """The sender's number, which `fake_member_id` turns into a member ID. None means a command from the host."""
     after_s: float = 0.05
-    """Cluster seconds since the command before."""
+    """Seconds of cluster time between the previous command and this command."""
 
 
 Commands = Iterable[bytes | Command] | Callable[[Random], Iterable[bytes | Command]]
-"""Given ones, or a function that draws them; a generator gets the reply to each as the value of its `yield`."""
+"""A sequence of commands, or a function that generates them. In a generator, `yield` returns the reply."""
 
 
 @dataclass(slots=True)
 class DeterminismReport:
-    """What `check_deterministic` was worth."""
+    """Statistics from a successful `check_deterministic` run."""
 
     commands: int = 0
+    """Number of commands that both processes applied."""
     restores: int = 0
-    """Snapshots that were restored, and came to the same digest."""
+    """Number of snapshots that were restored and produced the expected digest."""
     pieces: int = 0
-    """Of which those snapshots consisted."""
+    """Total number of chunks in the restored snapshots."""
     slowest_piece_ms: float = 0.0
-    """Processor time of the piece that took longest to make; more than 5 makes a member's heartbeats late."""
+    """CPU time of the slowest snapshot chunk, in milliseconds. More than 5 ms delays a member's heartbeats."""
 
     def add(self, copied: Copied) -> None:
-        """Count one more snapshot."""
+        """Add the measurements of one restored snapshot to the report."""
         self.restores += 1
         self.pieces += copied.pieces
         self.slowest_piece_ms = max(self.slowest_piece_ms, copied.slowest_piece_ms)
@@ -73,33 +76,35 @@ class DeterminismReport:
 
 
 def made_up_member(number: int) -> MemberId:
-    """The id of the member with this number, as commands of `check_deterministic` have it in their context."""
+    """Return the member ID that `check_deterministic` puts in `Context.sender` for the given sender number."""
     return MemberId(hashlib.blake2b(b"made-up member %d" % number, digest_size=32).digest())
 
 
 def check_deterministic(
     machine: Callable[[], StateMachine], commands: Commands, *, seed: int = 0
 ) -> DeterminismReport:
-    """Give the same commands to two processes, and compare.
+    """Apply the same commands in two processes and compare the replies, digests and snapshots.
+
+    The check finds nondeterminism that is visible on one computer: dependence on hash order, memory addresses,
+    clocks or random numbers. It cannot find differences between platforms, such as the last digits of `math.sin`.
 
     Args:
-        machine: makes a state machine in its first state, such as its class. A name at the top level of a module,
-            since other processes import it; a script that calls this does so under `if __name__ == "__main__":`.
-        commands: bytes or `Command`s; or a function that draws them from the `random.Random` that it is given. If
-            it is a generator, each `yield` returns the reply, so it may ask what makes sense by then.
-        seed: of that `Random`, and of the two processes' hashes: 0 to 1,000,000,000. A set of two or three may
-            have the same order in both by chance, so try several.
+        machine: A callable that returns a new state machine, such as its class. It must be defined at the top
+            level of a module, because the worker processes import it. A script must call this function under `if
+            __name__ == "__main__":`.
+        commands: An iterable of bytes or `Command` objects, or a function that takes a `random.Random` and returns
+            such an iterable. In a generator, each `yield` returns the command's reply, so later commands can
+            depend on earlier replies.
+        seed: Seeds that `Random` and the hash randomization of both processes; 0 to 1,000,000,000. A set of two or
+            three elements can have the same order in both processes by coincidence, so try several seeds.
 
     Returns:
-        How much was tried, and how long the slowest piece of a snapshot took.
+        The number of commands and snapshots checked, and the CPU time of the slowest snapshot chunk.
 
     Raises:
-        Violation: says at which command the two first differ, and how; or what raised; or that a snapshot lacks
-            something, or holds what was applied after it was asked for.
-        UsageError: there is no command, or other processes cannot import `machine`.
-
-    It finds what differs here and now: an order that depends on hashes, addresses, clocks, chance. It does not
-    find what differs between systems, such as the last digits of `math.sin`.
+        Violation: The processes diverged, the state machine raised an exception, or a snapshot was incomplete or
+            included commands applied after it began. The message identifies the command.
+        UsageError: There are no commands, or the worker processes cannot import `machine`.
 
     Example:
         >>> import failover.testing
@@ -116,7 +121,7 @@ def check_deterministic(
         try:
             return _run(one, two, _contexts(_drawn(commands, seed), asked), restores=True)
         except _Different as difference:
-            try:  # the one that went on from a snapshot may have lost something that no digest shows
+            try:  # rerun without snapshots: a restore may have lost state that the digest does not cover
                 _run(one, two, _contexts(_given(asked), []), restores=False)
             except _Different as again:
                 raise Violation(f"{again}\n{WHAT_MAKES_STATES_DIFFER}") from None
@@ -127,7 +132,7 @@ def check_deterministic(
 
 
 class _Different(Exception):
-    """The two processes differ."""
+    """Raised when the two processes return different replies or digests."""
 
 
 _Asking = Generator[tuple[Command, Context], bytes, None]
@@ -162,7 +167,7 @@ def _run(one: Twin, two: Twin, asking: _Asking, *, restores: bool) -> Determinis
 
 
 def _compare(number: int, command: Command, one: Twin, two: Twin) -> bytes:
-    """The reply, if both came to the same."""
+    """Return the reply to a command after checking that both processes have the same reply and digest."""
     what = f"command {number} ({_shown(command.body)} of {_name(command.sender)})"
     first, second = one.applied(), two.applied()
     for twin, applied in ((one, first), (two, second)):
@@ -179,7 +184,7 @@ def _compare(number: int, command: Command, one: Twin, two: Twin) -> bytes:
 
 
 def _undisturbed(number: int, twin: Twin) -> Copied:
-    """A snapshot while nothing else happens; the process goes on from what was restored."""
+    """Check a snapshot taken with no commands in between. The process continues from the restored state."""
     copied = twin.go_on_from_snapshot()
     if copied.error:
         raise Violation(f"the snapshot after command {number}: {copied.error}")
@@ -192,7 +197,7 @@ def _undisturbed(number: int, twin: Twin) -> Copied:
 
 
 def _frozen(twin: Twin) -> Copied:
-    """A snapshot whose pieces were taken one after each command."""
+    """Check a snapshot whose chunks were read one at a time, with a command applied between them."""
     copied = twin.end_snapshot()
     if copied.error:
         raise Violation(f"the snapshot that was begun after command {copied.begun_after}: {copied.error}")
@@ -225,7 +230,7 @@ def _given(commands: list[Command]) -> Generator[Command, bytes, None]:
 
 
 def _contexts(commands: Generator[Command, bytes, None], asked: list[Command]) -> _Asking:
-    """Each command with its context, as a log would give it; notes them in `asked`."""
+    """Yield each command with a realistic `Context`, and record the command in `asked` for a later rerun."""
     time_us, generation = 0, Generation(bytes(16))
     command = next(commands, None)
     for index in _indices():
@@ -234,7 +239,7 @@ def _contexts(commands: Generator[Command, bytes, None], asked: list[Command]) -
         asked.append(replace(command))
         time_us += max(0, round(command.after_s * 1_000_000))
         sender = None if command.sender is None else made_up_member(command.sender)
-        # Entries of the library stand between those of the application, and terms end now and then.
+        # As in a real log, the library's own entries leave gaps in the indexes, and the term changes occasionally.
         epoch = Epoch(generation, Term(1 + index // 50))
         reply = yield command, Context(LogIndex(index), epoch, sender, time_us / 1_000_000)
         try:

@@ -1,7 +1,7 @@
-"""A state machine in a process of its own, with a `PYTHONHASHSEED` of its own, that does what it is told.
+"""Runs a state machine in a worker process with its own `PYTHONHASHSEED`, controlled through a pipe.
 
-Processes are spawned, not forked, on every system: a fork would share its parent's hashes. They end with their
-parent, and the parent notices when one ends before its time.
+Workers are spawned on every platform, because a forked child would inherit its parent's hash seed. A worker exits
+with its parent, and the parent detects a worker that exits early.
 """
 
 from __future__ import annotations
@@ -22,15 +22,15 @@ from failover.testing.checkers import Violation
 
 PIECE_MAX_MS = 5.0
 PATIENCE_S = 120.0
-"""Nothing that a process is told may take longer."""
+"""Maximum time to wait for a response from a worker process."""
 REPLY_SIZE_MAX = 65_536
 BALLAST = 10_007
-"""Objects that one of the processes has more than the other, so that addresses differ everywhere."""
+"""Number of extra objects that one of the two workers allocates, so that their memory addresses differ."""
 
 
 @dataclass(frozen=True, slots=True)
 class Applied:
-    """What one command came to."""
+    """The result of applying one command in a worker. `error` is empty on success."""
 
     reply: bytes = b""
     digest: bytes = b""
@@ -39,7 +39,7 @@ class Applied:
 
 @dataclass(frozen=True, slots=True)
 class Copied:
-    """What one snapshot came to."""
+    """The result of taking a snapshot and restoring it in a worker. `error` is empty on success."""
 
     begun_after: int = 0
     digest_before: bytes = b""
@@ -49,11 +49,11 @@ class Copied:
     error: str = ""
 
 
-# --- in the parent ---
+# --- parent process ---
 
 
 class Twin:
-    """The process, as its parent holds it; a context manager."""
+    """The parent's handle on a worker process. Use it as a context manager."""
 
     def __init__(self, machine: Callable[[], StateMachine], hash_seed: int) -> None:
         context = multiprocessing.get_context("spawn")
@@ -62,7 +62,7 @@ class Twin:
         self._here, there = context.Pipe()
         self._process = context.Process(target=work, args=(there, machine, hash_seed), daemon=True)
         before = os.environ.get("PYTHONHASHSEED")
-        os.environ["PYTHONHASHSEED"] = str(hash_seed)  # a new process looks at it before it runs anything
+        os.environ["PYTHONHASHSEED"] = str(hash_seed)  # the child reads this variable at interpreter startup
         try:
             self._process.start()
         finally:
@@ -72,7 +72,7 @@ class Twin:
                 os.environ["PYTHONHASHSEED"] = before
         there.close()
         self.hash_of_text = 0
-        """By which its seed shows."""
+        """The worker's hash of a fixed string, used to verify that its hash seed took effect."""
 
     def __enter__(self) -> Twin:
         try:
@@ -88,36 +88,36 @@ class Twin:
         self._end()
 
     def _end(self) -> None:
-        self._here.close()  # it ends when it hears nothing more
+        self._here.close()  # the worker exits when the pipe closes
         self._process.join(1.0)
         self._process.kill()
         self._process.join()
 
     def begin_anew(self) -> None:
-        """Forget everything, and go on with a machine in its first state."""
+        """Replace the worker's state machine with a new instance."""
         self._say("anew")
 
     def begin_apply(self, command: bytes, context: Context) -> None:
-        """Have a command applied; `applied` has what came of it."""
+        """Send a command to the worker. Call `applied` to get the result."""
         self._say("apply", command, context)
 
     def applied(self) -> Applied:
-        """What came of the last command."""
+        """Wait for the result of the last command and return it."""
         result: Applied = self._hear()
         return result
 
     def go_on_from_snapshot(self) -> Copied:
-        """Put a new machine, restored from a snapshot, in the place of the old one."""
+        """Replace the worker's state machine with a new instance restored from its own snapshot."""
         self._say("copy")
         result: Copied = self._hear()
         return result
 
     def begin_snapshot(self, begun_after: int) -> None:
-        """Take the first piece now, and one after each command."""
+        """Start a snapshot. The worker reads the first chunk now, and another chunk after each command."""
         self._say("begin", begun_after)
 
     def end_snapshot(self) -> Copied:
-        """Take the rest of the pieces, and restore a new machine from all, which is then forgotten."""
+        """Read the remaining chunks and restore the snapshot into a temporary state machine."""
         self._say("end")
         result: Copied = self._hear()
         return result
@@ -144,11 +144,11 @@ class Twin:
         ) from None
 
 
-# --- in the process ---
+# --- worker process ---
 
 
 def work(connection: Connection, machine: Callable[[], StateMachine], hash_seed: int) -> None:
-    """Do what the parent says, until it says nothing more."""
+    """Run the worker process: execute the parent's requests until the pipe closes."""
     ballast = [object() for _ in range(BALLAST * (hash_seed % 2))]
     connection.send(hash("what its seed makes of this"))
     worker = Worker(machine)
@@ -164,21 +164,21 @@ def work(connection: Connection, machine: Callable[[], StateMachine], hash_seed:
 
 
 class Worker:
-    """What the process does: one method for each thing that it may be told."""
+    """Handles the parent's requests in the worker process. Each request names one of these methods."""
 
     def __init__(self, make: Callable[[], StateMachine]) -> None:
         self._make = make
         self.anew()
 
     def anew(self) -> None:
-        """See `Twin.begin_anew`."""
+        """Replace the state machine with a new instance."""
         self._machine = self._make()
         self._taking: _Taking | None = None
         versions = versions_of(self._machine, FEATURE_LEVEL)
         self._version, self._steps = versions.newest, range(versions.oldest + 1, versions.newest + 1)
 
     def apply(self, command: bytes, context: Context) -> Applied:
-        """Apply a command; and one more piece of a snapshot that is under way."""
+        """Apply a command, then read the next chunk of the snapshot in progress, if there is one."""
         try:
             self._migrate()
             reply = self._machine.apply(command, replace(context, version=self._version))
@@ -195,7 +195,7 @@ class Worker:
         return Applied(reply, digest)
 
     def _migrate(self) -> None:
-        """Before the first command, as in a cluster whose founder has this machine."""
+        """Run the state machine's migrations before the first command, as a newly created cluster does."""
         steps, self._steps = self._steps, range(0)
         migrate = getattr(self._machine, "migrate", None)
         if migrate is not None:
@@ -203,25 +203,25 @@ class Worker:
                 migrate(version)
 
     def copy(self) -> Copied:
-        """See `Twin.go_on_from_snapshot`."""
+        """Replace the state machine with a new instance restored from its own snapshot."""
         taking = _Taking(self._machine, 0)
         machine, copied = taking.restored(self._make)
         self._machine = machine or self._machine
         return copied
 
     def begin(self, begun_after: int) -> None:
-        """See `Twin.begin_snapshot`."""
+        """Start a snapshot that advances by one chunk after each command."""
         self._taking = _Taking(self._machine, begun_after)
 
     def end(self) -> Copied:
-        """See `Twin.end_snapshot`."""
+        """Finish the snapshot in progress and restore it into a temporary state machine."""
         taking, self._taking = self._taking, None
         assert taking is not None
         return taking.restored(self._make)[1]
 
 
 class _Taking:
-    """A snapshot under way. What raises is told at its end."""
+    """A snapshot in progress. Exceptions are recorded and reported when the snapshot is finished."""
 
     def __init__(self, machine: StateMachine, begun_after: int) -> None:
         self._begun_after = begun_after
@@ -235,10 +235,10 @@ class _Taking:
             self._pieces = machine.snapshot()
         except Exception as error:
             self._error = f"`snapshot` raised {type(error).__name__}: {error}"
-        self.one_more()  # as a member does: a generator freezes nothing before its first piece is asked for
+        self.one_more()  # as in a real member: a generator captures no state until its first chunk is read
 
     def one_more(self) -> bool:
-        """Take a piece; False if there is none."""
+        """Read the next chunk. Return False if the snapshot is exhausted or has failed."""
         begun = _processor_time()
         try:
             piece = next(self._pieces, None)
@@ -255,7 +255,7 @@ class _Taking:
         return True
 
     def restored(self, make: Callable[[], StateMachine]) -> tuple[StateMachine | None, Copied]:
-        """Take the rest; a new machine restored from it all, and what came of that."""
+        """Read the remaining chunks, restore them into a new state machine, and return it with the result."""
         while not self._error and self.one_more():
             pass
         if self._error:
@@ -272,14 +272,14 @@ class _Taking:
 
 
 def _cut_anew(pieces: list[bytes]) -> Iterator[bytes]:
-    """The same bytes in other pieces: a member cuts them as its disk and its network like them."""
+    """Split the same bytes at different boundaries, as a member's disk and network code may do."""
     data = b"".join(pieces)
     step = max(1, min(len(data) // 3 + 1, 60_000))
     return (data[at : at + step] for at in range(0, len(data), step))
 
 
 def _processor_time() -> float:
-    """Of this thread, where the system measures that finely: what others do meanwhile is not its fault."""
+    """Return this thread's CPU time, which excludes other load, or wall time if the CPU clock is too coarse."""
     if time.get_clock_info("thread_time").resolution <= 0.001:
         return time.thread_time()
     return time.perf_counter()

@@ -1,1 +1,1 @@
-"""What clients asked and heard, judged by what one machine that never fails would reply."""
+"""Linearizability checking: compares a history of client operations with a sequential model."""

@@ -1,14 +1,17 @@
-"""Whether a history is linearizable: whether each operation can have happened at one instant while it was asked,
-so that one machine that never fails would have given the same replies (Herlihy and Wing 1990).
+"""Checks whether a history is linearizable (Herlihy and Wing 1990).
 
-The search is that of Wing and Gong (1993) with Lowe's memory (2017): linearise one operation after the other,
-never past an answer that is still due, and never try the same set of operations with the same state twice. It is
-exponential in what runs at the same time, at worst; so its effort is bounded, and `UNDECIDED` is an answer.
+A history is linearizable if each operation can be assigned an instant between its invocation and its response,
+such that a sequential model would give the same replies in that order.
 
-Three things keep ordinary histories linear. Components that cannot touch each other are judged alone
-(`Model.part`). A read that gets its reply is taken at once: later it could only be in the way. And where the
-cluster (`Operation.place`) or the replies (`OnlyGrows`) say in which order things happened, that order is tried
-first; it is never believed.
+The search follows Wing and Gong (1993), with Lowe's memoization (2017). It linearizes one operation at a time,
+never moves past the response of an operation that is not yet linearized, and never revisits the same set of
+operations with the same state. The worst case is exponential in the number of concurrent operations, so the search
+has a step limit and may return `UNDECIDED`.
+
+Three optimizations keep typical histories linear. Independent partitions are checked separately (`Model.part`). A
+read whose reply matches the current state is linearized immediately, because delaying it cannot help. If the
+cluster (`Operation.place`) or the replies (`OnlyGrows`) suggest an order, that order is tried first, but it is
+still verified.
 """
 
 from __future__ import annotations
@@ -23,19 +26,19 @@ from failover.testing.linearizability.models import Model
 from failover.testing.linearizability.search import Search
 
 STEPS_MAX = 500_000
-"""Applications of the model, a few seconds."""
+"""Default limit on calls to `Model.apply` in one check. Reaching it takes a few seconds."""
 EXPLAINING_STEPS_MAX = 50_000
-"""The same, for each of the few searches that make an explanation short."""
+"""Limit on calls to `Model.apply` in each of the searches that minimize a counterexample."""
 SHOWN_MAX = 12
-"""Operations in an explanation, on either side of the one that does not fit."""
+"""Maximum number of operations that an explanation lists before the failing operation, and concurrent with it."""
 
 
 class Undecided(Exception):
-    """The search was given up: neither is it proved that all is well, nor that it is not."""
+    """Raised when the linearizability search reaches its step limit without proving or refuting the history."""
 
 
 class Result(Enum):
-    """What a check found."""
+    """The result of a linearizability check: linearizable, violated, or undecided at the step limit."""
 
     LINEARIZABLE = "linearizable"
     VIOLATED = "not linearizable"
@@ -44,27 +47,29 @@ class Result(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """What a check found, and why."""
+    """The result of `check_linearizable`, with an explanation if the check did not pass."""
 
     result: Result
+    """Whether the history is linearizable, not linearizable, or undecided."""
     steps: int
-    """How often the model was applied."""
+    """Number of times that the search called `Model.apply`."""
     explanation: str = ""
-    """For people: the shortest beginning that does not fit, and what happened around its end."""
+    """A readable description of the shortest failing prefix of the history, or of why the check is undecided."""
     operations: tuple[Operation, ...] = ()
-    """If violated: that beginning, of the part that does not fit."""
+    """For a violation, the shortest non-linearizable prefix of the failing partition. Otherwise empty."""
 
     @property
     def is_linearizable(self) -> bool:
-        """Whether it is proved that all is well."""
+        """True if the search found a valid linearization. False if the result is violated or undecided."""
         return self.result is Result.LINEARIZABLE
 
     def require(self) -> None:
-        """Raise unless all is well.
+        """Raise an exception unless the history is linearizable.
 
         Raises:
-            Violation: the history is not linearizable; its text says why.
-            Undecided: the effort was not enough. Give `steps_max`, places, or replies that say more.
+            Violation: The history is not linearizable. The message contains the explanation.
+            Undecided: The search reached its step limit. Increase `steps_max`, record `Operation.place`, or use
+                replies that reveal the order of operations.
         """
         if self.result is Result.VIOLATED:
             raise Violation(self.explanation)
@@ -73,15 +78,15 @@ class Verdict:
 
 
 def check_linearizable(operations: Iterable[Operation], model: Model, *, steps_max: int = STEPS_MAX) -> Verdict:
-    """Judge a history.
+    """Check whether a history is linearizable with respect to a sequential model.
 
     Args:
-        operations: a `History`, or operations of one.
-        model: what one machine would reply.
-        steps_max: how often the model is applied at most, for finding the verdict.
+        operations: A `History`, or an iterable of its operations.
+        model: The sequential specification that defines the correct replies.
+        steps_max: Maximum number of calls to `Model.apply` before the result is `UNDECIDED`.
 
     Returns:
-        The verdict. A violation in one part counts even if another part is undecided.
+        The verdict. The search stops at the first partition that is violated or undecided.
     """
     steps, undecided = 0, ""
     for part, members in _parts(operations, model):
@@ -97,14 +102,16 @@ def check_linearizable(operations: Iterable[Operation], model: Model, *, steps_m
 
 
 def check_order(operations: Iterable[Operation], model: Model) -> None:
-    """Demand that the given order of places *is* a linearization: stricter than that there is one, and linear.
+    """Check that the order given by `Operation.place` is a valid linearization.
 
-    An acknowledged operation needs a place; one without a place did not happen. Operations of one place (a read
-    that was answered after log index 7 was applied, at 7) follow each other as they were asked.
+    This is stricter than `check_linearizable`, which accepts any valid order, and it needs no search. Every
+    acknowledged operation must have a place, and an operation without a place is treated as not executed.
+    Operations with the same place are ordered by invocation. For example, a read served after log index 7 was
+    applied has place 7, like the write at that index.
 
     Raises:
-        Violation: a reply is another one, a refused operation has a place, or one was over before another
-            began that comes earlier in the order.
+        Violation: A reply differs from the model's, an acknowledged operation has no place, a refused operation
+            has one, or the order contradicts real time.
     """
     everything = list(operations)
     order = [(each.place, each.invoked_event, each) for each in everything if each.place is not None]
@@ -123,15 +130,16 @@ def check_order(operations: Iterable[Operation], model: Model) -> None:
 
 
 def check_exactly_once(operations: Iterable[Operation], effects: Iterable[int]) -> None:
-    """Demand that each acknowledged operation took effect exactly once, and each other at most once.
+    """Check that each acknowledged operation took effect exactly once, and every other operation at most once.
 
     Args:
-        operations: a whole `History`.
-        effects: the numbers of the operations that took effect, in their order: what the state machine counted.
+        operations: A complete `History`.
+        effects: The numbers of the operations that took effect, in the order in which the state machine applied
+            them.
 
     Raises:
-        Violation: one took effect twice, or was refused and did, or was acknowledged and did not, or took effect
-            before it was asked for (in the order of effects, as far as answers show it), or nobody asked for it.
+        Violation: An operation took effect twice, took effect although it was refused or never invoked, or was
+            acknowledged without taking effect; or the order of effects contradicts real time.
     """
     known = {each.number: each for each in operations}
     happened: list[Operation] = []
@@ -153,7 +161,7 @@ def check_exactly_once(operations: Iterable[Operation], effects: Iterable[int]) 
 
 
 def _check_real_time(order: Iterable[Operation]) -> None:
-    """Demand that nothing stands behind what was asked only when it was over."""
+    """Check that no operation is ordered after an operation that was invoked only after it had completed."""
     latest: Operation | None = None
     for each in order:
         if latest is not None and each.ends_event < latest.invoked_event:
@@ -178,9 +186,12 @@ def _named(part: Hashable) -> str:
 
 
 def _explained(part: Hashable, operations: list[Operation], model: Model, steps: int, effort: int) -> Verdict:
-    """Find the shortest beginning of the history that does not fit: what fits, fits up to every moment."""
+    """Return a verdict that explains the shortest non-linearizable prefix of the history.
+
+    Binary search works because every prefix of a linearizable history is linearizable.
+    """
     ends = sorted(each.answered_event for each in operations if each.outcome in (Outcome.REPLIED, Outcome.REFUSED))
-    low, high = 0, len(ends) - 1  # up to ends[high] it does not fit
+    low, high = 0, len(ends) - 1  # invariant: the prefix up to ends[high] is not linearizable
     while low < high:
         middle = (low + high) // 2
         if Search(prefix(operations, ends[middle]), model, effort).run() is False:
@@ -197,7 +208,7 @@ def _explained(part: Hashable, operations: list[Operation], model: Model, steps:
 
 
 def _story(beginning: list[Operation], culprit: Operation, model: Model, effort: int) -> list[str]:
-    """Say what an order that fits is like without the last answer, and why that answer does not fit."""
+    """Describe a valid order of the operations before the failing response, and why that response is invalid."""
     search = Search(prefix(beginning, culprit.answered_event - 1), model, effort)
     lines = []
     if search.run():
@@ -219,7 +230,7 @@ def _story(beginning: list[Operation], culprit: Operation, model: Model, effort:
 
 
 def _reply_of(culprit: Operation, order: list[Operation], model: Model) -> object:
-    """Return what the model replies to `culprit` where it stands in this order, or at its end."""
+    """Return the model's reply to `culprit` at its position in `order`, or at the end if it is not in `order`."""
     state: Hashable = model.initial()
     for each in order:
         after, reply = model.apply(state, each.asked)

@@ -1,9 +1,10 @@
-"""What clients asked, when in true time, and what they heard: the record that checkers judge.
+"""Records client operations, with their invocation and response times, as input for the history checkers.
 
-Nobody looks inside the cluster here. An operation begins when its caller asks and ends when it hears an outcome;
-in between it may take effect at any instant. The recorder is told of each moment as it comes, so that even within
-one instant of virtual time it is known what was first.
+The history treats the cluster as a black box. An operation starts when the client invokes it and ends when the
+client receives an outcome; it may take effect at any instant in between. Events are numbered as they are recorded,
+so their order is known even when they share a timestamp in virtual time.
 
+Example:
     history = History()
     number = history.begin("ann", Append("a"), now=1.0)
     history.replied(number, 1, now=1.2)
@@ -19,16 +20,16 @@ from enum import Enum
 
 
 class Outcome(Enum):
-    """What the caller knows."""
+    """The outcome of an operation, as observed by the client."""
 
     REPLIED = "replied"
-    """It took effect exactly once, between asking and hearing, and this is its reply."""
+    """The client received a reply. The operation took effect exactly once, between invocation and response."""
     REFUSED = "refused"
-    """It did not take effect and never will."""
+    """The operation was rejected: it did not take effect and never will."""
     UNKNOWN = "unknown"
-    """It takes effect at most once, at any time after it was asked, even after the caller gave up."""
+    """The operation takes effect at most once, at any time after its invocation, even after the client gave up."""
     UNANSWERED = "unanswered"
-    """The caller never heard anything. Means the same as `UNKNOWN`."""
+    """The client never received a response. The checkers treat this like `UNKNOWN`."""
 
 
 class AnyReply(Enum):
@@ -38,43 +39,52 @@ class AnyReply(Enum):
 
 
 ANY_REPLY = AnyReply.ANY_REPLY
-"""The reply of an operation that was acknowledged without one, or whose reply nobody looked at."""
+"""A wildcard that matches any reply. Use it for an acknowledged operation whose reply was not recorded."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Operation:
-    """One thing asked by one caller; repeating it on the network does not make it another one."""
+    """One client operation in a `History`. Retransmissions of a request belong to the same operation."""
 
     number: int
-    """Its name within the history, in the order of asking."""
+    """The operation's index in the history, counted from 0 in order of invocation."""
     caller: str
+    """The name of the client, shown in explanations."""
     asked: object
-    """What the model understands: `Append("a")`."""
+    """The model operation that the client requested, such as `Append("a")`."""
     invoked_s: float
-    """True time."""
+    """Time of the invocation in seconds, on the clock shared by the whole history."""
     invoked_event: int
-    """Its place among all beginnings and ends: what orders those of equal time."""
+    """Sequence number of the invocation among all invocations and responses. It orders events with equal times."""
     outcome: Outcome = Outcome.UNANSWERED
+    """The outcome that the client observed."""
     reply: object = None
+    """The reply that the client received. Meaningful only if `outcome` is `REPLIED`."""
     answered_s: float = math.inf
-    """When the caller heard the outcome."""
+    """Time in seconds at which the client received the outcome, or infinity if it never did."""
     answered_event: float = math.inf
+    """Sequence number of the response among all invocations and responses, or infinity if there was no
+    response.
+    """
     place: float | None = None
-    """Where the cluster says that it took effect, such as its log index. A claim, not a fact."""
+    """The operation's position in the order reported by the cluster, such as its log index, or None if unknown.
+
+    The checkers verify this position instead of trusting it.
+    """
 
     @property
     def is_certain(self) -> bool:
-        """Whether it is known to have taken effect."""
+        """True if the operation is known to have taken effect."""
         return self.outcome is Outcome.REPLIED
 
     @property
     def ends_event(self) -> float:
-        """By when it has taken effect if it ever does."""
+        """The event number by which the operation must have taken effect, or infinity if it got no reply."""
         return self.answered_event if self.is_certain else math.inf
 
     @property
     def may_have_happened(self) -> bool:
-        """Whether it can have taken effect."""
+        """True unless the operation was refused."""
         return self.outcome is not Outcome.REFUSED
 
     def __str__(self) -> str:
@@ -87,7 +97,7 @@ class Operation:
 
 
 class History:
-    """Records operations. Moments are told in their true order."""
+    """Records client operations for the checkers. Record invocations and responses in chronological order."""
 
     def __init__(self) -> None:
         self._operations: list[Operation] = []
@@ -104,15 +114,15 @@ class History:
         return self._operations[number]
 
     def begin(self, caller: str, asked: object, now: float) -> int:
-        """Somebody asks for something.
+        """Record the invocation of an operation.
 
         Args:
-            caller: a name for explanations.
-            asked: an operation of the model.
-            now: true time in seconds, no less than in any earlier call.
+            caller: The client's name, shown in explanations.
+            asked: An operation that the model understands, such as `Append("a")`.
+            now: The current time in seconds. It must not be earlier than in any previous call.
 
         Returns:
-            The operation's number, for telling what became of it.
+            The operation's number. Pass it to `replied`, `refused` or `unknown` to record the outcome.
         """
         number = len(self._operations)
         event = self._next_event(now)
@@ -122,21 +132,23 @@ class History:
         return number
 
     def replied(self, number: int, reply: object, now: float, *, place: float | None = None) -> None:
-        """The caller hears the reply: the operation has taken effect."""
+        """Record that the operation took effect and returned `reply`. `place` is its log index, if known."""
         self._answered(number, Outcome.REPLIED, reply, now)
         if place is not None:
             self.placed(number, place)
 
     def refused(self, number: int, now: float) -> None:
-        """The caller hears that nothing happened and nothing will."""
+        """Record that the operation was refused: it did not take effect and never will."""
         self._answered(number, Outcome.REFUSED, None, now)
 
     def unknown(self, number: int, now: float) -> None:
-        """The caller hears that it may have happened, or may yet."""
+        """Record that the operation's outcome is unknown: it may have taken effect, or may do so later."""
         self._answered(number, Outcome.UNKNOWN, None, now)
 
     def placed(self, number: int, place: float) -> None:
-        """The cluster says where the operation took effect (its log index), whatever its caller heard."""
+        """Record the operation's position in the cluster's order, such as its log index, regardless of its
+        outcome.
+        """
         self._operations[number] = replace(self._operations[number], place=place)
 
     def _answered(self, number: int, outcome: Outcome, reply: object, now: float) -> None:
@@ -154,7 +166,7 @@ class History:
 
 
 def prefix(operations: Iterable[Operation], last_event: float) -> list[Operation]:
-    """Return the history as it looked just after `last_event`: what was answered later is unanswered yet."""
+    """Return the history as of `last_event`. Operations that were answered later appear as unanswered."""
     return [
         each
         if each.answered_event <= last_event

@@ -1,7 +1,8 @@
-"""Sequential models: what one machine that fails never would reply, asked one thing after the other.
+"""Sequential models: specifications of the replies that a single fault-free server would give.
 
-A model is the specification, so it is as simple as can be. States are immutable and hashable; `apply` is a
-function. `AppendOnlyList` says most about exactly-once: nothing is overwritten, so every effect stays in sight.
+Each model is as simple as possible. States are immutable and hashable, and `apply` is a pure function.
+`AppendOnlyList` is the best test of exactly-once semantics, because nothing is overwritten and every effect stays
+visible.
 """
 
 from __future__ import annotations
@@ -14,71 +15,84 @@ from failover.testing.linearizability.history import Operation
 
 
 class Model(Protocol):
-    """What a history is judged by. Give your own: four small functions."""
+    """A sequential specification that a history is checked against. Implement its four methods for a custom
+    model.
+    """
 
     def initial(self) -> Hashable:
-        """Return the state before anything happened."""
+        """Return the model's initial state."""
 
     def apply(self, state: Any, asked: Any) -> tuple[Hashable, object]:
-        """Return the state after `asked`, and its reply. Total and deterministic; `state` is not changed."""
+        """Return the new state and the reply for the operation `asked`.
+
+        This method must be deterministic, must accept every operation in every state, and must not modify `state`.
+        """
 
     def changes_nothing(self, asked: Any, reply: object) -> bool:
-        """Return whether `asked`, where it has this reply, leaves every state as it is; False if that is not sure.
+        """Return True if the operation `asked`, when it returns `reply`, never modifies the state.
 
-        The reply may be `ANY_REPLY`.
+        Return False if in doubt. `reply` may be `ANY_REPLY`.
         """
 
     def part(self, asked: Any) -> Hashable:
-        """Return which part of the state `asked` reads or writes, such as its key; None for all of it.
+        """Return the partition of the state that the operation `asked` accesses, such as its key, or None for all
+        of it.
 
-        Where every operation keeps to one part, each part is judged alone: a history is linearizable exactly when
-        that of each part is (locality: Herlihy and Wing 1990, theorem 1), and short ones are judged quickly.
+        If every operation accesses a single partition, the partitions are checked separately, which is much
+        faster. A history is linearizable if and only if each partition's history is (locality: Herlihy and Wing
+        1990, theorem 1).
         """
 
 
 @runtime_checkable
 class OnlyGrows(Protocol):
-    """A model whose state never goes back, so that replies show when things happened. Saves the search much."""
+    """A model with monotonically growing state. Its replies reveal the order of operations, which prunes the
+    search.
+    """
 
     def shown_places(self, operations: Collection[Operation]) -> Mapping[int, float]:
-        """Return places by the numbers of operations, where replies show them. Only a hint: it may be wrong."""
+        """Map operation numbers to the positions that the replies imply. The result is a hint and may be wrong."""
 
     def is_too_late(self, state: Any, asked: Any, reply: object) -> bool:
-        """Return whether `asked` can never again have this reply, from `state` on. True must be right."""
+        """Return True if `asked` cannot return `reply` in `state` or any later state. Return False if in doubt."""
 
 
 @dataclass(frozen=True, slots=True)
 class Read:
-    """Reply with the whole state."""
+    """A model operation that returns the whole state of a `Register`, `Counter` or `AppendOnlyList`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """Set the register."""
+    """A `Register` operation that sets the value and returns None."""
 
     value: Hashable
+    """The value to store in the register."""
 
 
 @dataclass(frozen=True, slots=True)
 class CompareAndSet:
-    """Set the register if it holds `expected`; replies whether it did."""
+    """A `Register` operation that stores `value` if the register equals `expected`, and returns whether it did."""
 
     expected: Hashable
+    """The value that the register must hold for the operation to succeed."""
     value: Hashable
+    """The value to store if the comparison succeeds."""
 
 
 @dataclass(frozen=True, slots=True)
 class Register:
-    """One value: `Write` replies None, `Read` the value, `CompareAndSet` whether it was set."""
+    """A model of a single value, with the operations `Read`, `Write` and `CompareAndSet`."""
 
     first: Hashable = None
+    """The register's initial value."""
 
     def initial(self) -> Hashable:
-        """The value at the beginning."""
+        """Return the register's initial value."""
         return self.first
 
     def apply(self, state: Hashable, asked: Read | Write | CompareAndSet) -> tuple[Hashable, object]:
-        """One operation on the value."""
+        """Apply an operation to the register and return the new value and the reply."""
         match asked:
             case Read():
                 return state, state
@@ -88,19 +102,20 @@ class Register:
                 return (asked.value, True) if state == asked.expected else (state, False)
 
     def changes_nothing(self, asked: Read | Write | CompareAndSet, reply: object) -> bool:
-        """A read, and a comparison that failed."""
+        """Return True for a `Read` or a failed `CompareAndSet`."""
         return isinstance(asked, Read) or (isinstance(asked, CompareAndSet) and reply is False)
 
     def part(self, asked: object) -> Hashable:
-        """There is one part."""
+        """Return None, because a register cannot be partitioned."""
         return None
 
 
 @dataclass(frozen=True, slots=True)
 class Add:
-    """Add to the counter; not less than nothing."""
+    """A `Counter` operation that adds `amount` and returns the new total."""
 
     amount: int = 1
+    """The amount to add to the counter. Must not be negative."""
 
     def __post_init__(self) -> None:
         assert self.amount >= 0
@@ -108,43 +123,46 @@ class Add:
 
 @dataclass(frozen=True, slots=True)
 class Counter:
-    """A number that grows: `Add` and `Read` reply the number after it."""
+    """A model of a counter that never decreases. `Add` and `Read` both return the resulting total."""
 
     def initial(self) -> int:
-        """Zero."""
+        """Return 0, the counter's initial value."""
         return 0
 
     def apply(self, state: int, asked: Add | Read) -> tuple[int, int]:
-        """One operation on the number."""
+        """Apply an operation to the counter and return the new total as both state and reply."""
         state += asked.amount if isinstance(asked, Add) else 0
         return state, state
 
     def changes_nothing(self, asked: Add | Read, reply: object) -> bool:
-        """A read."""
+        """Return True for a `Read`."""
         return isinstance(asked, Read)
 
     def part(self, asked: object) -> Hashable:
-        """There is one part."""
+        """Return None, because a counter cannot be partitioned."""
         return None
 
     def shown_places(self, operations: Collection[Operation]) -> Mapping[int, float]:
-        """The numbers that were replied."""
+        """Map each operation's number to the total that it returned, which gives its position in the order."""
         return {each.number: each.reply for each in operations if isinstance(each.reply, int)}
 
     def is_too_late(self, state: int, asked: Add | Read, reply: object) -> bool:
-        """The number is larger already."""
+        """Return True if the counter has already grown past `reply`, or if `reply` is not a number."""
         return not isinstance(reply, int | float) or reply < self.apply(state, asked)[0]
 
 
 @dataclass(frozen=True, slots=True)
 class Append:
-    """Put an item behind all others; give each its own to see each effect."""
+    """An `AppendOnlyList` operation that appends `item` and returns the new length."""
 
     item: Hashable
+    """The item to append. Use a unique item for each operation, so that lost and duplicated appends are
+    visible.
+    """
 
 
 class Chain:
-    """An immutable list that shares its beginning with those it came from, so that appending costs nothing."""
+    """An immutable linked list that shares its prefix with earlier versions, so appending takes constant time."""
 
     __slots__ = ("_before", "_hash", "_item", "length")
 
@@ -180,38 +198,40 @@ class Chain:
             at = at._before
 
     def may_become(self, items: tuple[Hashable, ...]) -> bool:
-        """Whether `items` is long enough and has the last item where it is here. Says nothing of those before."""
+        """Return True if this list could be a prefix of `items`. Only the length and the last item are
+        compared.
+        """
         return self.length <= len(items) and (not self.length or items[self.length - 1] == self._item)
 
     def items(self) -> tuple[Hashable, ...]:
-        """The items, first one first."""
+        """Return the items in the order in which they were appended."""
         return tuple(self._backwards())[::-1]
 
 
 @dataclass(frozen=True, slots=True)
 class AppendOnlyList:
-    """`Append` replies how many items there are then; `Read` replies all of them, as a tuple."""
+    """A model of an append-only list. `Append` returns the new length, and `Read` returns all items as a tuple."""
 
     def initial(self) -> Chain:
-        """Empty."""
+        """Return an empty list."""
         return Chain()
 
     def apply(self, state: Chain, asked: Append | Read) -> tuple[Chain, object]:
-        """One operation on the list."""
+        """Apply an operation to the list and return the new list and the reply."""
         if isinstance(asked, Read):
             return state, state.items()
         return Chain(state, asked.item), state.length + 1
 
     def changes_nothing(self, asked: Append | Read, reply: object) -> bool:
-        """A read."""
+        """Return True for a `Read`."""
         return isinstance(asked, Read)
 
     def part(self, asked: object) -> Hashable:
-        """There is one part."""
+        """Return None, because a list cannot be partitioned."""
         return None
 
     def shown_places(self, operations: Collection[Operation]) -> Mapping[int, float]:
-        """Where the items stand in the longest list that anybody read, or where the reply puts them."""
+        """Map each `Append` to its item's position in the longest list that was read, or else to its reply."""
         longest: tuple[Hashable, ...] = ()
         for each in operations:
             if isinstance(each.asked, Read) and isinstance(each.reply, tuple) and len(each.reply) > len(longest):
@@ -226,7 +246,7 @@ class AppendOnlyList:
         return places
 
     def is_too_late(self, state: Chain, asked: Append | Read, reply: object) -> bool:
-        """The list is longer already, or its last item is another one than was read there."""
+        """Return True if the list is already too long for `reply`, or its last item contradicts the items read."""
         if isinstance(asked, Read):
             return not isinstance(reply, tuple) or not state.may_become(reply)
         return not isinstance(reply, int | float) or reply <= state.length
@@ -234,26 +254,32 @@ class AppendOnlyList:
 
 @dataclass(frozen=True, slots=True)
 class Get:
-    """Reply with the value of a key, None if there is none."""
+    """A `KeyValue` operation that returns the value of `key`, or None if the key is missing."""
 
     key: Hashable
+    """The key to read."""
 
 
 @dataclass(frozen=True, slots=True)
 class Put:
-    """Set the value of a key (None: delete it); replies what it was before."""
+    """A `KeyValue` operation that sets or deletes `key` and returns its previous value."""
 
     key: Hashable
+    """The key to write."""
     value: Hashable
+    """The value to store, or None to delete the key."""
 
 
 @dataclass(frozen=True, slots=True)
 class CompareAndPut:
-    """Set the value of a key if it is `expected`; replies whether it was."""
+    """A `KeyValue` operation that stores `value` if the key's value is `expected`, and returns whether it did."""
 
     key: Hashable
+    """The key to compare and write."""
     expected: Hashable
+    """The value that the key must have for the operation to succeed. None means that the key must be missing."""
     value: Hashable
+    """The value to store if the comparison succeeds, or None to delete the key."""
 
 
 Items = frozenset[tuple[Hashable, Hashable]]
@@ -261,14 +287,14 @@ Items = frozenset[tuple[Hashable, Hashable]]
 
 @dataclass(frozen=True, slots=True)
 class KeyValue:
-    """A dictionary; each key is judged alone."""
+    """A model of a key-value store with `Get`, `Put` and `CompareAndPut`. Each key is checked separately."""
 
     def initial(self) -> Items:
-        """Empty."""
+        """Return an empty store."""
         return frozenset()
 
     def apply(self, state: Items, asked: Get | Put | CompareAndPut) -> tuple[Items, object]:
-        """One operation on one key."""
+        """Apply an operation to the store and return the new store and the reply."""
         value = next((value for key, value in state if key == asked.key), None)
         match asked:
             case Get():
@@ -281,11 +307,11 @@ class KeyValue:
                 return self._put(state, asked.key, value, asked.value), True
 
     def changes_nothing(self, asked: Get | Put | CompareAndPut, reply: object) -> bool:
-        """A read, and a comparison that failed."""
+        """Return True for a `Get` or a failed `CompareAndPut`."""
         return isinstance(asked, Get) or (isinstance(asked, CompareAndPut) and reply is False)
 
     def part(self, asked: Get | Put | CompareAndPut) -> Hashable:
-        """The key."""
+        """Return the operation's key, because each key is an independent partition."""
         return asked.key
 
     @staticmethod

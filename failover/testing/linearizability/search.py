@@ -1,7 +1,8 @@
-"""The search for a linearization: the algorithm and nothing else (`linearizability` says what it is for).
+"""The depth-first search for a linearization. See `check.py` for the algorithm's description and sources.
 
-Operations that took effect for certain are counted in the order of asking: everything below `low` is done, and
-`window` has a bit for each one above. The others are optional: any number of them may be done.
+Operations that certainly took effect are numbered in order of invocation. All of them below `low` are linearized,
+and the bitmask `window` tracks those from `low` upward. Operations with an unknown outcome are optional: a
+linearization may include any subset of them.
 """
 
 from __future__ import annotations
@@ -16,12 +17,12 @@ from failover.testing.linearizability.models import Model, OnlyGrows
 
 @dataclass(frozen=True, slots=True)
 class _Place:
-    """A point of the search: what is done, and the state after it."""
+    """A node in the search: the set of linearized operations and the resulting model state."""
 
     low: int
     window: int
     options: int
-    """A bit for each optional operation that is done."""
+    """Bitmask of the optional operations that have been linearized."""
     state: Hashable
 
     def with_certain(self, number: int, state: Hashable) -> _Place:
@@ -38,7 +39,7 @@ Step = tuple[Operation, _Place]
 
 
 class Search:
-    """One search over one part of a history."""
+    """Searches one partition of a history for a linearization."""
 
     def __init__(self, operations: Iterable[Operation], model: Model, steps_max: int) -> None:
         by_asking = sorted(operations, key=lambda each: each.invoked_event)
@@ -50,21 +51,23 @@ class Search:
         self._steps_max = steps_max
         self._last_look = self._find_last_look()
         self.steps = 0
-        """How often the model was applied."""
+        """Number of calls to `Model.apply` so far."""
         self.order: list[Operation] = []
-        """If found: an order that fits; it need not be the one that happened."""
+        """A valid linearization, if one was found. It may differ from the actual order of execution."""
         self.state: Hashable = model.initial()
-        """The state after that."""
+        """The model state after applying the operations in `order`."""
 
     def _places_of(self, operations: list[Operation]) -> Mapping[int, float]:
-        """Return the order to try first: as the cluster claims it, else as the replies show it."""
+        """Return the positions to try first: those reported by the cluster, or else those implied by the
+        replies.
+        """
         claimed = {each.number: each.place for each in operations if each.place is not None}
         if not claimed and self._grows is not None:
             return self._grows.shown_places(operations)
         return claimed
 
     def run(self) -> bool | None:
-        """Return whether there is a linearization, None if that is too much work."""
+        """Return True if a linearization exists, False if none does, or None if the step limit is reached."""
         place = _Place(0, 0, 0, self.state)
         seen = {place}
         stack = [self._next(place)]
@@ -87,7 +90,10 @@ class Search:
         return True
 
     def _find_last_look(self) -> Operation | None:
-        """Return the read that began when all else was over, if there is one: it is never done before the end."""
+        """Return the read that was invoked after all other certain operations completed, if there is one.
+
+        Such a read must be linearized last, so its reply constrains every earlier state.
+        """
         certain = self._certain
         if len(certain) < 2 or not self._model.changes_nothing(certain[-1].asked, certain[-1].reply):
             return None
@@ -95,7 +101,7 @@ class Search:
         return certain[-1] if is_last else None
 
     def _next(self, place: _Place) -> Iterator[Step]:
-        """Yield what can happen next, the likeliest first."""
+        """Yield the operations that can be linearized next, most likely first."""
         limit, due = self._due(place)
         if self._is_dead_end(place, due):
             return
@@ -107,20 +113,21 @@ class Search:
                 continue
             after = place.with_certain(number, state[0])
             if self._model.changes_nothing(each.asked, each.reply):
-                # It fits here, and wherever it would happen instead it would leave all as it is.
+                # A read-only operation that is valid here gains nothing from a later position, so skip the
+                # alternatives.
                 yield each, after
                 return
             steps.append((each, after))
         claimed, others = self._open_options(place, limit)
         steps += [step for number in claimed for step in self._option(place, number)]
-        # The claimed order first; without one, whose answer was first.
+        # Try the suggested order first, and fall back to the order of responses.
         steps.sort(key=lambda step: (self._places.get(step[0].number, math.inf), step[0].answered_event))
         yield from steps
         for number in others:
             yield from self._option(place, number)
 
     def _due(self, place: _Place) -> tuple[float, list[int]]:
-        """Return the first answer that is due, and the certain operations that were asked before it."""
+        """Return the earliest response among the remaining certain operations, and those invoked before it."""
         limit, due = math.inf, []
         window, number = place.window, place.low
         while number < len(self._certain) and self._certain[number].invoked_event < limit:
@@ -131,7 +138,7 @@ class Search:
         return limit, due
 
     def _is_dead_end(self, place: _Place, due: list[int]) -> bool:
-        """Whether something that must follow cannot: what is due, or the last look at all that happened."""
+        """Return True if a due operation or the final read can no longer produce its recorded reply."""
         if self._grows is None:
             return False
         must_follow = [self._certain[number] for number in due]
@@ -143,9 +150,11 @@ class Search:
         )
 
     def _open_options(self, place: _Place, limit: float) -> tuple[Iterable[int], Iterable[int]]:
-        """Return the optional operations that may be next: those with places, and the others.
+        """Return the optional operations that can come next, split into those with and without a suggested
+        position.
 
-        Nothing is ever due of them, so of equal ones (`Add(1)`) one is as good as another.
+        Optional operations have no deadline, so equal operations, such as two `Add(1)`, are interchangeable and
+        only one is returned.
         """
         claimed: dict[object, int] = {}
         others: dict[object, int] = {}
@@ -164,11 +173,14 @@ class Search:
     def _option(self, place: _Place, number: int) -> Iterator[Step]:
         each = self._options[number]
         state = self._apply(place, each)
-        if state is not None and state[0] != place.state:  # what changes nothing here can wait
+        # An optional operation with no effect here can be skipped.
+        if state is not None and state[0] != place.state:
             yield each, place.with_option(number, state[0])
 
     def _apply(self, place: _Place, each: Operation) -> tuple[Hashable] | None:
-        """Return the state after `each`, None if it cannot be next because its reply is another one."""
+        """Return the state after `each` as a 1-tuple, or None if the model's reply differs from the recorded
+        reply.
+        """
         self.steps += 1
         state, reply = self._model.apply(place.state, each.asked)
         if each.is_certain and each.reply is not ANY_REPLY and each.reply != reply:
