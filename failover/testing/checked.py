@@ -60,17 +60,20 @@ class Checked(Generic[View]):
         what = f"command {self._applied} ({command!r:.60})"
         if self._machine.digest() != self._digest:
             raise Violation(
-                f"the state changed before {what}, and not in `apply`: whoever reads `view()` can change what it "
-                "returned; return a copy"
+                f"the state changed outside `apply`, before {what}; make `view()` return a copy so that "
+                "callers cannot modify the state"
             )
         reply = self._machine.apply(command, context)
         other = self._copy.apply(command, replace(context))  # the new context has its own RNG with the same seed
         if reply != other:
-            raise Violation(f"{what} gave {reply!r:.80}, then {other!r:.80}. {WHAT_MAKES_STATES_DIFFER}")
+            raise Violation(
+                f"{what} returned {reply!r:.80} on one copy and {other!r:.80} on the other. "
+                f"{WHAT_MAKES_STATES_DIFFER}"
+            )
         self._digest = self._machine.digest()
         if self._digest != self._copy.digest():
-            where = difference(self._machine, self._copy) or "their digests"
-            raise Violation(f"{what}, applied twice, gave two states: {where}. {WHAT_MAKES_STATES_DIFFER}")
+            where = difference(self._machine, self._copy) or "the digests differ"
+            raise Violation(f"{what} left the two copies in different states: {where}. {WHAT_MAKES_STATES_DIFFER}")
         if self._applied % self._restore_every == 0:
             self._copy = self._restored(what)
         return reply
@@ -81,10 +84,10 @@ class Checked(Generic[View]):
         restored.restore(iter([b"".join(self._machine.snapshot())]))
         where = difference(self._machine, restored)
         if restored.digest() != self._digest:
-            where = where or "their digests differ"
-            raise Violation(f"the snapshot after {what} does not hold the whole state: {where}")
+            where = where or "the digests differ"
+            raise Violation(f"the snapshot after {what} does not contain the whole state: {where}")
         if where:
-            log.warning("the snapshot after %s holds the digest's state, but not all: %s", what, where)
+            log.warning("the snapshot after %s restores to the same digest, but a field differs: %s", what, where)
         return restored
 
     def view(self) -> View:

@@ -50,9 +50,11 @@ class OneHost:
         """Record the start of a host session at simulation time `now`."""
         for other, ends in self._running.items():
             if other != member and ends > now:
-                raise TwoHosts(f"{member!r} hosts at {now:.6f} while {other!r} may until {ends:.6f}")
+                raise TwoHosts(
+                    f"{member!r} became host at {now:.6f}, but the lease of {other!r} lasts until {ends:.6f}"
+                )
         if term in self._terms:
-            raise Violation(f"a second tenure in term {term}")
+            raise Violation(f"a second host session started in term {term}")
         self._terms.add(term)
         self._running[member] = lease_ends
         self.tenures += 1
@@ -62,10 +64,10 @@ class OneHost:
         if member not in self._running:
             return
         if lease_ends > self._running[member] < now:
-            raise Violation(f"{member!r} renewed a lease that had ended at {self._running[member]:.6f}")
+            raise Violation(f"{member!r} renewed a lease that had expired at {self._running[member]:.6f}")
         for other, ends in self._running.items():
             if other != member and ends > now and lease_ends > now:
-                raise TwoHosts(f"{member!r} and {other!r} hold leases at {now:.6f}")
+                raise TwoHosts(f"{member!r} and {other!r} both hold a lease at {now:.6f}")
         self._running[member] = lease_ends
 
     def ends(self, member: MemberId) -> None:
@@ -86,7 +88,7 @@ class WitnessesNeverHost:
     def begins(self, member: MemberId, term: Term) -> None:
         """Record the start of a host session."""
         if member in self.witnesses:
-            raise Violation(f"the witness {member!r} hosts term {term}")
+            raise Violation(f"witness {member!r} became host in term {term}")
 
 
 class OneLeaderPerTerm:
@@ -99,7 +101,7 @@ class OneLeaderPerTerm:
         """Record that `member` is the leader of `term`."""
         known = self._leaders.setdefault(term, member)
         if known != member:
-            raise Violation(f"{member!r} and {known!r} both lead term {term}")
+            raise Violation(f"{member!r} and {known!r} are both leaders of term {term}")
 
 
 class OneVotePerTerm:
@@ -125,12 +127,14 @@ class OneVotePerTerm:
         """Check that a quorum of `membership` voted for `member` in `term`."""
         voters = {voter for (voter, at), candidate in self._votes.items() if at == term and candidate == member}
         if not quorum_of(membership, voters):
-            raise Violation(f"{member!r} leads term {term} with the votes of {sorted(voters)}, of {membership}")
+            raise Violation(
+                f"{member!r} won term {term} without a quorum: votes from {sorted(voters)} in {membership}"
+            )
 
     def _gives(self, voter: MemberId, term: Term, candidate: MemberId) -> None:
         known = self._votes.setdefault((voter, term), candidate)
         if known != candidate:
-            raise Violation(f"{voter!r} votes for {candidate!r} and {known!r} in term {term}")
+            raise Violation(f"{voter!r} voted for both {candidate!r} and {known!r} in term {term}")
 
 
 class OneHistory:
@@ -156,13 +160,16 @@ class OneHistory:
             position, value = entry.index - 1, (entry.term, entry.command, entry.membership)
             if position < len(self.committed):
                 if self.committed[position] != value:
-                    raise Violation(f"{member!r} applies {value} at {entry.index}, not {self.committed[position]}")
+                    raise Violation(
+                        f"{member!r} applied {value} at index {entry.index}, but the committed entry is "
+                        f"{self.committed[position]}"
+                    )
             elif position == len(self.committed):
                 self.committed.append(value)
                 self._committed_by.append(self._led)
                 self.membership = entry.membership or self.membership
             else:
-                raise Violation(f"{member!r} applies {entry.index} before {len(self.committed) + 1}")
+                raise Violation(f"{member!r} applied index {entry.index} before index {len(self.committed) + 1}")
 
     def leads(self, member: MemberId, term: Term, last_index: LogIndex, entries: Iterable[Entry]) -> None:
         """Check that a new leader, whose log ends with `entries`, has every entry committed in an earlier term.
@@ -176,16 +183,22 @@ class OneHistory:
         )
         self._led = max(self._led, term)
         if last_index < needed:
-            raise Violation(f"leader {member!r} of term {term} ends at {last_index}, committed is {needed}")
+            raise Violation(
+                f"the log of {member!r}, leader of term {term}, ends at index {last_index}, but index {needed} "
+                "is committed"
+            )
         for entry in entries:
             if entry.index <= needed and self.committed[entry.index - 1][0] != entry.term:
-                raise Violation(f"leader {member!r} has another entry at {entry.index}")
+                raise Violation(
+                    f"leader {member!r} has an entry at index {entry.index} that conflicts with the committed one"
+                )
 
     def hosts(self, member: MemberId, term: Term, applied_index: LogIndex) -> None:
         """Check that a new host has applied every entry committed by earlier hosts."""
         if applied_index < len(self.committed) and self.committed[applied_index][0] < term:
             raise Violation(
-                f"{member!r} hosts term {term} at {applied_index}, {len(self.committed)} are committed"
+                f"{member!r} became host in term {term} with only {applied_index} of {len(self.committed)} "
+                "committed entries applied"
             )
 
 
@@ -202,7 +215,7 @@ class OnlyForwards:
         if before == now:
             return
         if before is not None and any(new < old for new, old in zip(now, before, strict=True)):
-            raise Violation(f"{member!r} went from (term, commit, applied) {before} back to {now}")
+            raise Violation(f"(term, commit, applied) of {member!r} decreased from {before} to {now}")
         self._seen[key] = now
 
 
@@ -222,5 +235,5 @@ class HeldByQuorum:
         """Check that `holders`, the members with `index` on disk, form a quorum of one of `memberships`."""
         holding = frozenset(holders)
         if not any(quorum_of(membership, holding) for membership in memberships):
-            raise Violation(f"{member!r} commits {index}, durable only on {sorted(holding)}")
+            raise Violation(f"{member!r} committed index {index}, which is durable only on {sorted(holding)}")
         self._checked = max(self._checked, index)

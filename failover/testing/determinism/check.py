@@ -27,8 +27,8 @@ SHOWN_MAX = 200
 """Maximum number of bytes of a command or reply to show in an error message."""
 
 WHAT_MAKES_STATES_DIFFER = (
-    "Nothing but the state, the command and its context may count: no order of a set, no hash() or id(), no clock "
-    "and no chance, nothing of the machine it runs on."
+    "`apply` must depend only on the state, the command and its context: not on set order, hash(), id(), "
+    "clocks, random numbers other than `context.random`, or the computer that it runs on."
 )
 
 
@@ -68,10 +68,10 @@ class DeterminismReport:
         self.slowest_piece_ms = max(self.slowest_piece_ms, copied.slowest_piece_ms)
 
     def __str__(self) -> str:
-        late = f", and should take {PIECE_MAX_MS:g} at most" if self.slowest_piece_ms > PIECE_MAX_MS else ""
+        late = f" (recommended maximum: {PIECE_MAX_MS:g} ms)" if self.slowest_piece_ms > PIECE_MAX_MS else ""
         return (
-            f"{self.commands} commands, equal in two processes; {self.restores} snapshots restored, "
-            f"{self.pieces} pieces, the slowest took {self.slowest_piece_ms:.2f} ms{late}"
+            f"{self.commands} commands matched in two processes; {self.restores} snapshots restored, "
+            f"{self.pieces} chunks, slowest chunk {self.slowest_piece_ms:.2f} ms{late}"
         )
 
 
@@ -112,12 +112,12 @@ def check_deterministic(
     """
     _check_importable(machine)
     if not 0 <= seed <= SEED_MAX:
-        raise UsageError(f"a seed is 0 to {SEED_MAX}, not {seed}")
+        raise UsageError(f"seed must be between 0 and {SEED_MAX}, got {seed}")
     asked: list[Command] = []
     with ExitStack() as stack:
         one, two = (stack.enter_context(Twin(machine, 2 * seed + each)) for each in (1, 2))
         if one.hash_of_text == two.hash_of_text:
-            raise UsageError("this Python ignores PYTHONHASHSEED (-I or -E?): run it without")
+            raise UsageError("this Python interpreter ignores PYTHONHASHSEED; run it without -I or -E")
         try:
             return _run(one, two, _contexts(_drawn(commands, seed), asked), restores=True)
         except _Different as difference:
@@ -126,8 +126,9 @@ def check_deterministic(
             except _Different as again:
                 raise Violation(f"{again}\n{WHAT_MAKES_STATES_DIFFER}") from None
             raise Violation(
-                f"{difference}\nWithout snapshots they agree: what `restore` makes of a snapshot has an equal "
-                "digest, and is not the same state. Something is missing in the snapshot, and in the digest."
+                f"{difference}\nThe processes agree when no snapshots are taken, so `restore` produces a "
+                "different state with the same digest. Some field is missing from both the snapshot and "
+                "the digest."
             ) from None
 
 
@@ -144,7 +145,7 @@ def _run(one: Twin, two: Twin, asking: _Asking, *, restores: bool) -> Determinis
     two.begin_anew()
     step = next(asking, None)
     if step is None:
-        raise UsageError("there is no command to check anything with")
+        raise UsageError("commands must contain at least one command")
     while step is not None:
         command, context = step
         report.commands += 1
@@ -168,7 +169,7 @@ def _run(one: Twin, two: Twin, asking: _Asking, *, restores: bool) -> Determinis
 
 def _compare(number: int, command: Command, one: Twin, two: Twin) -> bytes:
     """Return the reply to a command after checking that both processes have the same reply and digest."""
-    what = f"command {number} ({_shown(command.body)} of {_name(command.sender)})"
+    what = f"command {number} ({_shown(command.body)} from {_name(command.sender)})"
     first, second = one.applied(), two.applied()
     for twin, applied in ((one, first), (two, second)):
         if applied.error:
@@ -190,8 +191,9 @@ def _undisturbed(number: int, twin: Twin) -> Copied:
         raise Violation(f"the snapshot after command {number}: {copied.error}")
     if copied.digest_before != copied.digest_after:
         raise Violation(
-            f"the snapshot after command {number}, restored, has the digest {_shown(copied.digest_after)}, "
-            f"not {_shown(copied.digest_before)}: it lacks something, or `restore` leaves something of before"
+            f"the snapshot after command {number} restores to digest {_shown(copied.digest_after)}, "
+            f"expected {_shown(copied.digest_before)}: the snapshot is incomplete, or `restore` keeps part "
+            "of the old state"
         )
     return copied
 
@@ -200,12 +202,12 @@ def _frozen(twin: Twin) -> Copied:
     """Check a snapshot whose chunks were read one at a time, with a command applied between them."""
     copied = twin.end_snapshot()
     if copied.error:
-        raise Violation(f"the snapshot that was begun after command {copied.begun_after}: {copied.error}")
+        raise Violation(f"the snapshot started after command {copied.begun_after}: {copied.error}")
     if copied.digest_before != copied.digest_after:
         raise Violation(
-            f"the snapshot that was begun after command {copied.begun_after} is not frozen: what was applied "
-            f"between its pieces is in it. Restored, it has the digest {_shown(copied.digest_after)}, not "
-            f"{_shown(copied.digest_before)}. `snapshot` must keep what the state was when it was called"
+            f"the snapshot started after command {copied.begun_after} is not frozen: it includes commands "
+            f"applied between its chunks. It restores to digest {_shown(copied.digest_after)}, expected "
+            f"{_shown(copied.digest_before)}. `snapshot` must capture the state at the time of the call"
         )
     return copied
 
@@ -260,8 +262,8 @@ def _check_importable(machine: Callable[[], StateMachine]) -> None:
         pickle.dumps(machine)
     except (pickle.PicklingError, AttributeError, TypeError) as error:
         raise UsageError(
-            f"other processes cannot import the state machine ({error}): give a class or a function at the top "
-            "level of a module"
+            f"the worker processes cannot import the state machine ({error}); pass a class or function "
+            "defined at the top level of a module"
         ) from None
 
 

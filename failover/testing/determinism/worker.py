@@ -130,7 +130,7 @@ class Twin:
 
     def _hear(self) -> Any:
         if not self._here.poll(PATIENCE_S):
-            raise Violation(f"{self.name} does not answer for {PATIENCE_S:g} s")
+            raise Violation(f"{self.name} did not respond within {PATIENCE_S:g} s")
         try:
             return self._here.recv()
         except (EOFError, OSError):
@@ -139,8 +139,8 @@ class Twin:
     def _raise_ended(self) -> None:
         self._process.join(1.0)
         raise Violation(
-            f"{self.name} ended (exit code {self._process.exitcode}): can it import the state machine? A script "
-            'that calls `check_deterministic` must do so under `if __name__ == "__main__":`'
+            f"{self.name} exited with code {self._process.exitcode}; make sure that it can import the "
+            'state machine, and call `check_deterministic` under `if __name__ == "__main__":` in scripts'
         ) from None
 
 
@@ -183,13 +183,13 @@ class Worker:
             self._migrate()
             reply = self._machine.apply(command, replace(context, version=self._version))
             if not isinstance(reply, bytes) or len(reply) > REPLY_SIZE_MAX:
-                return Applied(error=f"`apply` returned {_kind(reply)}, not 0 to {REPLY_SIZE_MAX} bytes")
+                return Applied(error=f"`apply` must return 0 to {REPLY_SIZE_MAX} bytes, got {_kind(reply)}")
             self._machine.view()
             digest = self._machine.digest()
         except Exception as error:
-            return Applied(error=f"it raised {type(error).__name__}: {error}")
+            return Applied(error=f"the state machine raised {type(error).__name__}: {error}")
         if not isinstance(digest, bytes) or not 4 <= len(digest) <= 32:
-            return Applied(error=f"`digest` returned {_kind(digest)}, not 4 to 32 bytes")
+            return Applied(error=f"`digest` must return 4 to 32 bytes, got {_kind(digest)}")
         if self._taking is not None:
             self._taking.one_more()
         return Applied(reply, digest)
@@ -243,13 +243,13 @@ class _Taking:
         try:
             piece = next(self._pieces, None)
         except Exception as error:
-            self._error = f"a piece raised {type(error).__name__}: {error}"
+            self._error = f"reading a snapshot chunk raised {type(error).__name__}: {error}"
             return False
         self._slowest_s = max(self._slowest_s, _processor_time() - begun)
         if piece is None:
             return False
         if not isinstance(piece, bytes):
-            self._error = f"a piece is {_kind(piece)}, not bytes"
+            self._error = f"snapshot chunks must be bytes, got {_kind(piece)}"
             return False
         self._taken.append(piece)
         return True

@@ -118,15 +118,15 @@ def check_order(operations: Iterable[Operation], model: Model) -> None:
     ordered = [each for _, _, each in sorted(order, key=lambda item: item[:2])]
     for each in everything:
         if each.place is None and each.is_certain:
-            raise Violation(f"acknowledged, and has no place in the order:\n  {each}")
+            raise Violation(f"an acknowledged operation has no place in the order:\n  {each}")
         if each.place is not None and not each.may_have_happened:
-            raise Violation(f"it was refused, and has a place:\n  {each}")
+            raise Violation(f"a refused operation has a place in the order:\n  {each}")
     _check_real_time(ordered)
     state: Hashable = model.initial()
     for each in ordered:
         state, reply = model.apply(state, each.asked)
         if each.is_certain and each.reply is not ANY_REPLY and each.reply != reply:
-            raise Violation(f"at its place the reply would be {_short(reply)}:\n  {each}")
+            raise Violation(f"at this operation's place, the model replies {_short(reply)}:\n  {each}")
 
 
 def check_exactly_once(operations: Iterable[Operation], effects: Iterable[int]) -> None:
@@ -147,16 +147,18 @@ def check_exactly_once(operations: Iterable[Operation], effects: Iterable[int]) 
     for position, number in enumerate(effects):
         each = known.get(number)
         if each is None:
-            raise Violation(f"operation #{number} took effect, and nobody asked for it")
+            raise Violation(f"operation #{number} took effect but was never invoked")
         if number in positions:
-            raise Violation(f"it took effect twice, at {positions[number]} and {position}:\n  {each}")
+            raise Violation(
+                f"an operation took effect twice, at positions {positions[number]} and {position}:\n  {each}"
+            )
         if not each.may_have_happened:
-            raise Violation(f"it was refused, and took effect at {position}:\n  {each}")
+            raise Violation(f"a refused operation took effect at position {position}:\n  {each}")
         positions[number] = position
         happened.append(each)
     for each in known.values():
         if each.is_certain and each.number not in positions:
-            raise Violation(f"it was acknowledged, and took no effect:\n  {each}")
+            raise Violation(f"an acknowledged operation did not take effect:\n  {each}")
     _check_real_time(happened)
 
 
@@ -165,7 +167,10 @@ def _check_real_time(order: Iterable[Operation]) -> None:
     latest: Operation | None = None
     for each in order:
         if latest is not None and each.ends_event < latest.invoked_event:
-            raise Violation(f"it was over before the other was asked, and comes after it:\n  {each}\n  {latest}")
+            raise Violation(
+                "the first operation completed before the second was invoked, but is ordered after it:\n  "
+                f"{each}\n  {latest}"
+            )
         if latest is None or each.invoked_event > latest.invoked_event:
             latest = each
 
@@ -182,7 +187,7 @@ def _parts(operations: Iterable[Operation], model: Model) -> list[tuple[Hashable
 
 
 def _named(part: Hashable) -> str:
-    return "" if part is None else f" in part {part!r}"
+    return "" if part is None else f" in partition {part!r}"
 
 
 def _explained(part: Hashable, operations: list[Operation], model: Model, steps: int, effort: int) -> Verdict:
@@ -201,7 +206,8 @@ def _explained(part: Hashable, operations: list[Operation], model: Model, steps:
     beginning = prefix(operations, ends[high])
     culprit = next(each for each in beginning if each.answered_event == ends[high])
     lines = [
-        f"not linearizable{_named(part)}: {len(operations)} operations, the first {len(beginning)} do not fit"
+        f"not linearizable{_named(part)}: the first {len(beginning)} of {len(operations)} operations have "
+        "no valid order"
     ]
     lines += _story(beginning, culprit, model, effort)
     return Verdict(Result.VIOLATED, steps, "\n".join(lines), tuple(beginning))
@@ -213,19 +219,19 @@ def _story(beginning: list[Operation], culprit: Operation, model: Model, effort:
     lines = []
     if search.run():
         shown = search.order[-SHOWN_MAX:]
-        lines += [f"  before that, {len(search.order)} can have happened in this order:"]
+        lines += [f"  valid order of the {len(search.order)} preceding operations:"]
         lines += ["    ..."] if len(shown) < len(search.order) else []
         lines += [f"    {each}" for each in shown]
-        lines += [f"    then the state is {_short(search.state)}"]
-        lines += [f"    and its reply would be {_short(_reply_of(culprit, search.order, model))}"]
-    lines += ["  this answer fits no order:", f"    {culprit}"]
+        lines += [f"    resulting state: {_short(search.state)}"]
+        lines += [f"    expected reply: {_short(_reply_of(culprit, search.order, model))}"]
+    lines += ["  no order explains this response:", f"    {culprit}"]
     around = [
         each
         for each in beginning
         if each is not culprit and each.may_have_happened and each.answered_event > culprit.invoked_event
     ]
     if around:
-        lines += [f"  at the same time ({len(around)}):", *(f"    {each}" for each in around[-SHOWN_MAX:])]
+        lines += [f"  concurrent operations ({len(around)}):", *(f"    {each}" for each in around[-SHOWN_MAX:])]
     return lines
 
 

@@ -153,13 +153,13 @@ class History:
 
     def _answered(self, number: int, outcome: Outcome, reply: object, now: float) -> None:
         known = self._operations[number]
-        assert known.outcome is Outcome.UNANSWERED, f"answered twice: {known}"
+        assert known.outcome is Outcome.UNANSWERED, f"the operation already has an outcome: {known}"
         self._operations[number] = replace(
             known, outcome=outcome, reply=reply, answered_s=now, answered_event=self._next_event(now)
         )
 
     def _next_event(self, now: float) -> int:
-        assert now >= self._now, "moments are told in their order"
+        assert now >= self._now, "events must be recorded in chronological order"
         self._now = now
         self._events += 1
         return self._events
