@@ -1,1 +1,1 @@
-"""Whole members on simulated computers, in virtual time, from one seed."""
+"""Deterministic simulation: runs real members on simulated computers in virtual time, reproducibly from a seed."""

@@ -1,4 +1,4 @@
-"""The tables of a member that must stay bounded whatever happens, and their bounds."""
+"""Checks that a member's queues and tables stay within their size limits under any faults."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ SLACK = 8
 
 
 def tables(node: Components) -> dict[str, tuple[int, int]]:
-    """The size of each table now, and what it may be at most."""
+    """Return the current size and the size limit of each of the member's queues and tables."""
     engine, hosting, changes = node.engine, node.server.session, node.server.changes
     core, peers = engine._core, engine._peers
     timing, context = node.context.settings.timing, peers._context
@@ -57,14 +57,14 @@ def tables(node: Components) -> dict[str, tuple[int, int]]:
     applied_ahead = core.log.last_index - core.applied_index
     found["applied entries in memory"] = (
         core.log.last_index - core.log.base_index - applied_ahead,
-        # A snapshot in progress lets the log grow meanwhile; one that a full disk refuses, too.
+        # The log keeps growing while a snapshot is in progress, or when a full disk rejects the snapshot.
         4 * (timing.snapshot_entries + timing.kept_entries) + PENDING_MAX,
     )
     return found
 
 
 def check_bounds(node: Components) -> None:
-    """Raise `Violation` if a table has outgrown its bound."""
+    """Raise `Violation` if any of the member's queues or tables exceeds its size limit."""
     for name, (size, limit) in tables(node).items():
         if size > limit:
             raise Violation(f"{size} {name}, at most {limit} are allowed")

@@ -1,8 +1,8 @@
-"""Whole members in virtual time: the real main loop, encryption and storage code, one seed.
+"""A simulated cluster that runs the real main loop, encryption and storage code in virtual time.
 
-Each computer runs a real `open_member` in a trio run of its own; network, disks and clocks are simulated, and
-nothing is waited for: an hour takes as long as its events. What goes wrong, and when, is the business of a
-`FaultSchedule`; this file only makes it possible.
+Each computer runs `open_member` in its own trio run. The network, disks and clocks are simulated and nothing
+sleeps, so a simulated hour takes only as long as processing its events. This module provides the environment;
+`FaultSchedule` decides which faults to inject and when.
 """
 
 from __future__ import annotations
@@ -27,11 +27,11 @@ OPENS_WITHIN_S = 60.0
 
 
 class SimulatedCluster(World):
-    """A world with computers, whose members are one cluster. Use it as a context manager.
+    """A `World` whose computers form one cluster. Use it as a context manager.
 
     Args:
-        seed: as for `World`, like `program`, `link`, `clock_rates` and `trace`.
-        digest_every: states are compared at every so many entries.
+        seed: Determines every random choice. See `World` for `program`, `link`, `clock_rates` and `trace`.
+        digest_every: Number of log entries between comparisons of the members' state digests.
     """
 
     def __init__(
@@ -67,7 +67,7 @@ class SimulatedCluster(World):
         disk_s: tuple[float, float] | None = (0.0002, 0.002),
         is_witness: bool = False,
     ) -> Computer:
-        """Make another computer, with an empty disk; nothing runs on it yet, and later a witness or a player."""
+        """Add a computer with an empty disk, for a regular member or a witness. No process is started yet."""
         number, directory, program = len(self.computers), None, self.program
         if has_file:
             if self._directory is None:
@@ -83,14 +83,16 @@ class SimulatedCluster(World):
         return computer
 
     def found(self) -> None:
-        """The first computer founds the cluster."""
+        """Create the cluster on the first computer and wait until it has a host."""
         first = self.computers[0]
         first.is_founder = True
         first.start()
         self.run_until(lambda: self.observer.host() is not None, OPENS_WITHIN_S)
 
     def bring_in(self, computers: list[Computer]) -> None:
-        """Have these join with a ticket of the first, and wait until they are open."""
+        """Join `computers` to the cluster with a ticket from the first computer, and wait until their members
+        open.
+        """
         tickets: list[Any] = []
         opener = self.computers[0].process
         assert opener is not None
@@ -104,15 +106,15 @@ class SimulatedCluster(World):
         self.run_until(lambda: all(computer.is_open for computer in computers), OPENS_WITHIN_S)
 
     def run(self, seconds: float) -> None:
-        """Let time pass.
+        """Advance the simulation by `seconds` of virtual time.
 
         Raises:
-            Violation: a checker objects.
+            Violation: A checker found a broken invariant.
         """
         self.time.run(seconds)
 
     def run_until(self, condition: Callable[[], bool], limit_s: float) -> float:
-        """Let time pass until `condition` holds; returns the seconds that it took."""
+        """Advance the simulation until `condition` is true, and return the elapsed virtual seconds."""
         try:
             return self.time.run_until(condition, limit_s)
         except NoProgress as error:

@@ -1,7 +1,4 @@
-"""A simulated computer, and the processes of a real `Member` that run on it one after the other.
-
-The computer is what outlives its processes: disk, address, clock, ticket.
-"""
+"""A simulated computer, and the process that runs a real `Member` on it."""
 
 from __future__ import annotations
 
@@ -34,7 +31,7 @@ UNIX_EPOCH_S = 1_700_000_000.0
 STARTS_AGAIN_AFTER_S = 0.5
 EXIT_NOTICE_DELAYS_S = (0.0, 0.02, 0.06, 0.15)
 EXPECTED = (Unreachable, NotAdmitted, StorageFailed, StorageMissing)
-"""How a member may fail while anything may fail."""
+"""Errors that a member may legitimately fail with while faults are being injected."""
 BLOCKED_S = 0.004
 """How late the main loop must be for the simulated heartbeat thread to step the engine."""
 
@@ -45,28 +42,28 @@ def core_of(node: Components) -> Core:
 
 
 class Watcher(Protocol):
-    """Looks on while processes run, such as `Observer`."""
+    """Receives the lifecycle callbacks of simulated processes. `Observer` implements this protocol."""
 
     def begins(self, process: MemberProcess, node: Components) -> None:
-        """The parts of a process's member are put together."""
+        """Called when the components of a process's member have been constructed."""
 
     def stepped(self, process: MemberProcess) -> None:
-        """A process has done what it could do at this moment."""
+        """Called after a process has run all tasks that were ready at the current instant."""
 
     def ends(self, process: MemberProcess) -> None:
-        """A process has ended."""
+        """Called when a process has exited or crashed."""
 
 
 class Computer:
-    """See the module's docstring.
+    """A simulated computer that runs one process at a time. Its disk, address and ticket survive restarts.
 
     Args:
-        world: in which it stands.
-        watcher: is shown its processes.
-        number: which one it is.
-        program: what runs on it.
-        directory: for its storage's file; None = a storage in memory.
-        disk_s: how long a write takes, from and to; None = no time at all.
+        world: The simulation that the computer belongs to.
+        watcher: Receives lifecycle callbacks for the computer's processes.
+        number: The computer's index in the simulation.
+        program: The application that the computer runs.
+        directory: Where to keep the storage file, or None for in-memory storage.
+        disk_s: Minimum and maximum duration of a disk write in seconds, or None for instant writes.
     """
 
     def __init__(
@@ -88,29 +85,29 @@ class Computer:
         self.disk_s = disk_s
         self.address = world.network.new_address()
         self.given: tuple[str, ...] = ()
-        """Addresses and names that its owner gave for it."""
+        """Addresses and host names that are passed to `open_member` as `addresses`."""
         self.wall_clock_error_s = world.dice.uniform(-2.0, 2.0)
-        """Within which the clocks of players' computers agree."""
+        """Offset of this computer's wall clock from simulation time, in seconds."""
         self.process: MemberProcess | None = None
         self.lives = 0
         self.ticket: str | None = None
         self.is_founder = False
         self.is_witness = program.machine is WitnessMachine
         self.has_opened = False
-        """Whether a process of this storage ever came so far."""
+        """True once any process on this computer has opened its member successfully."""
         self.member: MemberId | None = None
-        """The storage's identity, as soon as a process had it."""
+        """The member ID in this computer's storage, or None until a process has loaded it."""
         self.is_gone = False
-        """It left the cluster, or was removed: its storage is of no use any more."""
+        """True if the member left the cluster or was removed, so its storage can no longer be used."""
         self.is_kept_running = False
-        """Somebody sits there who starts the program again whenever it has ended."""
+        """If True, the program is restarted automatically whenever it exits."""
         self.last_error: BaseException | None = None
 
     def __repr__(self) -> str:
         return self.name
 
     def start(self) -> MemberProcess:
-        """Start a process."""
+        """Start a new process on this computer and return it."""
         assert self.process is None
         self.lives += 1
         self.process = MemberProcess(self)
@@ -118,7 +115,7 @@ class Computer:
         return self.process
 
     def start_again(self) -> None:
-        """Start a process, unless there is one, or the cluster has done with this computer."""
+        """Start a process unless one already exists or the member is no longer in the cluster."""
         if self.process is None and not self.is_gone:
             self.start()
 
@@ -131,16 +128,16 @@ class Computer:
 
     @property
     def is_running(self) -> bool:
-        """Whether there is a process, and it is not paused."""
+        """True if the computer has a process that is not paused."""
         return self.process is not None and self.process.is_running
 
     @property
     def is_open(self) -> bool:
-        """Whether there is a process whose member is open."""
+        """True if the computer has a running process whose member has finished opening."""
         return self.is_running and self.process is not None and self.process.member is not None
 
     def describe(self) -> str:
-        """How it does, on one line, for messages of failed tests."""
+        """Return a one-line summary of the member's state for failure messages."""
         process = self.process
         if process is None:
             return f"{self} is {'gone' if self.is_gone else 'off'}"
@@ -154,7 +151,7 @@ class Computer:
         )
 
     def ended(self, error: BaseException | None) -> None:
-        """The process has ended."""
+        """Handle the exit of this computer's process. `error` is the exception that ended it, if any."""
         process, self.process = self.process, None
         assert process is not None
         self.watcher.ends(process)
@@ -177,14 +174,14 @@ class Computer:
 
 
 class MemberProcess(Process):
-    """A process in which a real member is opened, played and closed."""
+    """A simulated process that opens a real member, runs the `play` function on it, and closes it."""
 
     def __init__(self, computer: Computer) -> None:
         self.computer = computer
         self.machine = computer.program.machine()
         self.member: Member | None = None
         self.node: Components | None = None
-        """The member's parts, as soon as they are put together."""
+        """The member's internal components, or None until they have been constructed."""
         self.has_watchdog = computer.program.settings.exit_notice
         self.sends_exit_notice = False
         self._exit_secret = sha256(f"{computer.name}, life {computer.lives}".encode()).digest()
@@ -196,7 +193,7 @@ class MemberProcess(Process):
         return self.computer.name
 
     async def main(self) -> None:
-        """See `Process.main`."""
+        """Open the member and run the `play` function until the member is closed or stops."""
         computer, program, dice = self.computer, self.computer.program, self.world.dice
         surroundings = Surroundings(
             clock=self.clock.now,
@@ -238,7 +235,7 @@ class MemberProcess(Process):
         return LooksOfComputer(busy_s=0.0, total_s=self.world.true_time())
 
     async def _close_when_over(self) -> None:
-        """A member that was removed, or stopped, is of no use any more."""
+        """Exit the process once its member has stopped or has been removed."""
         assert self.node is not None and self._closing is not None
         await self.node.lifecycle.is_over.wait()
         self._closing.set()
@@ -246,8 +243,8 @@ class MemberProcess(Process):
     async def _play(self, play: Play, member: Member) -> None:
         try:
             await play(member, Random(self.world.dice.random()))
-        except* Closed:  # in a group, too, if it has a nursery
-            pass  # the member stopped: `Stopped` says why
+        except* Closed:  # `Closed` arrives in an exception group if `play` uses a nursery
+            pass  # the member stopped, and the `Stopped` event carries the reason
 
     def _put_together(self, node: Components) -> None:
         self.node, self.computer.member = node, node.context.me
@@ -276,7 +273,7 @@ class MemberProcess(Process):
             self.call(self.member._node.after_wake)
 
     def stepped(self) -> None:
-        """See `Process.stepped`."""
+        """Raise Violation if the member stopped with an unexpected error; otherwise notify the watcher."""
         if self.node is not None:
             error = self.node.lifecycle.error
             if error is not None and not isinstance(error, EXPECTED):
@@ -284,13 +281,15 @@ class MemberProcess(Process):
             self.computer.watcher.stepped(self)
 
     def take_turn(self) -> bool:
-        """See `Process.take_turn`."""
+        """Step the engine as the heartbeat thread would if the main loop is blocked. Return True if it was
+        stepped.
+        """
         if self.node is None or self.node.replica.is_witness:
             return False
         return self.node.engine.step_if_blocked(BLOCKED_S, self.node.context.settings.serve_hang_s)
 
     def stop(self) -> None:
-        """See `Process.stop`."""
+        """Cancel the member's tasks so that the crashed process unwinds quickly."""
         self._scope.cancel()
         if self.node is not None:
             self.node.lifecycle.stop(None)
@@ -298,20 +297,23 @@ class MemberProcess(Process):
             self._closing.set()
 
     def ended(self, error: BaseException | None) -> None:
-        """See `Process.ended`."""
+        """Notify the computer that this process has exited."""
         self.computer.ended(error)
 
     def close(self) -> None:
-        """Have it leave its block: it hands over and stays a member."""
+        """Shut the member down gracefully. It hands over the host role and remains a cluster member."""
         if self._closing is not None and self.is_running:
             with self._run.inside():
                 self._closing.set()
             self.step()
         elif self._closing is None:
-            self.crash()  # not open yet: the player kills the window
+            self.crash()  # the member is still opening, so simulate the player killing the window
 
     def carry_out(self, task: Callable[[Member], Awaitable[object]], done: Callable[[Any], None]) -> None:
-        """Start a task in it that uses the member; `done(result or FailoverError)` unless it is cancelled."""
+        """Run `task(member)` inside this process, then call `done` with its result or `FailoverError`.
+
+        `done` is not called if the process is not running or the task is cancelled.
+        """
         member = self.member
         if member is None or not self.is_running or self._run.is_over:
             return
@@ -328,13 +330,13 @@ class MemberProcess(Process):
         with self._run.inside():
             try:
                 self.node.context.nursery.start_soon(run)
-            except RuntimeError:  # closed meanwhile
+            except RuntimeError:  # the member's nursery has already closed
                 return
         self.step()
 
 
 def _leaves(error: BaseException) -> list[BaseException]:
-    """The errors in a group of groups."""
+    """Flatten nested exception groups into a list of exceptions."""
     if isinstance(error, BaseExceptionGroup):
         return [leaf for each in error.exceptions for leaf in _leaves(each)]
     return [error]

@@ -1,6 +1,6 @@
-"""The game that simulations play when they are given none: members put items on a list, and read it.
+"""The default workload for simulations: members append items to a replicated list and read it.
 
-Every item is put once and says who put it, so that whatever is lost, doubled or out of order can be seen.
+Every item is unique, so a lost, duplicated or reordered command is visible in the list.
 """
 
 from __future__ import annotations
@@ -27,49 +27,46 @@ from failover.testing.simulation.world import World
 TICK_S = 0.3
 FAILS_WITHIN_S = 10.0
 READS = 0.2
-"""The part of a member's requests that are reads."""
+"""The fraction of a member's operations that are reads."""
 
 
 class ServeFailed(Exception):
-    """What a server function raises that fails on purpose."""
+    """Raised deliberately by the example game's server function to simulate an application bug."""
 
 
 @dataclass(frozen=True, slots=True)
 class Seen:
-    """A picture of the list. The list behind it only grows."""
+    """An immutable view of the first `length` items. Sharing `items` is safe because the list is append-only."""
 
     items: list[bytes]
     length: int
 
     def all(self) -> tuple[bytes, ...]:
-        """The items."""
+        """Return the items that the list held when this view was created."""
         return tuple(self.items[: self.length])
 
 
 class ItemList:
-    """The game's state machine."""
+    """The example game's state machine: an append-only list of byte strings."""
 
     def __init__(self) -> None:
         self._items: list[bytes] = []
         self._hash = bytes(16)
 
     def apply(self, command: bytes, context: Context) -> bytes:
-        """Put an item on the list; the reply is how many there are then."""
+        """Append the command to the list and return the new length in decimal."""
         self._items.append(command)
         self._hash = hashlib.blake2s(self._hash + command, digest_size=16).digest()
         return b"%d" % len(self._items)
 
     def view(self) -> Seen:
-        """See `StateMachine.view`."""
         return Seen(self._items, len(self._items))
 
     def snapshot(self) -> Iterator[bytes]:
-        """See `StateMachine.snapshot`."""
         items = self._items[:]
         return iter([self._hash, *(len(item).to_bytes(4, "big") + item for item in items)])
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """See `StateMachine.restore`."""
         raw = b"".join(chunks)
         self._hash, at = raw[:16], 16
         self._items = []
@@ -79,32 +76,33 @@ class ItemList:
             at += 4 + size
 
     def digest(self) -> bytes:
-        """See `StateMachine.digest`."""
         return self._hash
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Habits:
-    """How the players of the example game behave."""
+    """Parameters of the example game's workload: request rate, item size and server function faults."""
 
     every_s: float = 0.5
-    """Between two things that a member asks, on average."""
+    """Mean delay in seconds between two operations of one client task."""
     at_once: int = 1
-    """How many things a member asks at the same time."""
+    """Number of concurrent client tasks on each member."""
     size_max: int = 64
-    """Of an item, in bytes."""
+    """Upper bound on the random padding of an item, in bytes."""
     refused: float = 0.0
-    """The part of the requests that the server function refuses."""
+    """The fraction of requests that the server function refuses."""
     fails: float = 0.0
-    """The part of the tenures in which the server function raises after some time, or takes no more requests."""
+    """The fraction of host sessions in which the server function eventually raises or stops reading requests."""
     keyed: float = 0.3
-    """The part of the requests that carry a key; they are repeated, also after restarts, until all is known."""
+    """The fraction of requests with an idempotency key. These are retried, even across restarts, until
+    resolved.
+    """
     lingers: float = 0.0
-    """The part of the tenures that end with a server function that takes its time."""
+    """The fraction of host sessions in which the server function is slow to exit after cancellation."""
 
     @classmethod
     def draw(cls, dice: Random) -> Habits:
-        """Some habits."""
+        """Return randomly chosen workload parameters."""
         return cls(
             every_s=dice.choice((0.2, 0.5, 2.0)),
             at_once=dice.choice((1, 1, 4)),
@@ -116,21 +114,23 @@ class Habits:
 
 
 class ExampleGame:
-    """Plays every member, and keeps the history of what they asked and heard."""
+    """Drives the workload on every member and records all operations in a `History`."""
 
     def __init__(self, habits: Habits | None = None) -> None:
         self.history = History()
         self.world: World | None = None
-        """Given before the first member plays."""
+        """The simulation that the game runs in. Must be set before the first member starts."""
         self.is_calm = False
-        """From now on the server function does its best."""
+        """If True, the server function stops injecting refusals, failures and delays."""
         self._habits = habits or Habits()
         self._number = 0
         self._open: dict[MemberId, dict[bytes, tuple[int, bytes]]] = {}
-        """What each player's saved game has open: with which key it asked for which item, as which operation."""
+        """Each member's unresolved requests, as key -> (operation number, item). Survives restarts like a save
+        file.
+        """
 
     async def serve(self, host: Host) -> None:
-        """The server function: takes requests, and puts items on the list itself from time to time."""
+        """Run the server function: propose the members' requests, and periodically read and append on the host."""
         dice, habits = Random(host.id + host.epoch.term.to_bytes(8, "big")), self._habits
         fails = not self.is_calm and dice.random() < habits.fails
         try:
@@ -168,7 +168,9 @@ class ExampleGame:
         self.world.happened[what] += 1
 
     async def _look(self, host: Host) -> None:
-        """Look at the state under the lease: no other host can have put anything there since."""
+        """Periodically record a lease read on the host. While the lease is valid, no other host can have
+        appended.
+        """
         while True:
             await trio.sleep(TICK_S)
             with suppress(NotHost):
@@ -176,27 +178,27 @@ class ExampleGame:
                 self.history.replied(self._begin("host", Read()), seen.all(), self._now())
 
     async def _tick(self, host: Host) -> None:
-        """Commit something by itself, as a server function does."""
+        """Periodically commit a command from the host itself, as a game's tick loop would."""
         while True:
             await trio.sleep(TICK_S)
             number = self._begin("host", Append(item := self._new_item()))
             await self._hear(number, partial(host.commit, item))
 
     async def play(self, member: Member, dice: Random) -> None:
-        """Play one member."""
+        """Run the client tasks of one member."""
         name = member.status().name
         async with trio.open_nursery() as nursery:
-            for key in self._open.get(member.id, {}):  # of an earlier run, which was killed
+            for key in self._open.get(member.id, {}):  # left unresolved when an earlier process was killed
                 self._note("asked again after a restart")
                 nursery.start_soon(self._settle, member, key)
             for number in range(self._habits.at_once):
                 nursery.start_soon(self._ask, member, f"{name}/{number}", dice)
 
     async def put(self, member: Member) -> None:
-        """Put an item on the list now.
+        """Append one item through `member` and record the outcome in the history.
 
         Raises:
-            Refused, OutcomeUnknown, Closed: see `Member.request`.
+            Refused, OutcomeUnknown, Closed: See `Member.request`.
         """
         number = self._begin("at the end", Append(item := self._new_item()))
         await self._hear(number, partial(member.request, item, timeout=5.0), is_told=True)
@@ -216,7 +218,9 @@ class ExampleGame:
                 await self._hear(number, partial(member.request, item, timeout=dice.choice((1.0, 5.0, 30.0))))
 
     async def _settle(self, member: Member, key: bytes) -> None:
-        """Ask with a key until it is known what became of it; if this run ends before, the next goes on."""
+        """Retry a keyed request until its outcome is known. If this process dies, the next one resumes
+        retrying.
+        """
         number, item = self._open[member.id][key]
         while True:
             try:

@@ -1,4 +1,4 @@
-"""What may go wrong in a simulation of whole members, and how often; and what the people at the machines do."""
+"""The kinds of faults and player actions that a simulation can inject, and their relative frequencies."""
 
 from __future__ import annotations
 
@@ -9,48 +9,76 @@ from enum import Enum
 from failover.testing.simulation.simulated_network import Link
 
 CLOCK_RATES = (0.905, 0.905, 1.0, 1.095, 1.095, 0.97, 1.04)
-"""The promised bound is 10 %; the extremes are the most dangerous."""
+"""Clock speeds relative to simulation time. Most are near the supported drift limit of 10%, the riskiest case."""
 
 
 class Stroke(Enum):
-    """One thing that goes wrong, or that a player does."""
+    """A kind of fault or player action that `simulate` can inject."""
 
     CRASH = "crash"
+    """Kill a random member's process."""
     CRASH_HOST = "crash host"
+    """Kill the host's process."""
     CRASH_SOON = "crash soon"
-    """In the middle of a step: after some more datagrams and writes have left."""
+    """Kill a process in the middle of a step, after a few more datagrams or disk writes."""
     CRASH_ALL = "crash all"
+    """Kill all processes at once, as in a power failure, and restart them within a second."""
     RESTART = "restart"
+    """Restart every member whose process is not running."""
     CLOSE = "close"
+    """Shut a random member down gracefully."""
     CLOSE_HOST = "close host"
+    """Shut the host down gracefully."""
     PAUSE = "pause"
+    """Freeze a random process, as SIGSTOP does, while its clocks keep running."""
     PAUSE_HOST = "pause host"
+    """Freeze the host's process, as SIGSTOP does, while its clocks keep running."""
     BUSY = "busy"
-    """The application's own code keeps the thread of its member for a while."""
+    """Block a random member's event loop with application code. The heartbeat thread keeps running."""
     BUSY_HOST = "busy host"
+    """Block the host's event loop with application code. The heartbeat thread keeps running."""
     SUSPEND = "suspend"
+    """Put a random computer to sleep without warning. Datagrams sent to it are lost until it wakes up."""
     SLEEP_HOST = "sleep host"
-    """Like `SUSPEND`, but the operating system announces it, sometimes only a moment before."""
+    """Put the host's computer to sleep after a warning from the operating system, sometimes at very short
+    notice.
+    """
     REPLAY_EXIT_NOTICE = "replay exit notice"
+    """Resend a recorded exit notice to all members, as an eavesdropper could."""
     FORGE_EXIT_NOTICE = "forge exit notice"
+    """Send an exit notice with a random secret to all members."""
     CLOCK_RATE = "clock rate"
+    """Change the clock speed of a random process."""
     PARTITION = "partition"
+    """Split the network into two groups that cannot reach each other."""
     ONE_WAY = "one way"
+    """Drop all incoming or all outgoing datagrams of a random member."""
     CUT_LINK = "cut link"
+    """Drop all datagrams in one direction between two random members."""
     CUT_HOST = "cut host"
+    """Disconnect the host from one member or from all members, in one direction or both."""
     SLOW_LINK = "slow link"
+    """Increase the latency in one direction between two random members, to at most 2 seconds."""
     HEAL = "heal"
+    """Repair all cut and slow links, and resume all paused or sleeping processes."""
     MOVE = "move"
-    """A router gives a member another address in the middle of the game."""
+    """Change a running member's public address, as NAT rebinding does."""
     RETURN_ELSEWHERE = "return elsewhere"
-    """A member crashes and comes back under another address."""
+    """Crash a member and restart it at a different address."""
     SLOW_DISK = "slow disk"
+    """Stall a random disk for up to 0.3 seconds."""
     HANG_DISK = "hang disk"
+    """Stall a random disk for 1 to 20 seconds."""
     FULL_DISK = "full disk"
+    """Make a random disk reject writes for up to 5 seconds."""
     HAND_OVER = "hand over"
+    """Request a handover of the host role."""
     JOIN = "join"
+    """Invite a new member and start it on a new computer."""
     LEAVE = "leave"
+    """Make a random member leave the cluster permanently."""
     REMOVE = "remove"
+    """Remove a random member from the cluster."""
 
 
 HOW_OFTEN = {
@@ -86,36 +114,40 @@ HOW_OFTEN = {
     Stroke.LEAVE: 0.5,
     Stroke.REMOVE: 0.5,
 }
-"""Compared with the others."""
+"""The relative frequency of each fault kind."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Faults:
-    """What may go wrong. The defaults are a bad evening; `Faults.none()` is a quiet one."""
+    """Configures the faults that `simulate` injects. The defaults enable every kind; `Faults.none()` disables
+    all.
+    """
 
     every_s: float = 1.0
-    """Between two strokes, on average."""
+    """Mean time between two injected faults, in simulated seconds."""
     strokes: frozenset[Stroke] = frozenset(Stroke)
-    """Which of them may come."""
+    """The kinds of faults that may be injected."""
     link: Link = Link(loss=0.01, double=0.01, late=0.01)
-    """The network's manners while nothing is broken."""
+    """The baseline latency, loss and duplication of every network link."""
     disk_s: tuple[float, float] | None = (0.0002, 0.002)
-    """How long a disk write takes, from and to; None = no time at all."""
+    """Minimum and maximum duration of a disk write in seconds, or None for instant writes."""
     files: float = 0.3
-    """The part of the computers that store in a real file."""
+    """The fraction of computers that use a real SQLite file instead of in-memory storage."""
     clock_rates: tuple[float, ...] = CLOCK_RATES
-    """Of which each process draws that of its clock."""
+    """The clock speeds from which each process picks one at random. 1.0 is an accurate clock."""
     computers_max: int = 9
-    """With all that join."""
+    """Maximum number of computers in the simulation, including those that join during the run."""
 
     @classmethod
     def none(cls) -> Faults:
-        """Nothing goes wrong."""
+        """Return a configuration with no faults, a lossless network and accurate clocks."""
         return cls(strokes=frozenset(), link=Link(), files=0.0, clock_rates=(1.0,))
 
     @classmethod
     def draw(cls, seed: int) -> Faults:
-        """Some faults, drawn by a seed: quiet and rough networks, quick and slow disks."""
+        """Return a random configuration derived from `seed`, varying the fault rate, network quality and disk
+        speed.
+        """
         dice = random.Random(f"faults {seed}")
         return cls(
             every_s=dice.choice((0.2, 0.7, 2.0)),
@@ -126,7 +158,7 @@ class Faults:
         )
 
     def without(self, *strokes: Stroke) -> Faults:
-        """The same without these."""
+        """Return a copy of this configuration with the given fault kinds disabled."""
         return replace(self, strokes=self.strokes - set(strokes))
 
 

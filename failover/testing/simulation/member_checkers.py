@@ -1,4 +1,4 @@
-"""Oracles for whole members: they see what the applications and the requesters see, never the faults."""
+"""Invariant checkers for complete members. They observe what applications observe, never the injected faults."""
 
 from __future__ import annotations
 
@@ -20,22 +20,25 @@ from failover.state.log_records import Caller
 from failover.testing.checkers import TwoHosts, Violation
 
 CallerKey = tuple[MemberId, int, int] | tuple[MemberId, bytes]
-"""A request: its sender, session and number; or its sender and the key, which outlives the session."""
+"""Identifies a request by (sender, session, number), or by (sender, idempotency key), which survives restarts."""
 
 
 class OneTenure:
-    """At any instant of true time at most one tenure runs, each by its own clock; an epoch has at most one."""
+    """Checks that at most one host session is active at any instant, and that an epoch has at most one session.
+
+    Each host decides by its own clock whether its session is still active.
+    """
 
     def __init__(self) -> None:
         self._begun: dict[Epoch, MemberId] = {}
 
     @property
     def tenures(self) -> int:
-        """How many there were."""
+        """The number of host sessions that have started."""
         return len(self._begun)
 
     def begins(self, member: MemberId, epoch: Epoch) -> None:
-        """A tenure begins."""
+        """Record the start of a host session, and check that its epoch is newer than all earlier ones."""
         if epoch in self._begun:
             raise Violation(f"a second tenure in {epoch}")
         if any(epoch.term <= other.term for other in self._begun if other.generation == epoch.generation):
@@ -43,7 +46,9 @@ class OneTenure:
         self._begun[epoch] = member
 
     def run(self, tenures: Iterable[tuple[MemberId, Epoch]]) -> None:
-        """These tenures run at this instant: `Host` methods are accepted."""
+        """Check that at most one session is active. `tenures` lists the sessions that accept `Host` calls right
+        now.
+        """
         hosts = list(tenures)
         if len(hosts) > 1:
             raise TwoHosts(f"{len(hosts)} hosts at one instant: {hosts}")
@@ -51,28 +56,31 @@ class OneTenure:
 
 HEARTBEATS_KEPT = 4_000
 RELIED_ON = 0.9
-"""A leader relies on a promise of P for 0.81 P of its own clock, which may be 10 % slow."""
+"""The fraction of a promise that the leader may rely on, in simulation time.
+
+A leader relies on a promise of length P for 0.81 P on its own clock, which may run 10% slow.
+"""
 
 
 class PromisesKept:
-    """A member that promised a leader to help no other does not, while the leader may rely on it.
+    """Checks that a member does not campaign or vote for another candidate while its promise to a leader is valid.
 
-    Counted in true time from the sending of the heartbeat, as the lease is; unless that term or a later one was
-    released, or its leader has died and its watchdog has said so.
+    Like the lease, a promise is measured from the moment the heartbeat was sent. It ends early if the leader of
+    that term or a later term releases it, or if the leader dies and its watchdog sends an exit notice.
     """
 
     def __init__(self) -> None:
         self._sent: dict[tuple[MemberId, Term, int], float] = {}
-        """When each of the last heartbeats left: of whom, in which term, of which round."""
+        """Send times of recent heartbeats, keyed by (leader, term, round)."""
         self._promised: dict[MemberId, dict[Release, float]] = {}
-        """Until when each member's promises may be relied on."""
+        """For each member, the time until which each leader may rely on that member's promise."""
         self._released_term = Term(0)
         self._led: dict[MemberId, Term] = {}
         self.kept = 0
-        """How many votes were given that a promise might have forbidden."""
+        """Number of votes and vote requests that were checked against promises."""
 
     def says(self, sender: MemberId, to: MemberId, message: Message, now: float) -> None:
-        """`sender` puts a message on the network."""
+        """Inspect an outgoing message for heartbeats, promises, releases and votes."""
         match message:
             case Heartbeat():
                 self._led[sender] = message.term
@@ -99,7 +107,11 @@ class PromisesKept:
             promised[holder] = max(promised.get(holder, 0.0), sent + RELIED_ON * message.promise_s)
 
     def _helps(self, member: MemberId, candidate: MemberId, term: Term, now: float) -> None:
-        """Only to lead in a later term: what waited for the disk while the holder won its own comes too late."""
+        """Check a vote or vote request against the member's promises.
+
+        Only votes for a term later than the promised leader's count. A vote that was delayed by a disk write while
+        that leader won its own term is harmless.
+        """
         promised = self._promised.get(member, {})
         for holder, until in list(promised.items()):
             if until <= now:
@@ -113,7 +125,9 @@ class PromisesKept:
 
 
 class Once:
-    """A request is carried out once, and its sender gets the reply of that one time."""
+    """Checks that each request is applied at only one log index, and that its sender receives the matching
+    reply.
+    """
 
     def __init__(self) -> None:
         self._index: dict[CallerKey, LogIndex] = {}
@@ -121,21 +135,21 @@ class Once:
         self.answered = 0
 
     def carried_out(self, caller: Caller, index: LogIndex, key: bytes | None = None) -> None:
-        """The machine of some member carries out this request's command, at this index."""
+        """Record that a member's state machine applied the request's command at `index`."""
         which = _which(caller.member, caller.session, caller.number, key)
         known = self._index.setdefault(which, index)
         if known != index:
             raise Violation(f"request {_text(which)} was carried out at {known} and again at {index}")
 
     def replied(self, caller: Caller, reply: bytes, key: bytes | None = None) -> None:
-        """The machine's reply to it."""
+        """Record the state machine's reply to a request, and check that all members computed the same reply."""
         which = _which(caller.member, caller.session, caller.number, key)
         known = self._reply.setdefault(which, reply)
         if known != reply:
             raise Violation(f"request {_text(which)} had the replies {known!r} and {reply!r}")
 
     def answers(self, member: MemberId, session: int, number: int, reply: bytes, key: bytes | None = None) -> None:
-        """The sender gets this reply."""
+        """Check that the reply delivered to the sender is the reply that the state machine returned."""
         which = _which(member, session, number, key)
         self.answered += 1
         if which not in self._reply:
@@ -154,20 +168,23 @@ def _text(which: CallerKey) -> str:
 
 
 class SameStates:
-    """Members that have applied the same entries are in the same state."""
+    """Checks that members that have applied the same entries have the same state digest."""
 
     def __init__(self) -> None:
         self._digests: dict[LogIndex, bytes] = {}
 
     def is_at(self, member: MemberId, index: LogIndex, digest: bytes) -> None:
-        """`member` has applied everything up to `index`."""
+        """Record the state digest of `member` after it has applied all entries up to `index`."""
         known = self._digests.setdefault(index, digest)
         if known != digest:
             raise Violation(f"{member.hex()[:8]} has another state at {index} than the others")
 
 
 class EventsInOrder:
-    """What one process's application hears of its own tenures: begin and end in turn, epochs rising, one end."""
+    """Checks the order of one process's events.
+
+    `BecomeHost` and `StopHost` must alternate, epochs must increase, and `Stopped` must be the last event.
+    """
 
     def __init__(self) -> None:
         self._running: Epoch | None = None
@@ -175,7 +192,7 @@ class EventsInOrder:
         self._is_over = False
 
     def hears(self, event: Event, epoch_now: Epoch | None) -> None:
-        """An event was queued while the member's own tenure was `epoch_now`."""
+        """Check an event as it is queued. `epoch_now` is the epoch of the member's active host session, if any."""
         if self._is_over:
             raise Violation(f"{event} after Stopped")
         match event:

@@ -1,6 +1,6 @@
-"""Shows the checkers what real members do, by looking at their parts from outside after each step.
+"""Feeds the invariant checkers by hooking into each member's components and inspecting them after every step.
 
-The one place that knows both: the checkers know nothing of members, the members nothing of checkers.
+This module connects the two sides, so that the checkers and the members do not depend on each other.
 """
 
 from __future__ import annotations
@@ -31,16 +31,16 @@ if TYPE_CHECKING:
     from failover.node.components import Components
 
 BOUNDS_EVERY = 200
-"""Steps of a process between two looks at its tables."""
+"""Number of process steps between two checks of a member's size limits."""
 
 
 class Observer:
-    """One for a simulation.
+    """Observes all members of one simulation and reports their actions to the invariant checkers.
 
     Args:
-        world: in which the members run.
-        computers: all of them, also those that come later.
-        digest_every: states are compared at every so many entries.
+        world: The simulation that the members run in.
+        computers: The simulation's live list of computers, which grows as members join.
+        digest_every: Number of log entries between comparisons of the members' state digests.
     """
 
     def __init__(self, world: World, computers: Sequence[Computer], digest_every: int) -> None:
@@ -50,18 +50,18 @@ class Observer:
         self.one_leader, self.one_history, self.one_vote = OneLeaderPerTerm(), OneHistory(), OneVotePerTerm()
         self.only_forwards, self.held, self.promises = OnlyForwards(), HeldByQuorum(), PromisesKept()
         self.digest = 0
-        """A checksum over all that was seen: equal runs have equal ones."""
+        """A running checksum of everything observed. Identical runs produce the same value."""
         self._digest_every = digest_every
         self._tenures: dict[MemberProcess, Any] = {}
-        """Of the living processes, the tenure that began last."""
+        """The most recent host session of each live process."""
         self._led: set[tuple[MemberId, Term]] = set()
         self._seen: dict[MemberProcess, tuple[object, ...]] = {}
         self._steps = 0
 
-    # --- beginning and end of a process ---
+    # --- process start and exit ---
 
     def begins(self, process: MemberProcess, node: Components) -> None:
-        """See `Watcher.begins`: put the checkers between the parts."""
+        """Wrap methods of the member's components so that the checkers see their calls."""
         loop, server, replica, me = node.loop, node.server, node.replica, node.context.me
         self._before(process, server, "begin", lambda term: self._becomes_host(process, node, term))
         self._after(process, server, "begin", lambda *_: self._has_become_host(process, node))
@@ -83,7 +83,7 @@ class Observer:
             self._restored(process, node, core_of(node).applied_index)
 
     def ends(self, process: MemberProcess) -> None:
-        """See `Watcher.ends`."""
+        """Forget an exited process, and release the promises made to it if its watchdog sends an exit notice."""
         self._tenures.pop(process, None)
         self._seen.pop(process, None)
         if process.sends_exit_notice and process.node is not None:
@@ -115,7 +115,7 @@ class Observer:
     # --- after each step ---
 
     def stepped(self, process: MemberProcess) -> None:
-        """See `Watcher.stepped`."""
+        """Run the invariant checks after a process has taken a step."""
         node = process.node
         if node is None:
             return
@@ -174,7 +174,9 @@ class Observer:
     # --- hosts ---
 
     def look_for_hosts(self) -> None:
-        """Whose tenure runs at this instant, by its own clock? A paused process's goes on, too."""
+        """Check that at most one host session is active now, by each host's own clock. Paused processes count
+        too.
+        """
         self.one_tenure.run(
             (process.node.context.me, tenure.epoch)
             for process, tenure in self._tenures.items()
@@ -182,7 +184,7 @@ class Observer:
         )
 
     def host(self) -> MemberProcess | None:
-        """The process whose tenure runs, if there is one and it is not paused."""
+        """Return the process that is currently host, or None if there is no host or it is paused."""
         for process, tenure in self._tenures.items():
             if process.is_running and tenure.is_running():
                 return process
@@ -201,7 +203,7 @@ class Observer:
         self.look_for_hosts()
 
     def _proposed(self, process: MemberProcess, node: Components, index: LogIndex | None) -> None:
-        """A command was accepted, if it has an index."""
+        """Check that a proposal was appended only under a valid lease. `index` is None if it was rejected."""
         tenure = node.server.session
         if index is not None and tenure is not None and not tenure.is_running():
             raise Violation(f"{process.computer} accepts a command after its lease")
@@ -263,5 +265,5 @@ class Observer:
 
 
 def _key(record: object) -> bytes | None:
-    """With which its sender asked, if it gave one."""
+    """Return the request's idempotency key, or None if it has no key."""
     return record.mark.key if isinstance(record, KeyedCommand) else None

@@ -1,7 +1,7 @@
-"""A simulated process: a trio run with a clock, a socket and a disk of its own.
+"""A simulated process: a trio run with its own clock, socket and disk.
 
-It can be paused and suspended, and it ends by itself, in order, or by `crash`: then it is cut off from network and
-disk at that very moment, and unwinds unseen.
+A process can be paused or suspended, and it either exits normally or crashes. A crash disconnects it from the
+network and the disk immediately, so the unwinding of its tasks has no visible effects.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ STAND_IN_EVERY_S = 0.004
 
 
 class Process:
-    """See the module's docstring. A subclass says what runs in it.
+    """Base class for simulated processes. Subclasses implement `main` and `stop`.
 
     Args:
-        world: in which it runs.
-        number: of its computer.
-        address: of its socket.
-        disk: of its computer.
-        disk_s: how long a write takes, from and to; None = no time at all.
+        world: The simulation that the process runs in.
+        number: The index of the process's computer.
+        address: The address of the process's socket.
+        disk: The disk of the process's computer.
+        disk_s: Minimum and maximum duration of a disk write in seconds, or None for instant writes.
     """
 
     def __init__(
@@ -42,10 +42,12 @@ class Process:
         self.is_alive = True
         self.paused_until = self._busy_until = 0.0
         self.fuse: int | None = None
-        """Crash when this many datagrams and writes have left."""
+        """Number of datagrams and disk writes left before the process crashes, or None if no crash is
+        scheduled.
+        """
         self._asleep_since: float | None = None
         self._calls: list[Callable[[], None]] = []
-        """What waits for the end of a pause."""
+        """Callbacks that are deferred until the process resumes from a pause."""
         self._due = float("inf")
         self.socket = world.network.open(number, address)
         self.socket.arrived = self._datagram_arrived
@@ -57,35 +59,35 @@ class Process:
         self._run = SteppedRun(self.main, self.clock.trio_now)
         world.time.after(0.0, self.step)
 
-    # --- what a subclass says ---
+    # --- hooks for subclasses ---
 
     async def main(self) -> None:
-        """What runs in it."""
+        """Run the process's main task."""
         raise NotImplementedError
 
     def stepped(self) -> None:
-        """It has done what it could do at this moment."""
+        """Called after the process has run all tasks that were ready at the current instant."""
 
     def take_turn(self) -> bool:
         """Do the work of the heartbeat thread, and return whether there was any."""
         return False
 
     def stop(self) -> None:
-        """Have `main` end soon: the process is dead."""
+        """Make `main` return soon. Called after the process has crashed."""
         raise NotImplementedError
 
     def ended(self, error: BaseException | None) -> None:
-        """It has ended; with an error, `main` raised it."""
+        """Called when the process has exited. `error` is the exception that `main` raised, if any."""
 
     # --- time ---
 
     @property
     def is_running(self) -> bool:
-        """Whether the process is alive and not paused."""
+        """True if the process is alive and not paused."""
         return self.is_alive and self.paused_until <= self.world.true_time()
 
     def step(self) -> None:
-        """Let it do what it can do at this moment."""
+        """Run all tasks that are ready, and schedule the next step for the process's earliest deadline."""
         if not self.is_running:
             return
         try:
@@ -110,7 +112,7 @@ class Process:
             self.step()
 
     def call(self, callback: Callable[[], None]) -> None:
-        """Call into the process; if it is paused, when it goes on."""
+        """Run `callback` inside the process, or defer it until the process resumes if it is paused."""
         if not self.is_alive:
             return
         self._calls.append(callback)
@@ -119,7 +121,7 @@ class Process:
             self.step()
 
     def _catch_up(self) -> None:
-        """Call what has waited; a process that dies in one call never sees the next."""
+        """Run the deferred callbacks. If the process dies in one callback, the rest are dropped."""
         calls, self._calls = self._calls, []
         with self._run.inside():
             try:
@@ -142,17 +144,19 @@ class Process:
             if self.fuse < 0:
                 raise ProcessDied
 
-    # --- what happens to it ---
+    # --- faults ---
 
     def pause(self, seconds: float) -> None:
-        """Stop it for a while (SIGSTOP): its clocks go on, and datagrams wait for it."""
+        """Freeze the process for `seconds`, as SIGSTOP does. Its clocks keep running and datagrams queue up."""
         now = self.world.true_time()
         self._busy_until = 0.0
         self.paused_until = max(self.paused_until, now + seconds)
         self.world.time.at(self.paused_until, self._goes_on)
 
     def occupy(self, seconds: float) -> None:
-        """Have the application's own code keep the loop's thread for a while; another one takes its turns."""
+        """Block the event loop for `seconds`, as slow application code does. The heartbeat thread keeps
+        running.
+        """
         self.pause(seconds)
         self._busy_until = max(self._busy_until, self.paused_until)
         self.world.time.after(0.0, self._stand_in)
@@ -175,7 +179,7 @@ class Process:
         self.world.time.after(STAND_IN_EVERY_S, self._stand_in)
 
     def suspend(self, seconds: float) -> None:
-        """Close the lid: as `pause`, but nothing arrives, and trio's clock stands still."""
+        """Simulate system sleep. Like `pause`, but incoming datagrams are lost and trio's clock stops."""
         self._asleep_since = self._asleep_since or self.world.true_time()
         self.socket.is_deaf = True
         self.pause(seconds)
@@ -200,13 +204,13 @@ class Process:
         self.step()
 
     def change_rate(self, rate: float) -> None:
-        """The clocks run at another rate from now on."""
+        """Change the speed of the process's clocks."""
         self.clock.change_rate(rate)
         self._due = float("inf")
         self.step()
 
     def crash(self) -> None:
-        """Kill it at this moment."""
+        """Kill the process immediately."""
         if not self.is_alive:
             return
         self.fuse = None
@@ -220,7 +224,7 @@ class Process:
             self._run.unwind(self.clock.jump_to_trio)
 
     def _end(self) -> None:
-        """It ended by itself, or its fuse burnt down."""
+        """Clean up after the process has exited on its own or has reached its scheduled crash."""
         error = getattr(self._run.outcome, "error", None)
         if self.fuse is not None and self.fuse <= 0 and (error is not None or not self._run.is_over):
             self.world.happened["crashed in a step"] += 1
@@ -237,7 +241,7 @@ class Process:
         self.ended(error)
 
     def open_writer(self, storage: Storage, stored: Stored, failed: Failed, troubled: Troubled) -> Writer:
-        """For `Surroundings.open_writer`."""
+        """Create the simulated disk writer. Used as `Surroundings.open_writer`."""
         if self._disk_s is None:
             return InlineWriter(storage, stored)
         self._writer = SimulatedWriter(

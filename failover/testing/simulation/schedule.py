@@ -1,6 +1,6 @@
-"""Makes things go wrong in a simulated cluster from time to time, and does what players do.
+"""Injects random faults and player actions into a simulated cluster.
 
-All of it follows from the seed. It does not look at what the checkers look at.
+The schedule is determined by the seed and does not depend on the checkers' results.
 """
 
 from __future__ import annotations
@@ -19,12 +19,20 @@ from failover.testing.simulation.faults import HOW_OFTEN, Faults
 SILENT_CRASHES = 0.4
 """The share of crashes that send no exit notice."""
 WITNESSES_AMONG_NEWCOMERS = 0.3
+"""The probability that a joining member is a witness, in clusters that started with a witness.
+
+Most of these joins are refused, but some replace a witness that was removed.
+"""
 BUSY_S = (0.05, 0.1, 0.3, 1.0, 2.0, 10.0)
-"""Where there is one: most are refused, and some take the place of one that was removed."""
+"""Possible durations, in seconds, for which application code blocks a member's event loop."""
 
 
 class FaultSchedule:
-    """Acts on a simulated cluster until `ends`."""
+    """Injects faults into a simulated cluster at random intervals until the simulation time `ends`.
+
+    Each fault kind is implemented by the method with the same name in lowercase, which returns False if the fault
+    does not apply at that moment.
+    """
 
     def __init__(self, world: SimulatedCluster, seed: int, faults: Faults, ends: float) -> None:
         self._world = world
@@ -34,7 +42,9 @@ class FaultSchedule:
         self._is_witnessed = any(computer.is_witness for computer in world.computers)
         self._witness_dice = random.Random(f"stack witnesses {seed}")
         self._mover = self._dice.choice(world.computers)
-        """Whose address changes. Two that move while they cannot talk would never find each other again."""
+        """The only computer whose address changes. Two members that moved while disconnected could never
+        reconnect.
+        """
         self._strokes = sorted(faults.strokes, key=lambda stroke: stroke.name)
         if self._strokes:
             self._plan_next()
@@ -51,7 +61,7 @@ class FaultSchedule:
             self._world.happened[stroke.value] += 1
         self._plan_next()
 
-    # --- whom it happens to ---
+    # --- choosing a target ---
 
     def _anybody(self) -> Computer:
         return self._dice.choice(self._world.computers)
@@ -68,7 +78,7 @@ class FaultSchedule:
         return self._world.observer.host()
 
     def _later(self, seconds: float, action: Callable[[], None]) -> None:
-        """Undo something later, but before the end: what is broken then is broken for good."""
+        """Schedule `action` after `seconds`, but no later than the end of the fault phase."""
         self._world.time.at(min(self._world.time.now + seconds, self._ends), action)
 
     # --- processes ---
@@ -204,7 +214,7 @@ class FaultSchedule:
         return True
 
     def _one_way(self) -> bool:
-        """A member hears nothing any more, or is not heard any more."""
+        """Drop all incoming or all outgoing datagrams of a random member."""
         number, direction = self._anybody().number, self._dice.random() < 0.5
         others = [other for other in self._numbers() if other != number]
         self._world.network.cut.update((number, o) if direction else (o, number) for o in others)
@@ -215,7 +225,7 @@ class FaultSchedule:
         return True
 
     def _cut_host(self) -> bool:
-        """The host is cut off from all or from one, in one direction or both."""
+        """Disconnect the host from one member or from all members, in one direction or both."""
         if (host := self._host()) is None:
             return False
         number = host.computer.number
@@ -272,7 +282,8 @@ class FaultSchedule:
         return True
 
     def _full_disk(self) -> bool:
-        if self._faults.disk_s is None:  # memory is never full
+        # With instant writes, there is no simulated writer to retry a rejected write.
+        if self._faults.disk_s is None:
             return False
         disk = self._anybody().disk
         disk.is_full = True
@@ -283,7 +294,7 @@ class FaultSchedule:
         self._later(self._dice.choice((0.1, 1.0, 5.0)), make_room)
         return True
 
-    # --- what players ask for ---
+    # --- player actions ---
 
     def _hand_over(self) -> bool:
         process = self._open()

@@ -1,4 +1,4 @@
-"""`simulate`: test your game's failover on simulated computers, in seconds."""
+"""`simulate`: tests an application's failover on a simulated cluster, in virtual time."""
 
 from __future__ import annotations
 
@@ -17,24 +17,28 @@ from failover.testing.simulation.trial import STORMY_S, ClusterTrial, TrialResul
 from failover.testing.simulation.world import Play, Program
 
 LINES_SHOWN = 25
-"""Of what happened last, in a violation's text."""
+"""Number of trace lines to include in a violation's message."""
 
 
 @dataclass(slots=True)
 class Report:
-    """What all runs of `simulate` were worth."""
+    """Statistics from a successful `simulate` call, summed over all runs."""
 
     runs: int = 0
+    """Number of completed runs, one per seed."""
     simulated_s: float = 0.0
+    """Total virtual time of all runs, in seconds."""
     tenures: int = 0
-    """How often a member became host."""
+    """Number of times that a member became host."""
     committed: int = 0
-    """Entries of the log, the library's own included."""
+    """Number of committed log entries, including the library's internal entries."""
     happened: Counter[str] = field(default_factory=Counter)
-    """What went wrong, and what came of it: crashes, cuts, elections, snapshots, members that joined and left."""
+    """Counts of injected faults and resulting events, such as crashes, partitions, elections, snapshots and
+    joins.
+    """
 
     def add(self, outcome: TrialResult) -> None:
-        """Count one more run."""
+        """Add the statistics of one run to the report."""
         self.runs += 1
         self.simulated_s += outcome.simulated_s
         self.tenures += outcome.tenures
@@ -63,36 +67,38 @@ def simulate(
     faults: Faults | None = None,
     trace: Callable[[str], None] | None = None,
 ) -> Report:
-    """Run a game on several simulated computers, while everything goes wrong that can.
+    """Run an application on a simulated cluster, inject faults, and check the library's guarantees.
 
-    Each run follows from its seed alone, in virtual time: processes crash, pause, leave and come back, links break
-    in one direction or both, disks are slow, full, or lose what was not durable at a crash, clocks run fast and
-    slow, members join and are removed. Afterwards a quorum is well: it must have a host and agree within a minute.
-    The first seed runs twice, to see whether your code is deterministic.
+    Each run uses virtual time and is fully determined by its seed. During the fault phase, processes crash, pause
+    and restart; links fail in one or both directions; disks stall, fill up, or lose unsynced writes in a crash;
+    clocks drift; and members join and leave. Then a quorum is restored, which must elect a host and converge, each
+    within a simulated minute. The first seed runs twice, to check that your code is deterministic.
+
+    Your code must use the `random.Random` passed to `play` for random numbers, wait with `trio.sleep`, and read
+    time only from `host.time` and `context.time`. Threads and real sockets do not work in virtual time.
 
     Args:
-        machine: makes a state machine in its first state, such as its class.
-        serve: the server function; None proposes every request as it comes.
-        play: plays one member: an async function of the `Member` and a `random.Random`, cancelled when the process
-            ends. What it raises is a violation, except `Closed`.
-        check: called with the state machine of each well member at the end; raises if it is not as it should be.
-        members: how many there are at first.
-        witness: whether there is a witness besides (`failover.open_witness`).
-        seeds: one run for each.
-        seconds: of virtual time in which things go wrong, in each run.
-        settings: as for `open_member`.
-        faults: what may go wrong; None draws other faults for each seed.
-        trace: called with a line for all that happens, such as `print`.
+        machine: A callable that returns a new state machine, such as its class.
+        serve: The server function. If None, the host proposes every request as it arrives.
+        play: An async function that simulates one player. It receives the `Member` and a `random.Random`, and is
+            cancelled when the process exits. Any exception other than `Closed` is a violation.
+        check: Called with the state machine of each healthy member at the end of a run. It should raise an
+            exception if the state is wrong.
+        members: The initial number of members.
+        witness: Whether to add a witness to the members (see `failover.open_witness`).
+        seeds: The seeds to simulate, one run each.
+        seconds: Length of each run's fault phase, in virtual seconds.
+        settings: The members' settings, as for `open_member`.
+        faults: The faults to inject. If None, each seed gets its own random configuration.
+        trace: Called with one line of text for each event in the simulation, such as `print`.
 
     Returns:
-        What the runs exercised.
+        Statistics about the faults and events that the runs covered.
 
     Raises:
-        Violation: a guarantee was broken, by the library or by the game. The text has the seed, the last that
-            happened, and the line that replays it (`settings` and `faults` in it are those that were given).
-
-    Your code must draw from `play`'s dice, wait with `trio.sleep`, and look at no clock but `host.time` and
-    `context.time`; threads and sockets have no place in virtual time.
+        Violation: The library or the application broke a guarantee. The message contains the seed, the last trace
+            lines, and a call that replays the run. In that call, `settings` and `faults` stand for the values that
+            you passed.
 
     Example:
         >>> import failover.testing
@@ -142,7 +148,7 @@ def simulate(
 
 
 def _replay(machine: object, seed: int, seconds: float, members: int, **options: object) -> str:
-    """The line of code that runs one seed again, and shows it."""
+    """Return a line of code that replays one seed with tracing enabled."""
     given = [f"{name}={_name(value)}" for name, value in options.items() if value is not None]
     arguments = [_name(machine), *given, f"members={members}", f"seconds={seconds:g}", f"seeds=[{seed}]"]
     return f"failover.testing.simulate({', '.join(arguments)}, trace=print)"
@@ -150,7 +156,7 @@ def _replay(machine: object, seed: int, seconds: float, members: int, **options:
 
 @dataclass(frozen=True, slots=True)
 class _Named:
-    """What the caller gave, and gives again; it has no name of its own."""
+    """A placeholder that appears as a variable name in the replay line, for arguments that have no `__name__`."""
 
     __name__: str
 

@@ -1,7 +1,4 @@
-"""The two clocks of a simulated process: the member's, which counts suspend, and trio's, which does not.
-
-Both run at one rate, up to 10 % fast or slow, and from an arbitrary origin; a reboot sets them again.
-"""
+"""Simulated clocks with drift, an arbitrary origin and support for system sleep."""
 
 from __future__ import annotations
 
@@ -9,13 +6,15 @@ from collections.abc import Callable
 
 
 class SimulatedClock:
-    """See the module's docstring.
+    """The two clocks of a simulated process: the member's, which counts system sleep, and trio's, which does not.
+
+    Both run at the same rate, up to 10% fast or slow. Each new process gets a new origin, as after a reboot.
 
     Args:
-        true_time: of the simulation.
-        origin: what the member's clock shows at first.
-        rate: seconds that it shows for each second of true time.
-        trio_offset: by how much trio's clock is ahead of the member's.
+        true_time: Returns the current simulation time.
+        origin: The initial reading of the member's clock.
+        rate: Clock seconds per second of simulation time.
+        trio_offset: Seconds by which trio's clock is ahead of the member's clock.
     """
 
     def __init__(self, true_time: Callable[[], float], origin: float, rate: float, trio_offset: float) -> None:
@@ -26,29 +25,29 @@ class SimulatedClock:
         self._jumped = 0.0
 
     def now(self) -> float:
-        """What the member's clock shows."""
+        """Return the current reading of the member's clock."""
         return self._shown + (self._true_time() - self._since) * self.rate + self._jumped
 
     def trio_now(self) -> float:
-        """What trio's clock shows."""
+        """Return the current reading of trio's clock."""
         return self.now() + self._trio_offset
 
     def true_time_at_trio(self, shown: float) -> float:
-        """The true time at which trio's clock shows `shown`, if nothing changes; a little later than exact.
+        """Return the simulation time at which trio's clock will read `shown` at its current rate.
 
-        By so little that no deadline is found not to be reached yet, because a sum was rounded.
+        The result is one nanosecond late, so that rounding errors cannot wake a process just before its deadline.
         """
         return self._true_time() + max(0.0, shown - self.trio_now()) / self.rate + 1e-9
 
     def change_rate(self, rate: float) -> None:
-        """Run at another rate from now on."""
+        """Change the rate of both clocks without changing their current readings."""
         self._shown, self._since = self.now() - self._jumped, self._true_time()
         self.rate = rate
 
     def slept(self, seconds: float) -> None:
-        """The computer was suspended for this much true time until now: trio's clock has not seen it."""
+        """Account for `seconds` of system sleep that just ended, which trio's clock does not count."""
         self._trio_offset -= seconds * self.rate
 
     def jump_to_trio(self, shown: float) -> None:
-        """Show `shown` at once: the process is dead, and ends in a time of its own."""
+        """Advance the clocks until trio's reads `shown`, so that a crashed process can unwind without waiting."""
         self._jumped += max(0.0, shown - self.trio_now()) + 1e-9

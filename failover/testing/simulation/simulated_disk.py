@@ -1,8 +1,8 @@
-"""A disk that outlives the processes of its computer: the real storage code on it, and what a crash leaves.
+"""A simulated disk that runs the real storage code and keeps its contents across process crashes.
 
-Either a `MemoryStorage`, whose object is the disk, or a `SqliteStorage` on a real file: then a crash copies the
-files as they lie, and the next process opens the copy, with the real recovery. A process gets it as `Mounted`; a
-process that died has no hold on it any more, whatever it still tries.
+The disk is backed by a `MemoryStorage`, or by a `SqliteStorage` in a real file. With a file, a crash copies the
+database files without closing them, and the next process opens the copy, which exercises SQLite's recovery. A
+process accesses the disk through a `MountedStorage`, which rejects every call once that process has died.
 """
 
 from __future__ import annotations
@@ -23,19 +23,21 @@ from failover.testing.checkers import Violation
 
 
 class ProcessDied(BaseException):
-    """The process ends here, in the middle of what it does: no handler of `Exception` may go on."""
+    """Aborts a simulated process in mid-operation. It is a `BaseException` so that `except Exception` misses
+    it.
+    """
 
 
 @dataclass(slots=True)
 class DurableState:
-    """What one member has made durable."""
+    """A reference model of the data that one member has made durable."""
 
     hard_state: HardState
     entries: dict[LogIndex, Entry] = field(default_factory=dict)
     snapshot: SnapshotMeta | None = None
 
     def write(self, write: Write) -> None:
-        """Carry out one write."""
+        """Apply one write to the model."""
         self.hard_state = write.hard_state or self.hard_state
         if write.truncate_from is not None:
             self._keep_below(write.truncate_from)
@@ -44,18 +46,18 @@ class DurableState:
             self._keep_above(write.compact_to)
 
     def save_snapshot(self, meta: SnapshotMeta, *, replaces_log: bool) -> None:
-        """Store a snapshot, with the rules of `Storage.save_snapshot`."""
+        """Record a snapshot, following the rules of `Storage.save_snapshot`."""
         if replaces_log:
             if self._term_at(meta.last_index) == meta.last_term:
                 self._keep_above(meta.last_index)
             else:
                 self.entries.clear()
         elif self.snapshot is not None and meta.last_index < self.snapshot.last_index:
-            return  # overtaken by one from another member
+            return  # a newer snapshot from another member is already stored
         self.snapshot = meta
 
     def holds(self, index: LogIndex, term: Term) -> bool:
-        """Whether the entry (index, term) is here, or covered by the snapshot; 0 is everywhere."""
+        """Return True if the entry (index, term) is stored or covered by the snapshot. Index 0 always counts."""
         covered = self.snapshot is not None and index <= self.snapshot.last_index
         return covered or index == 0 or self._term_at(index) == term
 
@@ -73,10 +75,10 @@ class DurableState:
 
 
 class SimulatedDisk:
-    """One computer's disk.
+    """The disk of one simulated computer.
 
     Args:
-        directory: where to keep a real file; None = in memory.
+        directory: The directory for a real SQLite file, or None to keep the data in memory.
     """
 
     def __init__(self, directory: Path | None) -> None:
@@ -85,10 +87,10 @@ class SimulatedDisk:
         self._memory = MemoryStorage() if directory is None else None
         self._mounted: Mounted | None = None
         self.durable = DurableState(HardState())
-        """What was made durable, kept apart from the storage that is under test."""
+        """An independent record of the durable data, used to verify the storage code under test."""
         self.is_full = False
         self.stalled_until = 0.0
-        """The disk does nothing before this true time."""
+        """The simulation time until which all writes are stalled."""
 
     @property
     def _path(self) -> Path:
@@ -96,32 +98,32 @@ class SimulatedDisk:
         return self._directory / f"{self._number}.db"
 
     def mount(self) -> Mounted:
-        """Open it for a new process, and look whether all is there that was made durable."""
+        """Open the storage for a new process, and verify that it contains exactly the durable data."""
         assert self._mounted is None, "one process at a time"
         real: Storage
         if self._memory is not None:
             real = self._memory
         else:
-            # After a crash the files go on as copies: what is simulated is another life of the same ones.
+            # After a crash, this path names a copy of the previous process's files.
             real = SqliteStorage(self._path, machine=lambda: None)
-            # What is simulated here is the loss of power; the real disk need not be waited for.
+            # Durability is simulated, so there is no need to wait for the real disk.
             real._connection().execute("PRAGMA synchronous = OFF")
         try:
             self._compare(real.load())
         except BaseException:
-            real.close()  # Windows could not delete the open file
+            real.close()  # Windows cannot delete a file that is still open
             raise
         self._mounted = Mounted(self, real)
         return self._mounted
 
     def unmount(self) -> None:
-        """The process ended in order."""
+        """Close the storage after the process has exited cleanly."""
         if self._mounted is not None:
             self._mounted.real.close()
             self._mounted = None
 
     def crash(self) -> None:
-        """The process is gone, or the power: the files stay as they lie."""
+        """Simulate a crash or power failure: leave the files as they are, without a clean close."""
         mounted, self._mounted = self._mounted, None
         if mounted is None:
             return
@@ -138,7 +140,7 @@ class SimulatedDisk:
                 before.with_name(before.name + suffix).unlink(missing_ok=True)
 
     def holds(self, index: LogIndex, term: Term) -> bool:
-        """Whether this entry is durable here, or covered by the snapshot."""
+        """Return True if the entry is durable on this disk or covered by its snapshot."""
         return self.durable.holds(index, term)
 
     def _compare(self, found: Stored) -> None:
@@ -153,15 +155,15 @@ class SimulatedDisk:
 
 
 class Mounted:
-    """The disk in the hands of one process: a `Storage`."""
+    """One process's access to a simulated disk. Implements `Storage` by wrapping the real storage, with faults."""
 
     def __init__(self, disk: SimulatedDisk, real: Storage) -> None:
         self.real = real
         self.is_dead = False
         self.before_write: Callable[[], None] = lambda: None
-        """Called before anything is changed; may raise `ProcessDied`."""
+        """A hook that runs before every write. It may raise `ProcessDied` to simulate a crash."""
         self.tears_after: int | None = None
-        """The process stops after this many more pieces of a snapshot, in the middle of it."""
+        """Number of snapshot writes left before the process crashes in mid-snapshot, or None for no crash."""
         self._disk = disk
 
     def _check(self) -> None:
@@ -182,93 +184,78 @@ class Mounted:
             self.tears_after -= 1
 
     def identity(self) -> Identity | None:
-        """See `Storage.identity`."""
         self._check()
         return self.real.identity()
 
     def found(self, identity: Identity, hard_state: HardState) -> None:
-        """See `Storage.found`."""
         self._changes()
         self.real.found(identity, hard_state)
         self._disk.durable.hard_state = hard_state
 
     def begin_incarnation(self, at_least: int) -> tuple[int, int]:
-        """See `Storage.begin_incarnation`."""
         self._changes()
         return self.real.begin_incarnation(at_least)
 
     def load(self) -> Stored:
-        """See `Storage.load`."""
         self._check()
         return self.real.load()
 
     def write(self, batch: tuple[Write, ...]) -> None:
-        """See `Storage.write`."""
         self._changes()
         self.real.write(batch)
         for write in batch:
             self._disk.durable.write(write)
 
     def snapshot_writer(self) -> SnapshotWriter:
-        """See `Storage.snapshot_writer`."""
         self._changes()
         return _MountedSnapshotWriter(self, self.real.snapshot_writer())
 
     def save_snapshot(self, meta: SnapshotMeta, chunks: Iterable[bytes], *, replaces_log: bool) -> None:
-        """See `Storage.save_snapshot`."""
         writer = self.snapshot_writer()
         for chunk in chunks:
             writer.add(chunk)
         writer.finish(meta, replaces_log=replaces_log)
 
     def snapshot_meta(self) -> SnapshotMeta | None:
-        """See `Storage.snapshot_meta`."""
         self._check()
         return self.real.snapshot_meta()
 
     def read_snapshot(self) -> Iterator[bytes]:
-        """See `Storage.read_snapshot`."""
         self._check()
         return self.real.read_snapshot()
 
     def get_note(self, key: str) -> bytes | None:
-        """See `Storage.get_note`."""
         self._check()
         return self.real.get_note(key)
 
     def set_note(self, key: str, value: bytes) -> None:
-        """See `Storage.set_note`."""
         self._changes()
         self.real.set_note(key, value)
 
     def begin_anew(self, hard_state: HardState, notes: Mapping[str, bytes | None]) -> None:
-        """See `Storage.begin_anew`."""
         self._changes()
         self.real.begin_anew(hard_state, notes)
         self._disk.durable = DurableState(hard_state)
 
     def close(self) -> None:
-        """See `Storage.close`; the computer unmounts its disk when the process has ended."""
+        """Do nothing. The disk closes the real storage when the process exits."""
 
 
 class _MountedSnapshotWriter:
-    """A snapshot on its way to the disk: a `SnapshotWriter`."""
+    """Wraps a real `SnapshotWriter` to inject crashes and record the finished snapshot as durable."""
 
     def __init__(self, mounted: Mounted, real: SnapshotWriter) -> None:
         self._mounted, self._real = mounted, real
 
     def add(self, chunk: bytes) -> None:
-        """See `SnapshotWriter.add`."""
         self._mounted._changes_snapshot()
         self._real.add(chunk)
 
     def finish(self, meta: SnapshotMeta, *, replaces_log: bool) -> None:
-        """See `SnapshotWriter.finish`."""
         self._mounted._changes_snapshot()
         self._real.finish(meta, replaces_log=replaces_log)
         self._mounted._disk.durable.save_snapshot(meta, replaces_log=replaces_log)
 
     def abandon(self) -> None:
-        """See `SnapshotWriter.abandon`."""
         self._mounted._check()
         self._real.abandon()

@@ -1,4 +1,4 @@
-"""A LAN's notice board in virtual time: each process sees what others put up, unless their link is cut."""
+"""Simulated mDNS: each process receives the records that other processes publish, unless their link is cut."""
 
 from __future__ import annotations
 
@@ -12,16 +12,16 @@ from failover.testing.simulation.simulated_network import Network
 
 
 class SimulatedLan:
-    """All computers are on it."""
+    """A simulated LAN that delivers mDNS records between all computers."""
 
     def __init__(self, network: Network) -> None:
         self.posted = 0
-        """Notes that were put up."""
+        """Number of mDNS records that have been published."""
         self.boards: list[SimulatedBoard] = []
         self._network = network
 
     def open_for(self, computer: int) -> Callable[[str, Callable[[int], bytes]], SimulatedBoard]:
-        """For `Surroundings.open_board` of that computer's process."""
+        """Return the `Surroundings.open_board` function for a process on the given computer."""
 
         def open_board(bind: str, entropy: Callable[[int], bytes]) -> SimulatedBoard:
             board = SimulatedBoard(self, computer)
@@ -34,13 +34,13 @@ class SimulatedLan:
         return open_board
 
     def carry(self, sender: SimulatedBoard, reader: SimulatedBoard) -> None:
-        """Let one read what another has up."""
+        """Deliver the sender's current record to the reader, unless their link is cut."""
         if (sender.computer, reader.computer) not in self._network.cut:
             reader.heard = [*reader.heard, sender.note][-HEARD_MAX:]
 
 
 class SimulatedBoard:
-    """A `Board` of one process."""
+    """One process's simulated mDNS endpoint."""
 
     def __init__(self, lan: SimulatedLan, computer: int) -> None:
         self.computer = computer
@@ -50,19 +50,19 @@ class SimulatedBoard:
         self._lan = lan
 
     def post(self, note: Note) -> None:
-        """See `Board.post`."""
+        """Publish a record to every endpoint on the LAN."""
         self.note = note
         self._lan.posted += 1
         for reader in self._lan.boards:
             self._lan.carry(self, reader)
 
     def take(self) -> list[Note]:
-        """See `Board.take`."""
+        """Return the records received since the last call."""
         taken, self.heard = self.heard, []
         return taken
 
     async def aclose(self) -> None:
-        """See `Board.aclose`."""
+        """Remove this endpoint from the LAN."""
         if self in self._lan.boards:
             self._lan.boards.remove(self)
         with trio.CancelScope(shield=True):

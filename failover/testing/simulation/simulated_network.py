@@ -1,6 +1,7 @@
-"""A network like UDP between simulated computers: by address, with delay, loss, doubles and overtaking.
+"""A simulated UDP network with latency, packet loss, duplication and reordering.
 
-Links go from one computer to another, each direction by itself. What is under way arrives even if its link breaks.
+Each direction between two computers is a separate link. Datagrams that are already in flight arrive even if their
+link is cut.
 """
 
 from __future__ import annotations
@@ -20,27 +21,30 @@ from failover.testing.checkers import Violation
 from failover.testing.simulation.virtual_time import Action, VirtualTime
 
 RECEIVE_BUFFER = 2_000
-"""Datagrams that wait for a process that does not read; more are dropped, as a socket does it."""
+"""Maximum number of unread datagrams per socket. Further datagrams are dropped, as on a real socket."""
 PORT = 50_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Link:
-    """What happens to datagrams on their way; seconds and probabilities."""
+    """The latency, packet loss, duplication and reordering of a simulated network link."""
 
     delay_s: tuple[float, float] = (0.0001, 0.001)
-    """Each takes between the first and the second."""
+    """Minimum and maximum one-way latency of a datagram, in seconds."""
     late: float = 0.0
-    """The part that takes up to `late_s` more, and is overtaken by others."""
+    """The probability that a datagram is delayed by up to `late_s` more, so that later datagrams overtake it."""
     late_s: float = 0.2
-    """How much at most."""
+    """Maximum extra delay of a late datagram, in seconds."""
     loss: float = 0.0
-    """The part that is lost."""
+    """The probability that a datagram is lost."""
     double: float = 0.0
-    """The part that arrives twice."""
+    """The probability that a datagram is delivered twice."""
     profile: str = ""
-    """Also give each computer a link of this kind, with stalls of its own: "office", "hotspot" or another name
-    listed under `failover.FaultSettings.profile`. Empty = none."""
+    """The name of a network profile, such as "office" or "hotspot", or "" for none.
+
+    With a profile, each computer also gets its own access link that stalls independently.
+    `failover.FaultSettings.profile` lists the names.
+    """
 
     def __post_init__(self) -> None:
         if self.profile != "":
@@ -48,15 +52,15 @@ class Link:
 
 
 class Network:
-    """Carries datagrams from computer to computer, each known by its number."""
+    """Delivers datagrams between simulated computers, which are identified by number."""
 
     def __init__(self, time: VirtualTime, dice: Random, link: Link, happened: Counter[str], seed: str) -> None:
         self.link = link
-        """For all links that are not in `slow`."""
+        """The default link properties, used for all links that are not in `slow`."""
         self.slow: dict[tuple[int, int], Link] = {}
-        """Links (from, to) with their own manners."""
+        """Overrides of the link properties, keyed by (source, destination) computer."""
         self.cut: set[tuple[int, int]] = set()
-        """Links that carry nothing."""
+        """The (source, destination) links that drop all datagrams."""
         self.carried = 0
         self._time = time
         self._dice = dice
@@ -67,28 +71,30 @@ class Network:
         self._access_links: dict[tuple[int, str], AccessLink] = {}
 
     def new_address(self) -> Address:
-        """One that was not used before."""
+        """Return an address that has not been used before."""
         self._next_ip += 1
         return Address(f"10.0.{self._next_ip >> 8}.{self._next_ip & 255}", PORT)
 
     def open(self, computer: int, address: Address) -> Socket:
-        """A socket of that computer at that address."""
+        """Create a socket for `computer`, bound to `address`."""
         socket = self._places[address] = Socket(self, computer, address)
         return socket
 
     def move(self, socket: Socket, address: Address) -> None:
-        """From now on the socket is there, and does not know it; nothing arrives at its old address."""
+        """Change a socket's public address without notifying it, as NAT rebinding does. The old address goes
+        dead.
+        """
         self.close(socket)
         socket.seen_as = address
         self._places[address] = socket
 
     def close(self, socket: Socket) -> None:
-        """Nobody is there any more."""
+        """Unbind the socket, so that datagrams sent to its address are dropped."""
         if self._places.get(socket.seen_as) is socket:
             del self._places[socket.seen_as]
 
     def carry(self, data: bytes, sender: Socket, target: Address) -> None:
-        """Deliver a datagram once, twice, late or never."""
+        """Send a datagram across the network, where it may be delayed, duplicated or lost."""
         if len(data) > RELAYING_SIZE_MAX:
             raise Violation(f"a datagram of {len(data)} bytes")
         place = self._places.get(target)
@@ -115,13 +121,14 @@ class Network:
             self.carried += 1
             deliver: Action = partial(self._arrive, data, sender.seen_as, target)
             if link.profile:
-                # The random delay comes first. After the access links it would reorder what a stall releases.
+                # Apply the random delay before the access links. Otherwise it would reorder the burst that follows
+                # a stall.
                 deliver = partial(self._cross, place.computer, link.profile, "received", deliver)
                 deliver = partial(self._cross, sender.computer, link.profile, "sent", deliver)
             self._time.after(delay, deliver)
 
     def _cross(self, computer: int, profile: str, direction: Direction, then: Action) -> None:
-        """Pass a datagram through a computer's own link, and call `then` when it comes out."""
+        """Pass a datagram through a computer's access link, and call `then` when it leaves that link."""
         key = (computer, profile)
         if key not in self._access_links:
             self._access_links[key] = AccessLink(find_profile(profile), f"{self._seed} {computer}", 0.0)
@@ -138,26 +145,26 @@ class Network:
 
 
 class Socket:
-    """One process's place on the network: a `failover.Transport`."""
+    """A simulated UDP socket that implements `failover.Transport`."""
 
     def __init__(self, network: Network, computer: int, address: Address) -> None:
         self.computer = computer
         self.address = address
-        """What the process takes for its address."""
+        """The local address, as seen by the process that owns the socket."""
         self.seen_as = address
-        """What the others see: a router between may have changed it."""
+        """The public address that peers see. It differs from `address` after NAT rebinding."""
         self.is_deaf = False
-        """Whether what arrives is lost, since the computer sleeps."""
+        """True while the computer is asleep, which drops all incoming datagrams."""
         self.before_send: Action | None = None
-        """Called before each datagram leaves."""
+        """A hook that runs before each datagram is sent."""
         self.arrived: Action = lambda: None
-        """Called when something has arrived."""
+        """A hook that runs after a datagram has been queued for reading."""
         self._network = network
         self._queue: deque[tuple[bytes, Address]] = deque()
         self._reader: trio.lowlevel.Task | None = None
 
     def arrive(self, data: bytes, source: Address) -> bool:
-        """A datagram comes in; False if there is no room for it."""
+        """Queue an incoming datagram. Return False if the receive buffer is full."""
         if self.is_deaf:
             return True
         if len(self._queue) >= RECEIVE_BUFFER:
@@ -167,7 +174,7 @@ class Socket:
         return True
 
     def wake_reader(self) -> None:
-        """Let the task go on that waits for datagrams; to be called inside the run of the process."""
+        """Wake the task that is waiting for datagrams. Must be called inside the process's trio run."""
         if self._reader is not None and self._queue:
             reader, self._reader = self._reader, None
             trio.lowlevel.reschedule(reader)
@@ -175,17 +182,14 @@ class Socket:
     # --- `Transport` ---
 
     def send(self, data: bytes, address: Address) -> None:
-        """See `Transport.send`."""
         if self.before_send is not None:
             self.before_send()
         self._network.carry(data, self, address)
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
-        """See `Transport.receive_nowait`."""
         return self._queue.popleft() if self._queue else None
 
     async def wait_readable(self) -> None:
-        """See `Transport.wait_readable`."""
         if self._queue:
             await trio.lowlevel.checkpoint()
             return
@@ -199,10 +203,8 @@ class Socket:
         await trio.lowlevel.wait_task_rescheduled(abort)
 
     def close(self) -> None:
-        """See `Transport.close`."""
         self._network.close(self)
 
     @property
     def local_addresses(self) -> tuple[Address, ...]:
-        """See `Transport.local_addresses`."""
         return (self.address,)

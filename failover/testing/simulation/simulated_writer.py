@@ -1,7 +1,7 @@
-"""Carries out a simulated process's writes in virtual time, as the storage thread does it in real time.
+"""Performs a simulated process's disk writes in virtual time, in place of the real storage thread.
 
-What waits together goes into one transaction. A disk may be slow, hang, or be full; a crash loses what was not
-durable yet, wholly or but for its first few writes.
+Queued writes are batched into one transaction. The disk may be slow, stalled or full. A crash keeps a random
+prefix of the batch in progress and loses the rest.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ from failover.testing.simulation.simulated_disk import Mounted, ProcessDied, Sim
 from failover.testing.simulation.virtual_time import VirtualTime
 
 Call = Callable[[Callable[[], None]], None]
-"""Calls back into the process: at once, or when its pause ends."""
+"""Runs a callback inside the process, immediately or when the process resumes from a pause."""
 
 
 class SimulatedWriter:
-    """A `failover.node.runtime.disk_writer.Writer`."""
+    """Implements the disk writer's `Writer` interface in virtual time, with injected faults."""
 
     def __init__(
         self,
@@ -49,30 +49,30 @@ class SimulatedWriter:
         self._stored, self._failed, self._troubled = stored, failed, troubled
         self._queue: deque[Write | tuple[Job, Done]] = deque()
         self._batch: tuple[Write, ...] = ()
-        """The writes of the transaction under way."""
+        """The writes in the transaction that is in progress."""
         self._job: tuple[Job, Done] | None = None
-        """Or the job."""
+        """The storage job that is in progress, with its completion callback. Never set together with `_batch`."""
         self._is_refused = False
         self._is_dead = False
         self._idle = trio.Event()
 
     def write(self, write: Write) -> None:
-        """See `Writer.write`."""
+        """Queue a write for the next transaction."""
         self._give(write)
 
     def run(self, job: Job, done: Done) -> None:
-        """See `Writer.run`."""
+        """Queue a storage job, and call `done` with its result when it finishes."""
         self._give((job, done))
 
     async def close(self) -> None:
-        """See `Writer.close`."""
+        """Wait for the queued work to finish, unless the disk is full, and then stop."""
         if not self._is_dead and self._is_busy and not self._is_refused:
             self._idle = trio.Event()
             await self._idle.wait()
         self._is_dead = True
 
     def crash(self) -> None:
-        """The process is gone: see what of the transaction under way reached the disk. Inside its run."""
+        """Simulate a crash: persist a random part of the work in progress. Must be called inside the trio run."""
         if self._is_dead:
             return
         self._is_dead = True
@@ -116,7 +116,7 @@ class SimulatedWriter:
         self._time.at(max(self._time.now, self._disk.stalled_until) + seconds, self._end)
 
     def _end(self) -> None:
-        """The transaction is durable now, or refused."""
+        """Complete the transaction or job in progress, unless the disk is stalled or full."""
         if self._is_dead:
             return
         if self._disk.stalled_until > self._time.now:
@@ -133,7 +133,7 @@ class SimulatedWriter:
             self._refused(str(error))
             return
         except ProcessDied:
-            self._call(_die)  # also one that waits for this write alone
+            self._call(_die)  # end the process even if it is only waiting for this write
             return
         except Exception as error:
             failure = error
@@ -148,7 +148,7 @@ class SimulatedWriter:
         self._end_after(RETRY_S)
 
         def tell() -> None:
-            self._idle.set()  # closing does not wait for a disk that is full
+            self._idle.set()  # `close` must not wait for a full disk
             self._troubled(why)
 
         self._call(tell)
@@ -166,7 +166,7 @@ class SimulatedWriter:
                     job[1](result)
                 else:
                     self._stored(batch[-1].number)
-            except Exception as error:  # as the thread does it: the member stops
+            except Exception as error:  # like the real storage thread, report the error so that the member stops
                 self._failed(error)
 
             if not self._is_busy:

@@ -1,7 +1,8 @@
-"""One seeded run of whole members in two phases: all may fail and nothing break; then a quorum must work.
+"""One seeded simulation run: a fault phase that tests safety, then a recovery phase that tests liveness.
 
-In the second phase all faults outside a chosen quorum become permanent: the others are off, cut off, deaf, mute or
-have full disks. The quorum must elect a host, serve requests and agree, in bounded time.
+In the recovery phase, a randomly chosen quorum is healed, and the other members may get a permanent fault: powered
+off, disconnected in one or both directions, or a full or stalled disk. The quorum must elect a host, serve
+requests and converge within a time limit.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ from failover.testing.simulation.world import Program
 
 STORMY_S = 30.0
 ELECTS_WITHIN_S = 60.0
-"""Handshakes are tried again within 5 s, and with those that were given up within 30."""
+"""Time limit for electing a host. It allows for handshake retries: 5 s, or 30 s for peers considered failed."""
 AGREES_WITHIN_S = 60.0
 ASKS_AGAIN_AFTER_S = 0.2
 DIGEST_EVERY = 16
@@ -40,22 +41,22 @@ DIGEST_EVERY = 16
 
 @dataclass(frozen=True, slots=True)
 class TrialResult:
-    """What one run showed."""
+    """The statistics of one simulation run."""
 
     digest: int
-    """Equal for equal runs."""
+    """A checksum of the run. Identical runs produce the same value."""
     simulated_s: float
     tenures: int
     committed: int
     elected_s: float
-    """From healing to the first host."""
+    """Simulated seconds from the start of the recovery phase until there was a host."""
     agreed_s: float
     happened: Counter[str]
 
 
 @dataclass(frozen=True, slots=True)
 class Ends:
-    """Where a log ends, and what its newest membership is."""
+    """The last term and index of a member's log, and the latest membership in that log."""
 
     last_term: Term
     last_index: LogIndex
@@ -63,17 +64,18 @@ class Ends:
 
 
 class ClusterTrial:
-    """A seed, run.
+    """One simulation run, determined by its seed.
 
     Args:
-        seed: everything follows from it.
-        program: what runs; None = the example game, whose history is checked for linearizability.
-        members: how many there are at first; None = drawn.
-        faults: what may go wrong; None = drawn.
-        witness: whether a witness is there, too; None = drawn, where the example game runs.
-        stormy_s: how long.
-        settle: called with the simulation at the very end.
-        trace: called with a line for whatever happens.
+        seed: Determines every random choice in the run.
+        program: The application to run. If None, the example game runs and its history is checked for
+            linearizability.
+        members: The initial number of members, or None to choose it at random.
+        faults: The faults to inject, or None for a random configuration.
+        witness: Whether to add a witness. If None, runs of the example game choose at random.
+        stormy_s: Length of the fault phase in simulated seconds.
+        settle: Called with the simulated cluster at the end of the run, for final checks.
+        trace: Called with one line of text for each event in the simulation.
     """
 
     def __init__(
@@ -116,10 +118,10 @@ class ClusterTrial:
             self._game.world = self.simulation
 
     def run(self) -> TrialResult:
-        """Run both phases.
+        """Run the fault phase and the recovery phase, and return the run's statistics.
 
         Raises:
-            Violation: a guarantee was broken, or there was no progress in time.
+            Violation: A guarantee was broken, or the cluster did not recover in time.
         """
         with self.simulation as world:
             self._begin()
@@ -132,7 +134,8 @@ class ClusterTrial:
                 self._settle(world)
             looks = world.observer
             outcome = TrialResult(
-                zlib.crc32(f"{looks.digest} {world.dice.random()}".encode()),  # the dice remember every draw
+                # The next random number reflects all earlier RNG use.
+                zlib.crc32(f"{looks.digest} {world.dice.random()}".encode()),
                 world.time.now,
                 looks.one_tenure.tenures,
                 len(looks.one_history.committed),
@@ -145,7 +148,7 @@ class ClusterTrial:
         return outcome
 
     def _begin(self) -> None:
-        """Found the cluster and bring in the others while all is well."""
+        """Create the cluster and join the other members over a fault-free network."""
         world, faults = self.simulation, self.faults
         dice = random.Random(f"stack disks {self._seed}")
         for _ in range(self.members):
@@ -159,10 +162,10 @@ class ClusterTrial:
             world.bring_in(world.computers[1:])
         world.network.link = faults.link
 
-    # --- the second phase ---
+    # --- recovery phase ---
 
     def _make_healthy(self) -> list[Computer]:
-        """A quorum is well from now on; the others stay as sick as can be, for good."""
+        """Heal a quorum, give each other computer a random permanent fault, and return the healed computers."""
         world = self.simulation
         if self._game is not None:
             self._game.is_calm = True
@@ -190,7 +193,8 @@ class ClusterTrial:
         match sickness:
             case "off":
                 computer.crash(silently=True)
-            case "disk full" if computer.disk_s is not None:  # memory is never full
+            # With instant writes, there is no simulated writer to retry.
+            case "disk full" if computer.disk_s is not None:
                 computer.disk.is_full = True
             case "disk hangs":
                 computer.disk.stalled_until = float("inf")
@@ -200,7 +204,7 @@ class ClusterTrial:
             world.network.cut.update((other, computer.number) for other in others)
 
     def _choose(self) -> list[Computer]:
-        """Who stays well, so that by all that Raft promises there must be a host among them."""
+        """Choose a random set of computers that Raft guarantees can elect a leader."""
         world, dice = self.simulation, random.Random(f"stack healthy {self._seed}")
         committed = world.observer.one_history.membership
         assert committed is not None
@@ -212,16 +216,17 @@ class ClusterTrial:
         return members
 
     def _has_host(self, healthy: list[Computer]) -> bool:
-        if self.simulation.observer.host() is not None:  # maybe a sick one: if it serves, that is as well
+        if self.simulation.observer.host() is not None:  # a faulty member that manages to be host also counts
             return True
         if not is_quorum(in_touch(healthy), newest(healthy)):
-            # A learner in reach for its last moments may have been promoted, or a sick member was counted on.
+            # The quorum changed: a learner was promoted just before it was cut off, or a faulty member became
+            # necessary.
             self.simulation.happened["quorum moved away"] += 1
             return True
         return False
 
     def _agree(self, healthy: list[Computer]) -> float:
-        """All healthy members get an answer from the host, and have applied what is committed by then."""
+        """Wait until every healthy member has completed a request and applied all committed entries."""
         world = self.simulation
         asked: set[MemberProcess] = set()
         answered: set[MemberProcess] = set()
@@ -265,22 +270,22 @@ class ClusterTrial:
 
 
 WITNESSED = 0.3
-"""The part of the trials of 2 to 4 players that have a witness, too."""
+"""The fraction of runs with 2 to 4 players that also have a witness."""
 
 
 def draws_witness(seed: int, players: int) -> bool:
-    """Whether this seed has one. Its dice are its own: what follows from the others stays as it was."""
+    """Return True if this seed's run has a witness. A separate RNG keeps the run's other choices unaffected."""
     return 2 <= players <= 4 and random.Random(f"stack witness {seed}").random() < WITNESSED
 
 
 RACE = Timing(
     heartbeat_s=0.1, promise_s=1.0, promise_ceiling_first_s=1.0, margin_s=0.002, stagger_s=0.002,
 )  # fmt: skip
-"""Elections take no time and promises are long: a member that helps too early makes two hosts at once."""
+"""Timing with fast elections and long promises, so that a vote that breaks a promise results in two hosts."""
 
 
 def draw_settings(dice: random.Random, link: Link) -> Settings:
-    """Settings with short logs often, so that snapshots come all the time, and digests that are compared often."""
+    """Return random settings, biased toward frequent snapshots and frequent digest comparisons."""
     timing = dice.choice((Settings(), Settings.wired() if link.delay_s[0] < 0.02 else Settings.internet())).timing
     if link.delay_s[1] < 0.02 and dice.random() < 0.25:
         timing = RACE
@@ -295,31 +300,34 @@ def draw_settings(dice: random.Random, link: Link) -> Settings:
 
 
 def applied(computer: Computer) -> int:
-    """How far its member has applied; 0 if it is not open."""
+    """Return the applied index of the computer's member, or 0 if the member is not open."""
     process = computer.process
     return 0 if process is None or process.node is None else core_of(process.node).applied_index
 
 
 def in_touch(healthy: list[Computer]) -> list[Computer]:
-    """Those of them that are members, and for whom there is a way to one another.
+    """Return the healthy computers that are still members and can reach at least one of the others.
 
-    A member that moves while it is out of reach, and comes back when all that it knew have left, can neither find
-    the others nor be found: it needs a new ticket.
+    A member that changes its address while disconnected, and returns after all the peers that it knew have left,
+    can neither find the cluster nor be found. It needs a new ticket.
     """
     present = [computer for computer in healthy if not computer.is_gone]
     return [one for one in present if len(present) == 1 or any(may_meet(one, other) for other in present)]
 
 
 def may_meet(one: Computer, other: Computer) -> bool:
-    """Whether each takes the other for a member, and one of them knows where the other is."""
+    """Return True if both computers consider each other members and at least one knows the other's address."""
     here, there = addresses(one, other), addresses(other, one)
     return one is not other and bool(here and there) and (other.address in here or one.address in there)
 
 
 def addresses(one: Computer, other: Computer) -> tuple[Address | None, ...]:
-    """Where the one would look for the other; at least one, maybe None, if it takes it for a member."""
+    """Return the addresses that `one` knows for `other`, or () if it does not consider `other` a member.
+
+    For a known member, the result is never empty, but it may contain None.
+    """
     if one.process is None or one.process.node is None or other.member is None:
-        return (other.address,)  # not open yet: give it time
+        return (other.address,)  # the member is still opening, so assume that it will find its peer
     peer = one.process.node.engine._peers._members.get(other.member)
     noted = [
         info.parsed_addresses() for info in one.process.node.opened.known.members if info.member == other.member
@@ -331,7 +339,7 @@ def addresses(one: Computer, other: Computer) -> tuple[Address | None, ...]:
 
 
 def ends(computer: Computer) -> Ends:
-    """Of its process's log, or of what is on its disk."""
+    """Return the end of the computer's log, from its running process or else from its disk."""
     process, disk = computer.process, computer.disk.durable
     if process is not None and process.node is not None:
         log = core_of(process.node).log
@@ -347,11 +355,11 @@ def ends(computer: Computer) -> Ends:
 
 
 def newest(computers: list[Computer]) -> Membership | None:
-    """The newest membership that one of them knows, by Raft's order of logs (5.4.1)."""
+    """Return the membership from the most up-to-date log among `computers` (Raft paper, section 5.4.1)."""
     best = max((ends(computer) for computer in computers), key=lambda e: (e.last_term, e.last_index), default=None)
     return best.membership if best is not None else None
 
 
 def is_quorum(computers: list[Computer], membership: Membership | None) -> bool:
-    """Whether these are a quorum of it."""
+    """Return True if `computers` form a quorum of `membership`."""
     return membership is not None and membership.has_quorum([c.member for c in computers if c.member is not None])

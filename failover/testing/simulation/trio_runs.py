@@ -1,15 +1,15 @@
-"""Several trio runs in one thread, each stepped by hand: the one file that depends on trio's private parts.
+"""Runs several manually stepped trio runs in one thread. This is the only module that uses trio's private API.
 
-A simulated process is a trio run of its own, in guest mode, whose host loop is the simulation. What trio does not
-offer for that, and what this file therefore takes from its private parts (seen in trio 0.27 to 0.35):
+Each simulated process is a separate trio run in guest mode, with the simulation as its host loop. trio's public
+API does not support this, so the module relies on these internals (checked with trio 0.27 to 0.35):
 
-- `GLOBAL_RUN_CONTEXT`, where trio keeps the run of a thread: it is put in place around each step;
-- the hooks for async generators, of which trio takes one set for each run: the same;
-- `_ALLOW_DETERMINISTIC_SCHEDULING` and `_r`, by which tasks that can run at once run in an order that follows from
-  a seed (Hypothesis uses them, too).
+- `GLOBAL_RUN_CONTEXT`, where trio stores a thread's current run, is swapped in around each step.
+- The async generator hooks, which trio installs once per run, are swapped in the same way.
+- `_ALLOW_DETERMINISTIC_SCHEDULING` and `_r` make the order of runnable tasks depend only on a seed. Hypothesis
+  uses them too.
 
-No thread is started and no time is waited: the clock of a run answers each question how long to sleep with "not at
-all", and notes that the run has nothing to do before its next deadline.
+No threads are started and nothing sleeps. Whenever trio asks its clock how long to sleep, the clock returns zero
+and records that the run is idle until its next deadline.
 """
 
 from __future__ import annotations
@@ -27,19 +27,19 @@ import trio
 from trio._core import _run as trio_run
 
 STEPS_MAX = 100_000
-"""More steps at one moment are a busy loop."""
+"""Maximum number of scheduler ticks at one instant of virtual time. More than this indicates a busy loop."""
 
 
 class Unsuitable(RuntimeError):
-    """This version of trio lacks what the simulation needs."""
+    """Raised if the installed trio version lacks the internals that the simulation needs."""
 
 
 class Stuck(RuntimeError):
-    """A run that was to end does not: something shields itself from cancellation for ever, or loops."""
+    """Raised if a trio run is in a busy loop, or never exits because a task is shielded from cancellation."""
 
 
 def check_trio() -> None:
-    """Raise `Unsuitable`, saying what is missing, if trio has changed inside."""
+    """Raise `UnsupportedTrio` if the installed trio version lacks any of the required internals."""
     needed = ("GLOBAL_RUN_CONTEXT", "_ALLOW_DETERMINISTIC_SCHEDULING", "_r")
     missing = [name for name in needed if not hasattr(trio_run, name)]
     if missing:
@@ -48,20 +48,20 @@ def check_trio() -> None:
 
 @contextmanager
 def deterministic_runs(dice: Random) -> Iterator[Callable[[], bool]]:
-    """Make room for guest runs in this thread, scheduled by `dice`; yields a test for Ctrl+C."""
+    """Prepare this thread for guest runs with seeded scheduling. Yield a function that reports Ctrl+C presses."""
     check_trio()
     context = trio_run.GLOBAL_RUN_CONTEXT.__dict__
     outer, interrupted = dict(context), [False]
 
     def interrupt(number: int, frame: FrameType | None) -> None:
-        if interrupted[0]:  # asked twice: something loops
+        if interrupted[0]:  # a second Ctrl+C means that the simulation is stuck in a loop
             raise KeyboardInterrupt
         interrupted[0] = True
 
     before = (trio_run._ALLOW_DETERMINISTIC_SCHEDULING, trio_run._r)
     is_main = threading.current_thread() is threading.main_thread()
     handler = signal.getsignal(signal.SIGINT) if is_main else None
-    context.clear()  # the caller may be in a run of its own
+    context.clear()  # the caller may itself be inside a trio run
     _set_scheduling(True, dice)
     if is_main:
         signal.signal(signal.SIGINT, interrupt)
@@ -81,7 +81,7 @@ def _set_scheduling(is_deterministic: bool, dice: Random) -> None:
 
 
 class _GuestClock(trio.abc.Clock):
-    """Shows the process's time, and notes what the run would wait for."""
+    """A trio clock that reads the process's simulated time and records the next deadline instead of sleeping."""
 
     def __init__(self, now: Callable[[], float]) -> None:
         self._now = now
@@ -101,7 +101,7 @@ class _GuestClock(trio.abc.Clock):
 
 
 class _Inside:
-    """One run in its place in this thread, for as long as the block lasts."""
+    """A context manager that makes a guest run the current trio run of this thread."""
 
     __slots__ = ("_before", "_hooks", "_runner")
 
@@ -119,18 +119,18 @@ class _Inside:
 
 
 class SteppedRun:
-    """One trio run that does something only while `step` is called.
+    """A trio run that makes progress only during calls to `step`.
 
     Args:
-        main: its main task.
-        now: the time that this run sees.
+        main: The run's main task.
+        now: Returns the current time for the run's clock.
     """
 
     def __init__(self, main: Callable[[], Awaitable[object]], now: Callable[[], float]) -> None:
         self._clock = _GuestClock(now)
         self._tick: Callable[[], object] | None = None
         self.outcome: Any = None
-        """Of the main task, once the run is over."""
+        """The outcome of the main task, or None until the run has finished."""
         hooks = sys.get_asyncgen_hooks()
         trio.lowlevel.start_guest_run(
             main,
@@ -140,27 +140,28 @@ class SteppedRun:
             clock=self._clock,
         )
         self._runner = trio_run.GLOBAL_RUN_CONTEXT.runner
-        # A plain tuple: cycles through a struct sequence are not seen by the garbage collector (CPython 3.11).
+        # Convert to a plain tuple, because CPython 3.11's garbage collector misses cycles through struct
+        # sequences.
         self._hooks = tuple(sys.get_asyncgen_hooks())
         trio_run.GLOBAL_RUN_CONTEXT.__dict__.clear()
         sys.set_asyncgen_hooks(*hooks)
 
     @property
     def deadline(self) -> float:
-        """When this run has something to do again by itself, in its own time."""
+        """The time of the run's next timer, on the run's own clock."""
         return self._clock.deadline
 
     @property
     def is_over(self) -> bool:
-        """Whether the main task and everything else has ended."""
+        """True once the main task and all other tasks have finished."""
         return self.outcome is not None
 
     def inside(self) -> _Inside:
-        """Call into the run from outside: what wakes tasks of it must be called in here. `step` comes next."""
+        """Return a context manager for calling into the run, for example to wake a task. Call `step` afterward."""
         return _Inside(self._runner, self._hooks)
 
     def step(self) -> None:
-        """Run everything that can run at this moment."""
+        """Run all tasks that are ready at the current instant."""
         if self.outcome is not None:
             return
         with self.inside():
@@ -168,16 +169,17 @@ class SteppedRun:
                 self._clock.is_idle = False
                 assert self._tick is not None
                 self._tick()
-                # What trio hands to itself goes through a socket, even at its end: there may be more to do.
+                # trio queues callbacks to itself through a wakeup socket, even during shutdown, so an idle run may
+                # still have work.
                 if self.outcome is not None or (self._clock.is_idle and not self._runner.entry_queue.size()):
                     return
         raise Stuck(f"{STEPS_MAX} steps at one moment: a task loops without waiting")
 
     def unwind(self, jump: Callable[[float], None]) -> None:
-        """Step until the run is over, with `jump` to set its clock to each deadline.
+        """Step the run until it finishes, calling `jump` to advance its clock to each deadline.
 
         Raises:
-            Stuck: it does not end.
+            Stuck: The run does not finish.
         """
         for _ in range(STEPS_MAX):
             self.step()

@@ -1,4 +1,4 @@
-"""True time in a simulation: it passes from one event to the next, as fast as they can be done."""
+"""Virtual time for simulations: the clock jumps from one event to the next instead of waiting."""
 
 from __future__ import annotations
 
@@ -8,34 +8,36 @@ from collections.abc import Callable
 from failover.testing.checkers import NoProgress, Violation
 
 EVENTS_AT_ONE_TIME_MAX = 20_000
-"""More events without time moving on are a busy loop."""
+"""Maximum number of events at one instant. More than this indicates a busy loop."""
 
 Action = Callable[[], None]
 
 
 class VirtualTime:
-    """A queue of events, and the time of the one that is being done."""
+    """A discrete-event scheduler that holds the simulation's event queue and its current time."""
 
     def __init__(self) -> None:
         self.now = 0.0
-        """Seconds of true time since the beginning."""
+        """Simulated seconds since the start of the simulation."""
         self.events = 0
-        """How many have happened."""
+        """Number of events processed so far."""
         self._queue: list[tuple[float, int, Action]] = []
         self._number = 0
         self._at_this_time = 0
 
     def at(self, when: float, action: Action) -> None:
-        """Do something at a true time; equal times in the order of asking."""
+        """Schedule `action` at simulation time `when`. Events with equal times run in the order they were
+        scheduled.
+        """
         self._number += 1
         heapq.heappush(self._queue, (when if when > self.now else self.now, self._number, action))
 
     def after(self, seconds: float, action: Action) -> None:
-        """Do something this much later."""
+        """Schedule `action` to run `seconds` from now."""
         self.at(self.now + seconds, action)
 
     def run(self, seconds: float) -> None:
-        """Let time pass."""
+        """Process all events in the next `seconds` of simulation time."""
         end = self.now + seconds
         queue = self._queue
         while queue and queue[0][0] <= end:
@@ -43,10 +45,10 @@ class VirtualTime:
         self.now = end
 
     def run_until(self, condition: Callable[[], bool], limit_s: float) -> float:
-        """Let time pass until `condition` holds; returns the seconds that it took.
+        """Process events until `condition` is true, and return the elapsed simulated seconds.
 
         Raises:
-            NoProgress: it does not hold in time.
+            NoProgress: The condition did not become true within `limit_s` seconds.
         """
         began = self.now
         while not condition():

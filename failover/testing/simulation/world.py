@@ -1,4 +1,4 @@
-"""What all parts of a simulation share: time, chance, the network, the program, and a record of what happened."""
+"""The state shared by all parts of a simulation: time, RNG, network, application and trace."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ from failover.testing.simulation.virtual_time import VirtualTime
 
 TRACE_KEPT = 60
 Play = Callable[[Member, random.Random], Awaitable[None]]
-"""Plays one member for as long as its process lives: makes requests, looks at the state."""
+"""Simulates one player for the lifetime of a process, by sending requests and reading the state."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Program:
-    """What runs on every computer."""
+    """The application that every simulated computer runs."""
 
     machine: Callable[[], StateMachine]
     serve: Serve | None
@@ -34,14 +34,14 @@ class Program:
 
 
 class World:
-    """See the module's docstring.
+    """Holds the time, RNG, network and trace that all computers in a simulation share.
 
     Args:
-        seed: everything follows from it.
-        program: what runs on the computers.
-        link: the network's manners; None = those of a good one.
-        clock_rates: from which each process draws its clock's.
-        trace: called with a line for whatever happens.
+        seed: Determines every random choice in the simulation.
+        program: The application that the computers run.
+        link: The default properties of network links, or None for a fast, lossless network.
+        clock_rates: The clock speeds from which each process picks one at random.
+        trace: Called with one line of text for each event in the simulation.
     """
 
     def __init__(
@@ -58,28 +58,28 @@ class World:
         self.clock_rates = clock_rates
         self.time = VirtualTime()
         self.happened: Counter[str] = Counter()
-        """What was exercised, for those who ask whether a run was worth anything."""
+        """Counts of faults and notable events, which show what a run covered."""
         self.network = Network(self.time, self.dice, link or Link(), self.happened, str(seed))
         self.lan: SimulatedLan | None = None
-        """Give one before the first computer starts, and members that moved look for each other on it."""
+        """The simulated LAN for mDNS discovery, if any. Set it before the first computer starts."""
         self.names: dict[str, list[str]] = {}
-        """What the one name server knows: a machine's name, its ips."""
+        """The simulated DNS records, mapping each host name to its IP addresses."""
         self.asked: Counter[str] = Counter()
-        """How often it was asked for a name."""
+        """Number of DNS lookups for each host name."""
         self.exit_notices: list[bytes] = []
         """Every exit notice that was sent, as an eavesdropper would have recorded it."""
         self.last_lines: deque[str] = deque(maxlen=TRACE_KEPT)
         self.is_interrupted: Callable[[], bool] = lambda: False
-        """Whether Ctrl+C was pressed."""
+        """Returns True once Ctrl+C has been pressed."""
         self._trace = trace
         self._found: BaseException | None = None
 
     def true_time(self) -> float:
-        """Seconds since the beginning."""
+        """Return the simulated seconds since the start of the simulation."""
         return self.time.now
 
     def trace(self, line: str) -> None:
-        """Note what happens."""
+        """Add a timestamped line to the trace."""
         line = f"{self.time.now:.6f} {line}"
         self.last_lines.append(line)
         if self._trace is not None:
@@ -87,21 +87,24 @@ class World:
 
     @contextmanager
     def looking(self) -> Iterator[None]:
-        """What a checker raises inside a process must not be taken for an error of that process."""
+        """Capture an exception from a checker running inside a process, so that the process cannot catch it.
+
+        `check` raises the exception later, outside the process.
+        """
         try:
             yield
         except BaseException as error:
             self._found = self._found or error
 
     def check(self) -> None:
-        """Raise what a checker found inside a process, and Ctrl+C."""
+        """Raise KeyboardInterrupt after Ctrl+C, or the first exception that a checker raised inside a process."""
         if self.is_interrupted():
             raise KeyboardInterrupt
         if self._found is not None:
             raise self._found
 
     async def resolve(self, host: str) -> list[str]:
-        """Ask the name server; for `Surroundings.resolve`."""
+        """Look up a host name in the simulated DNS. Used as `Surroundings.resolve`."""
         await trio.lowlevel.checkpoint()
         self.asked[host] += 1
         if host not in self.names:
