@@ -30,16 +30,16 @@ def tables(node: Components) -> dict[str, tuple[int, int]]:
     cluster_info = node.replica.cluster_info
     members = max(len(cluster_info.members) if cluster_info else 0, len(peers._members)) + 1
     found = {
-        "messages that wait for the disk": (len(engine._awaiting_write), AWAITING_WRITE_MAX),
-        "requests of this member": (len(node.requests._pending), OUTSTANDING_MAX),
+        "messages awaiting a disk write": (len(engine._awaiting_write), AWAITING_WRITE_MAX),
+        "outstanding client requests": (len(node.requests._pending), OUTSTANDING_MAX),
         "early requests": (len(node.server._early), PENDING_MAX),
-        "requests under way": (len(hosting._pending) if hosting else 0, PENDING_MAX + CHANGES_MAX),
+        "requests in flight on the host": (len(hosting._pending) if hosting else 0, PENDING_MAX + CHANGES_MAX),
         "refusals": (sum(map(len, hosting._refused.values())) if hosting else 0, WINDOW * members),
-        "bytes of keys": (node.replica.answered_keys.size, KEPT_BYTES_MAX),
-        "changes of membership": (len(changes._changes) if changes else 0, CHANGES_MAX),
+        "bytes of idempotency keys": (node.replica.answered_keys.size, KEPT_BYTES_MAX),
+        "membership changes": (len(changes._changes) if changes else 0, CHANGES_MAX),
         "events": (len(node.context.events._events), EVENTS_MAX + SLACK),
         "digests": (len(node.divergence._digests), DIGESTS_KEPT),
-        "digests of others": (len(node.divergence._reported), DIGESTS_KEPT),
+        "digests reported by peers": (len(node.divergence._reported), DIGESTS_KEPT),
         "inbox": (len(context.inbox), INBOX_MAX + SLACK),
         "channels": (
             len(context.channels),
@@ -47,7 +47,7 @@ def tables(node: Components) -> dict[str, tuple[int, int]]:
         ),
         "attempts": (len(context.attempts), SLACK * (members + NEWCOMERS_MAX)),
         "sessions": (len(node.replica.answered_requests._sessions), members),
-        "rounds of heartbeats": (
+        "heartbeat rounds": (
             len(core._leader_role.lease._sent) if core._leader_role else 0,
             ROUNDS_KEPT,
         ),
@@ -67,4 +67,4 @@ def check_bounds(node: Components) -> None:
     """Raise `Violation` if any of the member's queues or tables exceeds its size limit."""
     for name, (size, limit) in tables(node).items():
         if size > limit:
-            raise Violation(f"{size} {name}, at most {limit} are allowed")
+            raise Violation(f"size limit exceeded for {name}: {size}, limit {limit}")

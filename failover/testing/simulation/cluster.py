@@ -99,7 +99,7 @@ class SimulatedCluster(World):
         opener.carry_out(lambda member: member.invite(uses=min(64, len(computers)), expires_s=0), tickets.append)
         self.run_until(lambda: bool(tickets), OPENS_WITHIN_S)
         if isinstance(tickets[0], FailoverError):
-            raise NoProgress(f"no ticket: {tickets[0]}")
+            raise NoProgress(f"could not create a ticket: {tickets[0]}")
         for computer in computers:
             computer.ticket = tickets[0]
             computer.start()

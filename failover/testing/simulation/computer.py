@@ -111,7 +111,7 @@ class Computer:
         assert self.process is None
         self.lives += 1
         self.process = MemberProcess(self)
-        self.world.trace(f"{self} starts, life {self.lives}, clock rate {self.process.clock.rate:g}")
+        self.world.trace(f"{self} starts, run {self.lives}, clock rate {self.process.clock.rate:g}")
         return self.process
 
     def start_again(self) -> None:
@@ -140,7 +140,7 @@ class Computer:
         """Return a one-line summary of the member's state for failure messages."""
         process = self.process
         if process is None:
-            return f"{self} is {'gone' if self.is_gone else 'off'}"
+            return f"{self} is {'no longer a member' if self.is_gone else 'off'}"
         if process.node is None:
             return f"{self} is opening"
         core, tenure = core_of(process.node), process.node.server.session
@@ -168,7 +168,7 @@ class Computer:
             if isinstance(each, KeyboardInterrupt | Violation):
                 raise each
             if not isinstance(each, EXPECTED):
-                raise Violation(f"{self} ended with {type(each).__name__}: {each}") from each
+                raise Violation(f"{self} exited with {type(each).__name__}: {each}") from each
             self.world.happened[f"did not open: {type(each).__name__}"] += 1
         self.world.trace(f"{self} did not open: {error}")
 

@@ -150,7 +150,7 @@ class ExampleGame:
         taken = 0
         async for request in host.requests():
             if not self.is_calm and dice.random() < self._habits.refused:
-                request.refuse("this item is not welcome")
+                request.refuse("refused at random by the simulation")
             else:
                 await request.propose()
             taken += 1
@@ -161,7 +161,7 @@ class ExampleGame:
     async def _fail(self, after_s: float) -> None:
         await trio.sleep(after_s)
         self._note("server function fails")
-        raise ServeFailed("as the simulation wants it")
+        raise ServeFailed("failure injected by the simulation")
 
     def _note(self, what: str) -> None:
         assert self.world is not None

@@ -40,9 +40,9 @@ class OneTenure:
     def begins(self, member: MemberId, epoch: Epoch) -> None:
         """Record the start of a host session, and check that its epoch is newer than all earlier ones."""
         if epoch in self._begun:
-            raise Violation(f"a second tenure in {epoch}")
+            raise Violation(f"a second host session started in {epoch}")
         if any(epoch.term <= other.term for other in self._begun if other.generation == epoch.generation):
-            raise Violation(f"a tenure of {epoch} begins after one of a later term")
+            raise Violation(f"a host session in {epoch} started after a session in a later term")
         self._begun[epoch] = member
 
     def run(self, tenures: Iterable[tuple[MemberId, Epoch]]) -> None:
@@ -51,7 +51,7 @@ class OneTenure:
         """
         hosts = list(tenures)
         if len(hosts) > 1:
-            raise TwoHosts(f"{len(hosts)} hosts at one instant: {hosts}")
+            raise TwoHosts(f"{len(hosts)} hosts are active at the same instant: {hosts}")
 
 
 HEARTBEATS_KEPT = 4_000
@@ -118,8 +118,8 @@ class PromisesKept:
                 del promised[holder]
             elif holder.leader != candidate and self._released_term < holder.term < term:
                 raise Violation(
-                    f"{member.hex()[:8]} helps {candidate.hex()[:8]} at {now:.6f}, and promised "
-                    f"{holder.leader.hex()[:8]} in term {holder.term} to help nobody until {until:.6f}"
+                    f"{member.hex()[:8]} supported candidate {candidate.hex()[:8]} at {now:.6f}, but its "
+                    f"promise to {holder.leader.hex()[:8]} in term {holder.term} lasts until {until:.6f}"
                 )
         self.kept += 1
 
@@ -139,23 +139,23 @@ class Once:
         which = _which(caller.member, caller.session, caller.number, key)
         known = self._index.setdefault(which, index)
         if known != index:
-            raise Violation(f"request {_text(which)} was carried out at {known} and again at {index}")
+            raise Violation(f"request {_text(which)} was applied twice, at indexes {known} and {index}")
 
     def replied(self, caller: Caller, reply: bytes, key: bytes | None = None) -> None:
         """Record the state machine's reply to a request, and check that all members computed the same reply."""
         which = _which(caller.member, caller.session, caller.number, key)
         known = self._reply.setdefault(which, reply)
         if known != reply:
-            raise Violation(f"request {_text(which)} had the replies {known!r} and {reply!r}")
+            raise Violation(f"request {_text(which)} produced different replies: {known!r} and {reply!r}")
 
     def answers(self, member: MemberId, session: int, number: int, reply: bytes, key: bytes | None = None) -> None:
         """Check that the reply delivered to the sender is the reply that the state machine returned."""
         which = _which(member, session, number, key)
         self.answered += 1
         if which not in self._reply:
-            raise Violation(f"request {_text(which)} got a reply and was never carried out")
+            raise Violation(f"request {_text(which)} received a reply but was never applied")
         if self._reply[which] != reply:
-            raise Violation(f"request {_text(which)} got {reply!r}, not {self._reply[which]!r}")
+            raise Violation(f"request {_text(which)} received {reply!r}, expected {self._reply[which]!r}")
 
 
 def _which(member: MemberId, session: int, number: int, key: bytes | None) -> CallerKey:
@@ -177,7 +177,9 @@ class SameStates:
         """Record the state digest of `member` after it has applied all entries up to `index`."""
         known = self._digests.setdefault(index, digest)
         if known != digest:
-            raise Violation(f"{member.hex()[:8]} has another state at {index} than the others")
+            raise Violation(
+                f"the state of {member.hex()[:8]} at index {index} differs from that of the other members"
+            )
 
 
 class EventsInOrder:
@@ -194,21 +196,21 @@ class EventsInOrder:
     def hears(self, event: Event, epoch_now: Epoch | None) -> None:
         """Check an event as it is queued. `epoch_now` is the epoch of the member's active host session, if any."""
         if self._is_over:
-            raise Violation(f"{event} after Stopped")
+            raise Violation(f"{event} was emitted after Stopped")
         match event:
             case BecomeHost():
                 if self._running is not None:
-                    raise Violation(f"{event} while {self._running} was not ended")
+                    raise Violation(f"{event} was emitted before StopHost for {self._running}")
                 if self._last is not None and event.epoch.term <= self._last.term:
-                    raise Violation(f"{event} after {self._last}")
+                    raise Violation(f"{event} was emitted after {self._last}, but terms must increase")
                 self._running = self._last = event.epoch
             case StopHost():
                 if self._running != event.epoch:
-                    raise Violation(f"{event} while {self._running} ran")
+                    raise Violation(f"{event} does not match the active epoch {self._running}")
                 if epoch_now is not None:
-                    raise Violation(f"{event} while Host methods are still accepted")
+                    raise Violation(f"{event} was emitted while Host methods still accept calls")
                 self._running = None
             case Stopped():
                 if self._running is not None:
-                    raise Violation(f"Stopped while {self._running} was not ended")
+                    raise Violation(f"Stopped was emitted before StopHost for {self._running}")
                 self._is_over = True

@@ -193,10 +193,10 @@ class Observer:
     def _becomes_host(self, process: MemberProcess, node: Components, term: Term) -> None:
         assert node.replica.cluster_info is not None
         if node.replica.is_witness:
-            raise Violation(f"the witness {process.computer} hosts term {term}")
+            raise Violation(f"{process.computer} is a witness but became host in term {term}")
         self.one_tenure.begins(node.context.me, Epoch(node.replica.cluster_info.generation, term))
         self.one_history.hosts(node.context.me, term, core_of(node).applied_index)
-        self.world.trace(f"{process.computer} hosts in term {term}")
+        self.world.trace(f"{process.computer} becomes host in term {term}")
 
     def _has_become_host(self, process: MemberProcess, node: Components) -> None:
         self._tenures[process] = node.server.session
@@ -206,7 +206,7 @@ class Observer:
         """Check that a proposal was appended only under a valid lease. `index` is None if it was rejected."""
         tenure = node.server.session
         if index is not None and tenure is not None and not tenure.is_running():
-            raise Violation(f"{process.computer} accepts a command after its lease")
+            raise Violation(f"{process.computer} accepted a command after its lease expired")
         self.look_for_hosts()
 
     def _hears(self, process: MemberProcess, node: Components, order: EventsInOrder) -> None:
@@ -221,9 +221,9 @@ class Observer:
         self.world.happened[type(event).__name__] += 1
         if isinstance(event, StopHost):
             self.world.happened[f"stopped: {event.reason}"] += 1
-        self.world.trace(f"{process.computer} hears {event}")
+        self.world.trace(f"{process.computer} emits {event}")
         if isinstance(event, StateDiverged):
-            raise Violation(f"{process.computer} hears {event}")
+            raise Violation(f"{process.computer} emitted {event}")
         if isinstance(event, MemberLeft):
             for computer in self._computers:
                 computer.is_gone |= computer.member == event.member

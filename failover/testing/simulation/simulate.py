@@ -48,8 +48,8 @@ class Report:
     def __str__(self) -> str:
         faults = ", ".join(f"{what} {number}" for what, number in sorted(self.happened.items()))
         return (
-            f"{self.runs} runs well, {self.simulated_s:.0f} simulated seconds, {self.tenures} tenures, "
-            f"{self.committed} entries; {faults}"
+            f"{self.runs} runs passed, {self.simulated_s:.0f} simulated seconds, {self.tenures} host "
+            f"sessions, {self.committed} entries; {faults}"
         )
 
 
@@ -132,7 +132,7 @@ def simulate(
             options["faults"] = faults and _Named("faults")
             replay = _replay(machine, seed, seconds, members, **options)
             last = "\n".join(list(trial.simulation.last_lines)[-LINES_SHOWN:])
-            text = f"seed {seed}: {error}\n\nwhat happened last:\n{last}\n\nreplay it:\n{replay}"
+            text = f"seed {seed}: {error}\n\nlast events:\n{last}\n\nreplay it:\n{replay}"
             raise Violation(text) from error
 
     report = Report()
@@ -140,8 +140,8 @@ def simulate(
         outcome = run(seed)
         if report.runs == 0 and run(seed) != outcome:
             raise Violation(
-                f"two runs of seed {seed} differ: does something draw from `random`, look at a clock of the "
-                "system, or go through a set?"
+                f"two runs of seed {seed} differ; make sure that your code does not use the `random` "
+                "module, read a system clock, or iterate over a set"
             )
         report.add(outcome)
     return report

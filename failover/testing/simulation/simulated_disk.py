@@ -99,7 +99,7 @@ class SimulatedDisk:
 
     def mount(self) -> Mounted:
         """Open the storage for a new process, and verify that it contains exactly the durable data."""
-        assert self._mounted is None, "one process at a time"
+        assert self._mounted is None, "the disk is already mounted by another process"
         real: Storage
         if self._memory is not None:
             real = self._memory
@@ -151,7 +151,7 @@ class SimulatedDisk:
             or found.snapshot != disk.snapshot
             or [(entry.index, entry.term, entry.command) for entry in found.entries] != entries
         ):
-            raise Violation(f"the storage gave back {found}, made durable was {disk}")
+            raise Violation(f"the storage loaded {found}, but the durable state was {disk}")
 
 
 class Mounted:
@@ -174,7 +174,7 @@ class Mounted:
         self._check()
         self.before_write()
         if self._disk.is_full:
-            raise StorageFailed("there is no room left on the simulated disk")
+            raise StorageFailed("no space left on the simulated disk")
 
     def _changes_snapshot(self) -> None:
         self._changes()

@@ -96,7 +96,7 @@ class Network:
     def carry(self, data: bytes, sender: Socket, target: Address) -> None:
         """Send a datagram across the network, where it may be delayed, duplicated or lost."""
         if len(data) > RELAYING_SIZE_MAX:
-            raise Violation(f"a datagram of {len(data)} bytes")
+            raise Violation(f"a datagram of {len(data)} bytes exceeds the limit of {RELAYING_SIZE_MAX}")
         place = self._places.get(target)
         if place is None:
             return

@@ -43,7 +43,10 @@ def check_trio() -> None:
     needed = ("GLOBAL_RUN_CONTEXT", "_ALLOW_DETERMINISTIC_SCHEDULING", "_r")
     missing = [name for name in needed if not hasattr(trio_run, name)]
     if missing:
-        raise Unsuitable(f"trio {trio.__version__} has no {', '.join(missing)}: simulations need another version")
+        raise Unsuitable(
+            f"trio {trio.__version__} lacks {', '.join(missing)}; install a trio version that the simulator "
+            "supports (0.27 to 0.35)"
+        )
 
 
 @contextmanager
@@ -173,7 +176,7 @@ class SteppedRun:
                 # still have work.
                 if self.outcome is not None or (self._clock.is_idle and not self._runner.entry_queue.size()):
                     return
-        raise Stuck(f"{STEPS_MAX} steps at one moment: a task loops without waiting")
+        raise Stuck(f"a task is in a busy loop: {STEPS_MAX} steps without virtual time advancing")
 
     def unwind(self, jump: Callable[[float], None]) -> None:
         """Step the run until it finishes, calling `jump` to advance its clock to each deadline.
@@ -188,7 +191,7 @@ class SteppedRun:
             if self.deadline == float("inf"):
                 break
             jump(self.deadline)
-        raise Stuck("a process that died does not end: something in it shields itself from cancellation")
+        raise Stuck("a crashed process did not exit: one of its tasks is shielded from cancellation")
 
     def _take_tick(self, tick: Callable[[], object]) -> None:
         self._tick = tick

@@ -53,7 +53,7 @@ class VirtualTime:
         began = self.now
         while not condition():
             if not self._queue or self._queue[0][0] > began + limit_s:
-                raise NoProgress(f"not reached within {limit_s:g} s")
+                raise NoProgress(f"condition not reached within {limit_s:g} s")
             self._step()
         return self.now - began
 
@@ -64,5 +64,5 @@ class VirtualTime:
             self.now, self._at_this_time = when, 0
         self._at_this_time += 1
         if self._at_this_time > EVENTS_AT_ONE_TIME_MAX:
-            raise Violation(f"a busy loop at {self.now:.6f}")
+            raise Violation(f"busy loop: virtual time is stuck at {self.now:.6f}")
         action()

@@ -108,5 +108,5 @@ class World:
         await trio.lowlevel.checkpoint()
         self.asked[host] += 1
         if host not in self.names:
-            raise OSError(f"{host} is not known")
+            raise OSError(f"unknown host {host}")
         return self.names[host]
