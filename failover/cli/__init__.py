@@ -1,1 +1,1 @@
-"""The command line: `failover witness`, `inspect`, `ticket` and `decode`."""
+"""The `failover` command-line tool: service clusters, the sidecar, the witness and debugging commands."""

@@ -1,4 +1,4 @@
-"""`failover init`, `run` and `member`: a service that stays up on a few machines."""
+"""`failover init`, `run` and `member`: create and run a highly available service on a few machines."""
 
 from __future__ import annotations
 
@@ -38,9 +38,9 @@ _F = TypeVar("_F", bound=Callable[..., Any])
 )
 @click.option("--name", help="Of the cluster.  [default: that of FILE]")
 def init(file: Path, members: str, expect: int | None, name: str | None) -> None:
-    """Write a cluster file for a service on a few machines.
+    """Create a cluster file for a replicated service.
 
-    Copy FILE as it is to every machine, then start `failover run FILE -- COMMAND` there, in any order.
+    Copy FILE unchanged to every machine, then run `failover run FILE -- COMMAND` on each of them, in any order.
     """
     addresses = tuple(members.replace(",", " ").split())
     try:
@@ -61,7 +61,7 @@ def init(file: Path, members: str, expect: int | None, name: str | None) -> None
 
 
 def machine_options(command: _F) -> _F:
-    """What differs from machine to machine."""
+    """Add the FILE argument and the per-machine options that `run` and `member` share."""
     for option in (
         click.option(
             "--http", metavar="[ADDRESS:]PORT", help="Where HTTP listens.  [default: 127.0.0.1, UDP port + 1]"
@@ -85,15 +85,20 @@ def machine_options(command: _F) -> _F:
 @click.command()
 @machine_options
 def member(**options: Any) -> None:
-    """Run a member of the cluster in FILE without a command: for the state over HTTP."""
+    """Run a cluster member that only serves the HTTP API.
+
+    The member joins the cluster described in FILE and replicates its state, but does not run a command.
+    """
     _run(options, None)
 
 
 class AfterDashes(click.Command):
-    """What follows `--` is the command's own, also its options."""
+    """A Click command that requires `--` before the user's command, whose options are passed through unchanged."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Refuse a command without them: its options would be taken for ours."""
+        """Reject arguments without `--`, because the user's options would be parsed as options of `failover
+        run`.
+        """
         if "--" not in args and not {"-h", "--help"} & set(args):
             raise click.UsageError("put -- before the command: failover run FILE -- COMMAND ARGUMENT...", ctx)
         return super().parse_args(ctx, args)
@@ -116,10 +121,11 @@ def run(
 ) -> None:
     """Keep COMMAND running on exactly one of the machines in FILE.
 
-    When its machine is lost, another one starts it within seconds, after it has ended there with all its children.
-    Its environment has FAILOVER_EPOCH (a number that only rises), FAILOVER_MEMBER, FAILOVER_HTTP, FAILOVER_TOKEN.
+    If that machine fails, another one starts COMMAND within seconds, but only after the old process and all of its
+    children have stopped. COMMAND's environment includes FAILOVER_EPOCH (a number that never decreases),
+    FAILOVER_MEMBER, FAILOVER_HTTP and FAILOVER_TOKEN.
 
-    failover run office.toml -- python3 server.py --port 8080
+    Example: failover run office.toml -- python3 server.py --port 8080
     """
     if sys.platform == "win32":
         raise click.ClickException("`run` needs Linux or macOS; `failover member` works here")
@@ -150,7 +156,7 @@ def _run(options: dict[str, Any], make_runner: Callable[[Mapping[str, str]], Com
 
 
 def read_cluster_file(file: Path) -> ClusterFile:
-    """Raises ClickException, BadSettings, BadAddress."""
+    """Read and parse a cluster file. Raises ClickException, BadSettings or BadAddress if that fails."""
     try:
         with file.open("rb") as opened:
             raw = opened.read(SIZE_MAX + 1)
@@ -164,7 +170,7 @@ def read_cluster_file(file: Path) -> ClusterFile:
 def _data_folder(name: str) -> Path:
     try:
         base = data_folder()
-    except RuntimeError:  # a user that the system does not know, and no HOME
+    except RuntimeError:  # HOME is not set and the user has no passwd entry
         raise click.ClickException("this account has no home folder: give --folder") from None
     return base / "cluster" / "".join(sign if sign.isalnum() else "-" for sign in name)
 

@@ -1,4 +1,4 @@
-"""`failover status`, `get`, `put` and the like: asks a member of a cluster over its HTTP."""
+"""`failover status`, `get`, `put` and the other commands that call a cluster member's HTTP API."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ from failover.service.http.monitor import serve_monitor
 WITHIN_S = 15.0
 VALUE_MAX = 60_000
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-"""Members are near, and no proxy is to see the token."""
+"""Bypasses any configured proxy, because members are on the local network and a proxy must not see the token."""
 _F = TypeVar("_F", bound=Callable[..., Any])
 
 
 class Client:
-    """Of one member."""
+    """An HTTP client for one cluster member, authenticated with the token from the cluster file."""
 
     def __init__(self, file: Path, at: str | None) -> None:
         try:
@@ -43,7 +43,9 @@ class Client:
         self._token = cluster.token
 
     def open(self, method: str, path: str, body: bytes | None = None) -> HTTPResponse:
-        """Ask; a refusal is an error in the member's words."""
+        """Send a request and return the open response. Raises ClickException with the member's error on
+        failure.
+        """
         headers = {"Authorization": f"Bearer {self._token}"}
         request = urllib.request.Request(self._base + path, body, headers, method=method)  # noqa: S310 - http
         try:
@@ -59,12 +61,12 @@ class Client:
             ) from None
 
     def ask(self, method: str, path: str, body: bytes | None = None) -> bytes:
-        """Ask for something that ends."""
+        """Send a request and return the whole response body."""
         with self.open(method, path, body) as answer:
             return answer.read()
 
     def events(self, path: str) -> Iterator[Any]:
-        """Yield what a stream sends, until it ends."""
+        """Yield the name and JSON data of each server-sent event until the stream ends."""
         with self.open("GET", path) as answer:
             name = ""
             while line := answer.readline().decode():
@@ -77,7 +79,7 @@ class Client:
 
 
 def of_member(command: _F) -> _F:
-    """The cluster file, and which member to ask."""
+    """Add the FILE argument and the `--at` option, which selects the member to contact."""
     at = click.option("--at", metavar="HOST:PORT", help="HTTP of a member.  [default: that of this machine]")
     return click.argument("file", type=click.Path(dir_okay=False, path_type=Path))(at(command))
 
@@ -86,7 +88,7 @@ def of_member(command: _F) -> _F:
 @of_member
 @click.option("--json", "as_json", is_flag=True, help="All that the member knows.")
 def status(file: Path, at: str | None, as_json: bool) -> None:
-    """Show the members of the cluster in FILE, and who hosts."""
+    """Show the members and the host of the cluster in FILE."""
     said = Client(file, at).ask("GET", "/status")
     if as_json:
         click.echo(said)
@@ -95,7 +97,7 @@ def status(file: Path, at: str | None, as_json: bool) -> None:
     table = Table(title=f"term {known['term']}, {known['applied_index']} entries")
     for head in ("machine", "is", "round trip", "votes"):
         table.add_column(head)
-    # Members talk to the host and not to each other: another one cannot know who is away.
+    # Followers communicate only with the host, so they cannot tell which other members are offline.
     knows_all = known["host"] in (None, known["member"])
     for each in known["members"]:
         is_silent = not each["is_connected"] and knows_all
@@ -111,7 +113,7 @@ def status(file: Path, at: str | None, as_json: bool) -> None:
 @of_member
 @click.argument("key")
 def get(file: Path, at: str | None, key: str) -> None:
-    """Write the value of KEY to the standard output."""
+    """Write the value of KEY to standard output."""
     sys.stdout.buffer.write(Client(file, at).ask("GET", f"/kv/{quote(key, safe='')}"))
 
 
@@ -120,7 +122,10 @@ def get(file: Path, at: str | None, key: str) -> None:
 @click.argument("key")
 @click.argument("value")
 def put(file: Path, at: str | None, key: str, value: str) -> None:
-    """Give KEY a VALUE; - reads it from the standard input."""
+    """Set KEY to VALUE.
+
+    If VALUE is -, the value is read from standard input.
+    """
     body = sys.stdin.buffer.read(VALUE_MAX + 1) if value == "-" else value.encode("utf-8", "surrogateescape")
     Client(file, at).ask("PUT", f"/kv/{quote(key, safe='')}", body)
 
@@ -129,10 +134,13 @@ def put(file: Path, at: str | None, key: str, value: str) -> None:
 @of_member
 @click.argument("prefix", default="")
 def watch(file: Path, at: str | None, prefix: str) -> None:
-    """Print the keys that begin with PREFIX, then each change, one JSON object a line."""
+    """Print the keys that start with PREFIX, then follow changes.
+
+    Each line of output is one JSON object.
+    """
     for name, said in Client(file, at).events(f"/kv?watch&prefix={quote(prefix, safe='')}"):
         if name != "present":
-            # JSON is UTF-8, whatever the code page of the pipe is.
+            # Always write JSON as UTF-8, regardless of the pipe's code page.
             click.echo(json.dumps(said, ensure_ascii=False).encode("utf-8", "backslashreplace"))
     raise click.ClickException("the member has ended")
 
@@ -141,7 +149,10 @@ def watch(file: Path, at: str | None, prefix: str) -> None:
 @of_member
 @click.argument("to", default="")
 def hand_over(file: Path, at: str | None, to: str) -> None:
-    """Let another machine host: TO, or whichever is furthest along."""
+    """Transfer the host role to another machine.
+
+    TO names the new host. If it is omitted, the cluster chooses the best up-to-date voter.
+    """
     Client(file, at).ask("POST", "/hand-over" + (f"?to={quote(to, safe='')}" if to else ""), b"")
 
 
@@ -149,7 +160,10 @@ def hand_over(file: Path, at: str | None, to: str) -> None:
 @of_member
 @click.argument("machine")
 def remove(file: Path, at: str | None, machine: str) -> None:
-    """End the membership of MACHINE for good: its name, or its id."""
+    """Permanently remove MACHINE from the cluster.
+
+    MACHINE is a member's name or ID.
+    """
     client = Client(file, at)
     members = json.loads(client.ask("GET", "/status"))["members"]
     found = [each["member"] for each in members if machine in (each["name"], each["member"])]
@@ -163,9 +177,10 @@ def remove(file: Path, at: str | None, machine: str) -> None:
 @click.argument("members", metavar="[HOST:PORT]...", nargs=-1)
 @click.option("--port", default=7709, show_default=True, help="Of the page.")
 def monitor(file: Path, members: tuple[str, ...], port: int) -> None:
-    """Show all members of the cluster in FILE on one page.
+    """Serve a web page that shows all members of the cluster in FILE.
 
-    Each must answer HTTP where this machine reaches it: `failover run --http 0.0.0.0:7701`.
+    Each member's HTTP API must be reachable from this machine, for example with `failover run --http
+    0.0.0.0:7701`.
     """
     try:
         cluster = read_cluster_file(file)
@@ -187,6 +202,6 @@ def monitor(file: Path, members: tuple[str, ...], port: int) -> None:
 
 
 def _http_of(place: str) -> str:
-    """Where a machine answers HTTP unless it was told another port."""
+    """Return a machine's default HTTP address, which uses the port after its UDP port."""
     host, _, port = place.rpartition(":")
     return f"{host}:{int(port) + 1}"

@@ -1,4 +1,4 @@
-"""One datagram as plain values that JSON can hold, with what is wrong with it."""
+"""Converts a captured datagram to JSON-compatible values, including the reason if it cannot be decoded."""
 
 from __future__ import annotations
 
@@ -27,7 +27,9 @@ _UNSEALED = {
 
 
 def describe_untrusted(payload: bytes, keys: KeyRing, *, is_whole: bool = True) -> Said:
-    """Type and content of a datagram: of the wire, or of a capture of ours."""
+    """Describe a datagram's type and contents. Accepts encrypted datagrams and the library's plaintext
+    captures.
+    """
     said: Said = {"type": "foreign", "size": len(payload)}
     if len(payload) < HEADER_SIZE or payload[1:4] != bytes([VERSION, 0, 0]) or len(payload) > DATAGRAM_SIZE_MAX:
         return said
@@ -62,7 +64,7 @@ def _frame(frame: frames.Frame, keys: KeyRing) -> Said:
             said["message"] = _message(frame.body)
         elif isinstance(frame, frames.Open) and name == "header":
             said["message"] = _message(frame.header) if frame.header else None
-        elif name == "datagram":  # relayed: it is encrypted for another member, or for this one
+        elif name == "datagram":  # a relayed datagram, which has its own layer of encryption
             said[name] = describe_untrusted(value, keys)
         else:
             said[name] = plain(value)
@@ -78,14 +80,14 @@ def _message(body: bytes) -> Said:
 
 
 def plain(value: Any) -> Any:
-    """Bytes in hexadecimal, messages as objects, sets in order."""
+    """Convert a value for JSON output: bytes become hex, messages become objects and sets become sorted lists."""
     if isinstance(value, bytes):
         return value.hex()
     if isinstance(value, Address):
         return str(value)
     if isinstance(value, Enum):
         return value.name
-    if isinstance(value, Secrets):  # programs read these names, which differ from those of the fields
+    if isinstance(value, Secrets):  # these JSON keys are a stable interface, so they differ from the field names
         return {"epoch": value.version, "psk": value.psk.hex(), "gate": value.entry_key.hex()}
     if dataclasses.is_dataclass(value):
         return {each.name: plain(getattr(value, each.name)) for each in dataclasses.fields(value)}

@@ -1,4 +1,4 @@
-"""`failover decode FILE`: what members said to each other, from a capture, and a key log if it is encrypted."""
+"""`failover decode FILE`: prints the messages in a packet capture, decrypting them with a key log if needed."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from failover.net.diagnostics import pcap
 from failover.net.diagnostics.keylog import LINE_SIZE_MAX, KeyRing
 
 HEX_SHOWN_MAX = 64
-"""Digits of a long value that are shown to people; --json has all."""
+"""Longer values are truncated to this many characters in the text output. `--json` prints them in full."""
 
 
 @click.command()
@@ -30,11 +30,11 @@ HEX_SHOWN_MAX = 64
 )
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object a line, with long values in full.")
 def decode(file: BinaryIO, keys: TextIO | None, as_json: bool) -> None:
-    """Print the datagrams of a capture FILE.
+    """Print the datagrams in a packet capture.
 
-    Each is shown with its time, sender and receiver, and with the messages in it. FILE was written by the game
-    (FAILOVER_CAPTURE or settings.net.capture) or by tcpdump. What tcpdump sees is encrypted: have the game write a
-    key log (FAILOVER_KEY_LOG or settings.net.key_log), and give it with --keys.
+    Each datagram is shown with its time, sender, receiver and messages. FILE is a capture written by the game
+    (FAILOVER_CAPTURE or settings.net.capture) or by tcpdump. A tcpdump capture is encrypted: have the game write a
+    key log (FAILOVER_KEY_LOG or settings.net.key_log), and pass that file with --keys.
     """
     ring, console, counts = KeyRing(), Console(soft_wrap=True, highlight=False), Counter[str]()
     if keys is not None:
@@ -71,7 +71,7 @@ def _name(file: BinaryIO | TextIO) -> str:
 
 
 def _lines(ends: Said, said: Said) -> Iterator[Text]:
-    """For people: one line for the datagram, one for each frame."""
+    """Format a datagram as text: one header line, then one line per frame."""
     moment = datetime.fromtimestamp(ends["time"], UTC)
     line = Text.assemble(
         (f"{moment:%H:%M:%S.%f}", "dim"), f"  {ends['from']} > {ends['to']}  ", (said["type"], "bold")
@@ -109,7 +109,7 @@ def _fields(fields: Said) -> str:
 
 
 def _shown(value: Any) -> str:
-    """On one line, whatever a peer wrote: JSON escapes what could move the cursor."""
+    """Format an untrusted value on one line. JSON encoding escapes any terminal control characters."""
     text = value if isinstance(value, str) and value.isascii() and value.isalnum() else json.dumps(value)
     return text if len(text) <= HEX_SHOWN_MAX else f"{text[:HEX_SHOWN_MAX]}... ({len(text):,} characters)"
 

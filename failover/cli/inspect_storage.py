@@ -1,4 +1,4 @@
-"""`failover inspect FILE`: what a storage holds, for a person."""
+"""`failover inspect FILE`: prints a human-readable summary of a storage file."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ _PLACES = {
 @click.command()
 @click.argument("file", type=click.Path(path_type=Path))
 def inspect(file: Path) -> None:
-    """Show what a storage FILE holds.
+    """Show the contents of a storage file.
 
-    These are the member that it belongs to, the others that it knows, its votes and its log, but no secrets.
-    Nothing is changed. Close the game first.
+    Prints the member that FILE belongs to, its known peers, its vote and a summary of its log, but no secrets. The
+    file is not modified. Close the game first.
     """
     try:
         found = inspect_storage(file)
@@ -42,7 +42,7 @@ def inspect(file: Path) -> None:
     table.add_column(style="bold")
     table.add_column(overflow="fold")
     for name, value in rows:
-        table.add_row(name, Text(value))  # Text: brackets in a value are no markup
+        table.add_row(name, Text(value))  # wrapping in Text stops Rich from parsing brackets as markup
     Console().print(table)
 
 
@@ -76,7 +76,7 @@ def _rows(found: Inspection) -> list[tuple[str, str]]:
 
 
 def _note_rows(notes: dict[str, bytes]) -> list[tuple[str, str]]:
-    """What is no secret of the notes; of unknown ones, the size."""
+    """Return table rows for the metadata records, omitting secrets. Unknown records show only their size."""
     rows = []
     for name, note in notes.items():
         match name:

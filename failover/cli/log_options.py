@@ -1,4 +1,4 @@
-"""Where the log goes, and how much of it: the same options for all commands that run for long."""
+"""Logging options (level, destination and format) shared by the long-running commands."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _F = TypeVar("_F", bound=Callable[..., Any])
 
 
 def log_options(command: _F) -> _F:
-    """Add the options; `begin_log` takes their values."""
+    """Add the logging options to a command. Pass their values to `configure_logging`."""
     for option in (
         click.option("--log-json", is_flag=True, help="One JSON object a line."),
         click.option(
@@ -37,7 +37,7 @@ def log_options(command: _F) -> _F:
 
 
 def begin_log(level: str, file: Path | None, *, as_json: bool) -> None:
-    """Have the library's log written. Raises ClickException where the file cannot be."""
+    """Attach a handler to the library's logger. Raises ClickException if the log file cannot be opened."""
     logging.addLevelName(LEVELS["trace"], "TRACE")
     handler: logging.Handler = logging.StreamHandler()
     if file is not None:
@@ -56,12 +56,12 @@ def begin_log(level: str, file: Path | None, *, as_json: bool) -> None:
 
 
 class _File(logging.handlers.RotatingFileHandler):
-    """Buffers the many lines below `info`; whatever is above is in the file at once, with all before it."""
+    """A rotating log file that buffers debug and trace records, and flushes on any record at INFO or above."""
 
     _is_urgent = True
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Write a line."""
+        """Write a record, and note whether its level requires an immediate flush."""
         self._is_urgent = record.levelno >= logging.INFO
         super().emit(record)
 
@@ -83,14 +83,14 @@ class _File(logging.handlers.RotatingFileHandler):
         super().doRollover()
 
     def flush(self) -> None:
-        """Called after each line."""
+        """Flush only if the last record was at INFO or above. The base class calls this after every record."""
         if self._is_urgent:
             super().flush()
 
 
 class _Json(logging.Formatter):
     def format(self, record: logging.LogRecord) -> str:
-        """One object, with the time in seconds since 1970."""
+        """Format a record as a JSON object, with the time as a Unix timestamp."""
         said: dict[str, object] = {
             "time": round(record.created, 3),
             "level": record.levelname.lower(),

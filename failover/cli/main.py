@@ -1,4 +1,8 @@
-"""The commands of `failover`. Each error is one line that says what to do; exit status 1, 2 for a wrong call."""
+"""The entry point of the `failover` command.
+
+Each error is one line that explains how to fix the problem. The exit status is 1 for errors and 2 for invalid
+usage.
+"""
 
 from __future__ import annotations
 
@@ -20,11 +24,11 @@ IN_MODULES = {
     "ticket": ("ticket",),
     "decode": ("decode",),
 }
-"""Which module has which commands. They are imported when they are called: some need the extra `service`."""
+"""The commands that each module defines. Modules are imported lazily, because some need the `service` extra."""
 
 
 class Commands(click.Group):
-    """All of them, in the order in which people need them."""
+    """The top-level command group, which loads commands lazily and lists the most commonly used ones first."""
 
     def main(self, *args: Any, **options: Any) -> Any:
         """Run with the arguments exactly as typed.
@@ -35,11 +39,11 @@ class Commands(click.Group):
         return super().main(*args, windows_expand_args=False, **options)
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """Their names."""
+        """Return the command names in the order that `--help` lists them."""
         return [name for names in IN_MODULES.values() for name in names]
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        """The command of this name."""
+        """Import and return the named command, or a stub if its dependencies are not installed."""
         for module, names in IN_MODULES.items():
             if cmd_name in names:
                 try:
@@ -55,7 +59,7 @@ def _not_installed(name: str, missing: str | None) -> click.Command:
     @click.command(name, context_settings={"ignore_unknown_options": True})
     @click.argument("arguments", nargs=-1)
     def say_so(arguments: tuple[str, ...]) -> None:
-        """Needs the extra `service`: pip install 'failover[service]'."""
+        """Requires the `service` extra: pip install 'failover[service]'."""
         raise click.ClickException(f"{missing} is not installed: pip install 'failover[service]'")
 
     return say_so
@@ -64,7 +68,7 @@ def _not_installed(name: str, missing: str | None) -> click.Command:
 @click.group(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(__version__, message="failover %(version)s")
 def main() -> None:
-    """Keep a service running on several machines; run a witness for games; look into what failover writes."""
+    """Run replicated services, game sidecars and witnesses, and inspect failover's files."""
     # On Windows, pipes and files use a legacy code page that cannot represent every name.
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")

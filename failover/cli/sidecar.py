@@ -1,4 +1,4 @@
-"""`failover sidecar`: a member beside a game that is not written in Python."""
+"""`failover sidecar`: runs a member in a separate process for a game that is not written in Python."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ CLIENTS = {
     "csharp": "FailoverClient.cs",
     "python": "failover_client.py",
 }
-"""Files that are copied into games."""
+"""The client library file for each language. Developers copy these files into their games."""
 PRESETS: dict[str, Callable[[], failover.Settings]] = {
     "default": failover.Settings,
-    "lan": failover.Settings,  # the former name
+    "lan": failover.Settings,  # an alias, kept for compatibility
     "wired": failover.Settings.wired,
     "internet": failover.Settings.internet,
     "steady": failover.Settings.steady,
@@ -41,7 +41,7 @@ PRESETS: dict[str, Callable[[], failover.Settings]] = {
 def _settings(context: click.Context, option: click.Parameter, given: str) -> failover.Settings:
     if given in PRESETS:
         settings = PRESETS[given]()
-        # A game answers by its own copy of the state, so it is told at once what was accepted.
+        # The game replies from its own copy of the state, so send commit notifications without delay.
         return replace(settings, timing=replace(settings.timing, notice_s=0.0))
     try:
         return failover.Settings.from_toml(decode_text(Path(given).read_bytes()))
@@ -115,11 +115,11 @@ def sidecar(
     log_json: bool,
     **options: Any,
 ) -> None:
-    """Run a member for a game in another language, on the same machine.
+    """Run a member for a game that is not written in Python.
 
-    The game connects to 127.0.0.1 with the port and the token that the first line on the standard output has, as
-    JSON. The sidecar ends with the game. Without --found, --ticket or a storage with a game, the game says what to
-    open.
+    The sidecar runs on the same computer as the game. Its first line of standard output is a JSON object with the
+    port and token that the game uses to connect to 127.0.0.1. The sidecar exits when the game does. Without
+    --create, --ticket or a storage file that contains a game, it waits for the game to specify what to open.
     """
     if client is not None:
         _write_client(client, output)
@@ -138,7 +138,7 @@ def sidecar(
 
 
 def _tell(token: str, file: Path | None, port: int) -> None:
-    """Say where the game finds this: on the standard output, and in a file that appears whole."""
+    """Print the sidecar's port and token to standard output, and write them atomically to `file` if given."""
     line = json.dumps({"port": port, "token": token, "page": f"http://127.0.0.1:{port}/#token={token}"})
     if file is not None:
         part = file.with_name(f"{file.name}.part")

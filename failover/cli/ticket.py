@@ -1,4 +1,4 @@
-"""`failover ticket`: what is in a ticket, without its secrets."""
+"""`failover ticket`: prints a ticket's contents, omitting its secrets."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ from failover.node.runtime.portability import read_text, stdin_is_terminal
 @click.command()
 @click.argument("file", type=click.File("rb"), required=False)
 def ticket(file: BinaryIO | None) -> None:
-    """Show what a ticket holds, without its secrets.
+    """Show a ticket's contents, without its secrets.
 
-    The ticket is read from FILE, from a pipe, or from a prompt that does not show it. It is never an argument:
-    everybody on this machine can see those.
+    The ticket is read from FILE, from a pipe or from a hidden prompt. It cannot be passed as an argument, because
+    other users of this computer can see command-line arguments.
     """
     try:
         shown = Ticket.parse(_read(file))
@@ -46,7 +46,7 @@ def ticket(file: BinaryIO | None) -> None:
 def _read(file: BinaryIO | None) -> str:
     if file is None and stdin_is_terminal():
         return str(click.prompt("Ticket", hide_input=True))
-    # A little more than the longest ticket, with its line breaks: enough to see that it is too long.
+    # Read more than the longest valid ticket, including line breaks, so that oversized input is detected.
     return read_text(file or sys.stdin.buffer, 4 * TEXT_SIZE_MAX)
 
 
@@ -55,7 +55,7 @@ def _when(expires_at: int) -> str:
         return "never"
     try:
         moment = datetime.fromtimestamp(expires_at, UTC)
-    except (OverflowError, ValueError, OSError):  # a year that no calendar here has
+    except (OverflowError, ValueError, OSError):  # the year is beyond this platform's date range
         return "in the far future"
     over = " (expired)" if moment < datetime.now(UTC) else ""
     return f"{moment:%Y-%m-%d %H:%M} UTC{over}"

@@ -1,4 +1,4 @@
-"""`failover witness`: a third vote for games of two players, from a machine that is always on."""
+"""`failover witness`: provides a third voter for two-player games, from a computer that is always on."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _SIGNALS = [getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGBREAK") 
 
 
 def _ports(context: click.Context, option: click.Parameter, given: str | None) -> Sequence[int]:
-    """A port, or a range of them, as the operator wrote it: 47800 or 47800-47819."""
+    """Parse the `--ports` option, which is a single port (47800) or a range (47800-47819)."""
     if given is None:
         return ()
     found = re.fullmatch(r"([0-9]{1,5})(?:-([0-9]{1,5}))?", given)
@@ -78,16 +78,17 @@ def witness(
     addresses: tuple[str, ...],
     settings_file: BinaryIO | None,
 ) -> None:
-    """Run a witness, so that games of two survive a crash.
+    """Run a witness, so that two-player games survive a crash.
 
-    With a witness as third voter, one player goes on when the other crashes. It needs no copy of the game, and one
-    process serves up to 64 games.
+    With a witness as the third voter, one player can continue when the other crashes. The witness does not need
+    the game installed, and one process serves up to 64 games.
 
-    Give it a TICKET of each game, once: started again, it goes on with all its games. Everybody on this machine
-    can see arguments; --tickets-from and the variable FAILOVER_TICKETS keep the ticket secret. While it runs, add
-    a game by putting a file with its ticket into the folder "tickets" inside --folder.
+    Pass a TICKET for each game once. After a restart, the witness resumes all of its games. Other users of this
+    computer can see command-line arguments, so use --tickets-from or the FAILOVER_TICKETS variable to keep tickets
+    secret. To add a game while the witness is running, put a file containing its ticket into the "tickets"
+    subfolder of --folder.
 
-    Ctrl+C ends it. It stays a member of its games until a player removes it.
+    Press Ctrl+C to stop. The witness remains a member of each game until a player removes it.
     """
     if addresses and not ports:
         raise click.UsageError("--address needs --ports: players must know at which port they reach this machine")
@@ -115,11 +116,11 @@ def witness(
 
 @contextmanager
 def _plain_output() -> Iterator[None]:
-    """Print what the library logs, too, and replace characters that the output cannot show."""
+    """Print the library's log records, and replace characters that standard output cannot encode."""
     if isinstance(sys.stdout, TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")
     library, handler = logging.getLogger("failover"), _Lines(logging.INFO)
-    handler.addFilter(lambda record: record.name != "failover.events")  # a witness tells them in its own words
+    handler.addFilter(lambda record: record.name != "failover.events")  # `GameLog` already reports events
     level = library.level
     library.addHandler(handler)
     library.setLevel(logging.INFO)
@@ -138,7 +139,7 @@ class _Lines(logging.Handler):
 def _own_folder() -> Path:
     try:
         return data_folder() / "witness"
-    except RuntimeError:  # a user that the system does not know, and no HOME
+    except RuntimeError:  # HOME is not set and the user has no passwd entry
         raise click.ClickException("this account has no home folder: set HOME, or give --folder") from None
 
 
@@ -157,7 +158,7 @@ def _settings(file: BinaryIO | None) -> Settings:
 
 
 async def _serve(server: WitnessServer, tickets: Sequence[str]) -> bool:
-    """Run until a signal ends it; False if there was nothing to do."""
+    """Run the server. Return True if a signal stopped it, or False if it had no games to serve."""
     was_told_to_end = False
 
     async def wait_for_signal() -> None:

@@ -1,7 +1,7 @@
-"""One of the games that `failover witness` serves: its witness is opened, logged, and opened again if need be.
+"""Runs the witness for one game of `failover witness`: opens it, logs its events and retries after errors.
 
-It ends with a line that says why, and no other game ends with it. A storage that is of no more use gets another
-name; nothing is ever deleted.
+When a game ends, the reason is logged and the other games are unaffected. An obsolete storage file is renamed,
+never deleted.
 """
 
 from __future__ import annotations
@@ -29,40 +29,40 @@ from failover.node.bootstrap.startup import NOTE_PORT
 from failover.node.runtime.surroundings import Surroundings
 
 AGAIN_FIRST_S, AGAIN_MAX_S = 5.0, 300.0
-"""What may work the next time is tried again after this long; doubled each time."""
+"""The first and the maximum delay before retrying after a temporary error. The delay doubles with each retry."""
 SUFFIX, REMOVED = ".db", ".removed"
 Done = Callable[[bool], None]
-"""Called once, with whether a ticket was useful."""
+"""A callback that is called once per ticket, with True if the ticket worked."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Options:
-    """What the operator chose for all games."""
+    """The operator's command-line options, which apply to all games."""
 
     name: str = "witness"
     bind: str = "::"
     ports: Sequence[int] = ()
-    """One for each game; empty: any free ones."""
+    """The UDP ports to use, one per game. If empty, any free ports are used."""
     addresses: Sequence[str] = ()
-    """Without a port: each game has its own."""
+    """Public addresses to advertise. They have no port, because each game uses its own."""
     settings: failover.Settings = field(default_factory=failover.Settings)
 
 
 @dataclass(frozen=True, slots=True)
 class NewTicket:
-    """A ticket, and what to call when it has been tried."""
+    """A ticket to join with, and the callback that receives the result of trying it."""
 
     text: str
     done: Done
 
 
 class WitnessedGame:
-    """One game, and its witness.
+    """Keeps the witness for one game running.
 
     Args:
-        path: its storage.
-        options: the operator's.
-        say: called with a line for people.
+        path: The game's storage file.
+        options: The operator's options.
+        say: Called with each line of log output.
     """
 
     def __init__(self, path: Path, options: Options, say: Callable[[str], None]) -> None:
@@ -70,24 +70,24 @@ class WitnessedGame:
         self._options = options
         self._log = GameLog(say, trio.current_time)
         self._ticket: NewTicket | None = None
-        """The ticket with which it is opened next."""
+        """The ticket to use for the next attempt to open the witness."""
         self._scope = trio.CancelScope()
         self._pause_s = AGAIN_FIRST_S
         self.witness: failover.Witness | None = None
-        """While it is open."""
+        """The running witness, or None while it is not open."""
 
     def take(self, ticket: NewTicket) -> None:
-        """Join with this ticket, unless the witness hears another member already."""
+        """Rejoin with this ticket, unless the witness is already connected to another member."""
         if self.witness is not None and _hears_another(self.witness):
             ticket.done(True)
             return
         if self._ticket is not None:
-            self._ticket.done(False)  # a newer one takes its place
+            self._ticket.done(False)  # superseded by the newer ticket
         self._ticket = ticket
         self._scope.cancel()
 
     async def serve(self, ticket: NewTicket | None) -> None:
-        """Be its witness until that has ended for good."""
+        """Run the witness, reopening it with backoff after errors, until it stops permanently."""
         self._ticket = ticket
         is_over = False
         while not is_over:
@@ -99,14 +99,14 @@ class WitnessedGame:
                     self._pause_s = min(2 * self._pause_s, AGAIN_MAX_S)
 
     async def _open(self) -> bool:
-        """Open it once, and stay until it is closed; returns whether it is over for good."""
+        """Open the witness and run it until it closes. Return True if it should not be reopened."""
         try:
             return await self._stay()
         except StorageMissing:
-            return True  # it never joined; the next ticket goes on with the key that is in there
+            return True  # it never joined; a later ticket reuses the key in the storage file
         except (BadTicket, NotAdmitted) as error:
             self._log.write(str(error))
-            self._tried(False)  # it may be a member already: try again without it
+            self._tried(False)  # the witness may already be a member, so retry without the ticket
             return False
         except (UsageError, StorageCorrupt) as error:
             self._log.write(str(error))
@@ -134,7 +134,7 @@ class WitnessedGame:
                 addresses=[f"[{each}]:{port}" if ":" in each else f"{each}:{port}" for each in options.addresses],
                 settings=options.settings,
                 transport=transport,
-                surroundings=Surroundings(tends_garbage=False),  # a short pause does no harm here
+                surroundings=Surroundings(tends_garbage=False),  # a witness tolerates short GC pauses
             ) as witness:
                 self.witness, self._pause_s = witness, AGAIN_FIRST_S
                 self._log.opened(witness, has_joined=ticket is not None)
@@ -149,7 +149,7 @@ class WitnessedGame:
 
     @contextmanager
     def _storage(self) -> Iterator[tuple[failover.Storage, failover.UdpTransport | None]]:
-        """The storage, and the socket if the operator chose ports; closed afterwards."""
+        """Yield the game's storage, and a socket if the operator specified ports. Closes both on exit."""
         storage = failover.SqliteStorage(self._path)
         try:
             transport = self._transport(storage) if self._options.ports else None
@@ -162,7 +162,9 @@ class WitnessedGame:
             storage.close()
 
     def _transport(self, storage: failover.Storage) -> failover.UdpTransport:
-        """On the port of the last run, else on the first that is free: others remember where it was."""
+        """Bind the previous run's port, since peers remember it. If that is unavailable, bind the first free
+        port.
+        """
         ports = list(self._options.ports)
         noted = storage.get_note(NOTE_PORT)
         for port in [port for port in ports if noted == b"%d" % port] + ports:

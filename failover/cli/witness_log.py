@@ -1,7 +1,7 @@
-"""What happens in one game, a line for each event: for a terminal, or the journal of a small server.
+"""Logs a witnessed game's events, one line each, for a terminal or a server's system journal.
 
-Names of members come from others: the library has replaced in them what could move a cursor. The number of lines
-a minute is limited: a full journal would harm other programs.
+Member names are untrusted, but the library has already replaced any terminal control characters in them. Output is
+rate-limited, because filling the journal would affect other programs.
 """
 
 from __future__ import annotations
@@ -16,15 +16,15 @@ from failover.net.rate_limit import TokenBucket
 
 LINES_PER_S, LINES_BURST = 0.5, 30.0
 LOOK_S = 5.0
-"""How often the state of the disk is looked at."""
+"""How often the witness's status is checked for storage errors."""
 
 
 class GameLog:
-    """Writes what happens in one game.
+    """A rate-limited log of one game's events.
 
     Args:
-        say: called with each line.
-        clock: seconds.
+        say: Called with each line of output.
+        clock: Returns the current time in seconds.
     """
 
     def __init__(self, say: Callable[[str], None], clock: Callable[[], float]) -> None:
@@ -36,7 +36,7 @@ class GameLog:
         self._names: dict[MemberId, str] = {}
 
     def write(self, line: str) -> None:
-        """Write a line, unless it is the same as the last, or there were too many."""
+        """Write a line, unless it repeats the previous line or exceeds the rate limit."""
         if line == self._last:
             return
         if not self._lines.take(self._clock()):
@@ -49,14 +49,14 @@ class GameLog:
         self._say(line)
 
     def opened(self, witness: failover.Witness, *, has_joined: bool) -> None:
-        """The witness is open."""
+        """Log that the witness has joined or resumed a game, with its port and the other members."""
         self._learn_names(witness)
         others = ", ".join(sorted(name for member, name in self._names.items() if member != witness.id))
         how = "joined" if has_joined else "resumed"
         self.write(f"{how}; it listens on UDP port {witness.address.port}; the others are {others or 'not known'}")
 
     async def follow(self, witness: failover.Witness) -> bool:
-        """Write all events until the last; returns whether the members have removed this witness."""
+        """Log the witness's events until it closes. Return True if it was removed from the cluster."""
         was_removed = False
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._look_at_disk, witness)
@@ -97,7 +97,7 @@ class GameLog:
         return ""
 
     def _learn_names(self, witness: failover.Witness) -> None:
-        """Names of all members, and of the few that left last."""
+        """Update the name cache with all current members, keeping the last few that have left."""
         known = {info.member: info.name or short(info.member) for info in witness.status().members}
         gone = {member: name for member, name in self._names.items() if member not in known}
         self._names = dict(list(gone.items())[-8:]) | known

@@ -1,7 +1,7 @@
-"""`failover witness` at work: one process, and many games, each with a storage and a task of its own.
+"""The server behind `failover witness`: one process that runs many games, each with its own storage and task.
 
-What ends one game does not end the others. The games are those with a storage in the folder, those of the tickets
-on the command line, and those whose tickets are put into the folder `tickets` later.
+A failure in one game does not affect the others. Games come from three sources: existing storage files in the
+folder, tickets on the command line, and ticket files that are later added to the `tickets` subfolder.
 """
 
 from __future__ import annotations
@@ -21,18 +21,18 @@ from failover.node.discovery.short_codes import ticket_by_code
 
 GAMES_MAX = 64
 LOOK_S = 2.0
-"""How often the folder of tickets is looked into."""
+"""How often the ticket folder is scanned for new files."""
 TICKETS = "tickets"
-"""The name of the folder of tickets, in that of the storages."""
+"""The name of the subfolder for ticket files, inside the storage folder."""
 
 
 class WitnessServer:
-    """See the module's docstring.
+    """Runs a witness for each stored game and for each game that it receives a ticket for.
 
     Args:
-        folder: holds the storages and the folder of tickets; is made if it is not there.
-        options: for all games.
-        say: called with the short name of a game, or nothing, and a line.
+        folder: Contains the storage files and the ticket folder. Created if it does not exist.
+        options: The options for all games.
+        say: Called with a game's short ID (empty for the server itself) and a line of output.
     """
 
     def __init__(self, folder: Path, options: Options, say: Callable[[str, str], None]) -> None:
@@ -41,30 +41,30 @@ class WitnessServer:
         self._options = options
         self._say = say
         self.games: dict[str, WitnessedGame] = {}
-        """Those that are served or tried, by the cluster's id in hexadecimal."""
+        """The games that are running or being joined, keyed by hexadecimal cluster ID."""
         self._looked_up = 0
-        """Short codes that are being looked up."""
+        """The number of short code lookups in progress."""
         self._ticket_folder = TicketFolder(folder / TICKETS, self.take)
         self._nursery: trio.Nursery
         self._has_served = False
 
     @property
     def is_empty(self) -> bool:
-        """Whether the folder holds no game's storage."""
+        """True if the folder contains no game's storage file."""
         return not self._stored()
 
     def _stored(self) -> list[str]:
         return sorted(path.stem for path in self._folder.glob(f"*{SUFFIX}") if _is_cluster(path.stem))
 
     async def run(self, tickets: Sequence[str]) -> None:
-        """Resume what the folder holds, join with the tickets, take what comes; until cancelled.
+        """Resume the stored games, join games with `tickets`, and watch for new tickets until canceled.
 
-        Returns if there were tickets and none was useful, and there is no other game to serve.
+        Returns early if tickets were given, none of them worked, and there is no other game to serve.
         """
         async with trio.open_nursery() as self._nursery:
             for name in self._stored():
                 self._begin(name, None)
-            for _ in range(2):  # those have the ports of their last run now, before any newcomer looks for one
+            for _ in range(2):  # let the resumed games rebind their previous ports before new games pick one
                 await trio.lowlevel.checkpoint()
             for ticket in tickets:
                 self.take(ticket, self._tried)
@@ -73,7 +73,7 @@ class WitnessServer:
                 await trio.sleep(LOOK_S)
 
     def take(self, ticket: str, done: Done) -> None:
-        """Use a ticket, or a short code; `done` is called once it is known whether it was useful."""
+        """Join a game with a ticket or short code, and call `done` with whether that worked."""
         if short_code_text.is_code(ticket):
             self._looked_up += 1
             self._nursery.start_soon(self._look_up, ticket, done)

@@ -1,7 +1,7 @@
-"""How `failover witness` gets tickets: as text, or as files that are put into a folder while it runs.
+"""Reads tickets for `failover witness`, from text or from files that are added to a folder while it runs.
 
-No ticket, and no part of one, is ever printed. A file is read when it has not been written to for a moment. It is
-deleted when its ticket has worked, and renamed to `*.refused` when it has not.
+Tickets are secret and are never printed, even in part. A file is read once it has been unmodified for a moment. It
+is deleted if its ticket works, and renamed to `*.refused` otherwise.
 """
 
 from __future__ import annotations
@@ -15,28 +15,28 @@ from failover.net.tickets import TEXT_SIZE_MAX
 from failover.node.runtime.portability import decode_text
 
 TICKETS_MAX = 64
-"""At once: in one text, or in the folder."""
+"""Maximum number of tickets read from one input, or in one scan of the folder."""
 TEXT_MAX = TICKETS_MAX * 2 * TEXT_SIZE_MAX
-"""Characters."""
+"""Maximum length of a list of tickets, in characters."""
 FILE_SIZE_MAX = 4 * TEXT_SIZE_MAX
-"""A ticket with all the line breaks that a mail program may have put into it."""
+"""Maximum size of a ticket file, allowing for line breaks that an email client may have inserted."""
 UNTOUCHED_S = 1.0
-"""A file that was written to just now may not be whole yet; an empty one never is."""
+"""A file is skipped if it is empty or was modified this recently, because it may still be being written."""
 REFUSED = ".refused"
 
 
 def tickets_in(text: str) -> list[str]:
-    """The tickets of a text, one a line; what follows a `#` is for people."""
+    """Return the tickets in `text`, one per line. A `#` starts a comment."""
     lines = (line.partition("#")[0].strip() for line in text.splitlines())
     return [line for line in lines if line][:TICKETS_MAX]
 
 
 class TicketFolder:
-    """A folder with a ticket in each file.
+    """Watches a folder in which each file contains one ticket.
 
     Args:
-        folder: is made if it is not there.
-        take: called with each new ticket, and with what to call once it is known whether it was useful.
+        folder: The folder to watch. Created if it does not exist.
+        take: Called with each new ticket and a callback that must receive whether the ticket worked.
     """
 
     def __init__(self, folder: Path, take: Callable[[str, Callable[[bool], None]], None]) -> None:
@@ -44,10 +44,10 @@ class TicketFolder:
         self._folder = folder
         self._take = take
         self._seen: dict[Path, int] = {}
-        """Files that were taken, and when they were written: once each."""
+        """The modification time of each file that has been read, so that each version is used only once."""
 
     def look(self) -> None:
-        """Take what is new. A folder that cannot be read has nothing new."""
+        """Process any new or modified ticket files. An unreadable folder is treated as empty."""
         with suppress(OSError):
             files = sorted(path for path in self._folder.iterdir() if _is_ticket(path))[:TICKETS_MAX]
             self._seen = {path: written for path, written in self._seen.items() if path in files}
