@@ -31,12 +31,12 @@ _F = TypeVar("_F", bound=Callable[..., Any])
 @click.option(
     "--members",
     required=True,
-    help="Where the machines are, with UDP ports: 10.0.0.1:7700,10.0.0.2:7700,10.0.0.3:7700.",
+    help="The machines' addresses and UDP ports, such as 10.0.0.1:7700,10.0.0.2:7700,10.0.0.3:7700.",
 )
 @click.option(
-    "--expect", type=click.IntRange(1, 7), help="How many machines at most, if a name stands for several."
+    "--expect", type=click.IntRange(1, 7), help="Maximum number of machines, if one DNS name resolves to several."
 )
-@click.option("--name", help="Of the cluster.  [default: that of FILE]")
+@click.option("--name", help="The cluster's name.  [default: FILE without its extension]")
 def init(file: Path, members: str, expect: int | None, name: str | None) -> None:
     """Create a cluster file for a replicated service.
 
@@ -51,31 +51,45 @@ def init(file: Path, members: str, expect: int | None, name: str | None) -> None
     except failover.UsageError as error:
         raise click.ClickException(str(error)) from None
     except FileExistsError:
-        words = f"{file} is there already; a new one would be another cluster: delete it first if you mean that"
+        words = f"{file} already exists; to create a new, separate cluster, delete the file first"
         raise click.ClickException(words) from None
     except OSError as error:
         raise click.ClickException(f"{file}: {error.strerror}") from None
-    click.echo(f"Copy {file} to every machine; whoever has it can read and change everything.")
+    click.echo(
+        f"Copy {file} to every machine. Keep it secret: it grants full read and write access to the cluster."
+    )
     if group.machines % 2 == 0:
-        click.echo(f"{group.machines} machines survive no more crashes than {group.machines - 1} do.")
+        click.echo(f"Note: {group.machines} machines tolerate no more failures than {group.machines - 1} do.")
 
 
 def machine_options(command: _F) -> _F:
     """Add the FILE argument and the per-machine options that `run` and `member` share."""
     for option in (
         click.option(
-            "--http", metavar="[ADDRESS:]PORT", help="Where HTTP listens.  [default: 127.0.0.1, UDP port + 1]"
+            "--http",
+            metavar="[ADDRESS:]PORT",
+            help="Where the HTTP API listens.  [default: 127.0.0.1, UDP port + 1]",
         ),
         click.option(
-            "--ephemeral", is_flag=True, help="Keep the state in memory; a restarted machine is a new one."
+            "--ephemeral",
+            is_flag=True,
+            help="Keep the state in memory. After a restart, this machine joins as a new member.",
         ),
         click.option(
             "--folder",
             type=click.Path(file_okay=False, path_type=Path),
-            help="Keep the state there.  [default: where this system keeps a program's data]",
+            help="Folder for the stored state.  [default: the user's data folder]",
         ),
-        click.option("--port", type=click.IntRange(1, 65_534), help="Of UDP.  [default: that in FILE]"),
-        click.option("--name", default=socket.gethostname, help="Of this machine.  [default: its host name]"),
+        click.option(
+            "--port",
+            type=click.IntRange(1, 65_534),
+            help="UDP port for cluster traffic.  [default: the port in FILE]",
+        ),
+        click.option(
+            "--name",
+            default=socket.gethostname,
+            help="This machine's name in the cluster.  [default: its hostname]",
+        ),
         click.argument("file", type=click.Path(dir_okay=False, path_type=Path)),
     ):
         command = option(command)
@@ -111,10 +125,12 @@ class AfterDashes(click.Command):
     type=click.FloatRange(0, 3600),
     default=3.0,
     show_default=True,
-    help="Seconds from SIGTERM to SIGKILL.",
+    help="Seconds to wait after SIGTERM before sending SIGKILL.",
 )
-@click.option("--check", help="A command that fails when COMMAND is not well; asked every 5 s, thrice.")
-@click.option("--check-http", metavar="URL", help="The same: this must answer with 2xx or 3xx.")
+@click.option("--check", help="Health check command, run every 5 s. Three failures restart COMMAND.")
+@click.option(
+    "--check-http", metavar="URL", help="Like --check, but requests URL and expects a 2xx or 3xx status."
+)
 @click.argument("command", metavar="-- COMMAND...", nargs=-1, required=True)
 def run(
     command: tuple[str, ...], stop_within: float, check: str | None, check_http: str | None, **options: Any
@@ -128,7 +144,9 @@ def run(
     Example: failover run office.toml -- python3 server.py --port 8080
     """
     if sys.platform == "win32":
-        raise click.ClickException("`run` needs Linux or macOS; `failover member` works here")
+        raise click.ClickException(
+            "`failover run` requires Linux or macOS; only `failover member` is available on Windows"
+        )
     try:
         checks = [checks_by.check_command(shlex.split(check))] if check and check.strip() else []
         checks += [checks_by.check_http(check_http)] if check_http else []
@@ -161,9 +179,11 @@ def read_cluster_file(file: Path) -> ClusterFile:
         with file.open("rb") as opened:
             raw = opened.read(SIZE_MAX + 1)
     except OSError as error:
-        raise click.ClickException(f"{file}: {error.strerror}; `failover init` makes one") from None
+        raise click.ClickException(
+            f"cannot read {file}: {error.strerror}; create a cluster file with `failover init`"
+        ) from None
     if len(raw) > SIZE_MAX:
-        raise click.ClickException(f"{file} is no cluster file: it has more than 64 KB")
+        raise click.ClickException(f"{file} is not a cluster file: it is larger than 64 KB")
     return ClusterFile.parse(raw, os.environ)
 
 
@@ -171,7 +191,7 @@ def _data_folder(name: str) -> Path:
     try:
         base = data_folder()
     except RuntimeError:  # HOME is not set and the user has no passwd entry
-        raise click.ClickException("this account has no home folder: give --folder") from None
+        raise click.ClickException("this account has no home folder; specify --folder") from None
     return base / "cluster" / "".join(sign if sign.isalnum() else "-" for sign in name)
 
 
@@ -180,5 +200,5 @@ def _http(text: str | None, port: int) -> tuple[str, int]:
         return "127.0.0.1", port + 1
     address, _, number = text.rpartition(":")
     if not number.isdecimal() or int(number) > 65_535:
-        raise click.BadParameter(f"{text!r} is no port, and no address with one, such as 0.0.0.0:7701")
+        raise click.BadParameter(f"--http must be PORT or ADDRESS:PORT, such as 0.0.0.0:7701, got {text!r}")
     return address.strip("[]") or "127.0.0.1", int(number)

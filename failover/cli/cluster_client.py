@@ -39,7 +39,9 @@ class Client:
             cluster = read_cluster_file(file)
             self._base = f"http://{at}" if at else f"http://127.0.0.1:{cluster.group.port() + 1}"
         except failover.UsageError as error:
-            raise click.ClickException(f"{error} (--at 127.0.0.1:7701)" if not at else str(error)) from None
+            raise click.ClickException(
+                f"{error}; specify a member with --at, such as --at 127.0.0.1:7701" if not at else str(error)
+            ) from None
         self._token = cluster.token
 
     def open(self, method: str, path: str, body: bytes | None = None) -> HTTPResponse:
@@ -53,11 +55,11 @@ class Client:
         except urllib.error.HTTPError as error:
             with suppress(ValueError, KeyError, TypeError):
                 raise click.ClickException(json.loads(error.read())["error"]) from None
-            raise click.ClickException(f"{self._base} says {error.code} {error.reason}") from None
+            raise click.ClickException(f"{self._base} returned {error.code} {error.reason}") from None
         except (OSError, HTTPException) as error:
             why = getattr(error, "reason", error)
             raise click.ClickException(
-                f"no member answers at {self._base}: {why}; --at says where one is"
+                f"cannot connect to a member at {self._base}: {why}; use --at to specify a member's address"
             ) from None
 
     def ask(self, method: str, path: str, body: bytes | None = None) -> bytes:
@@ -80,13 +82,17 @@ class Client:
 
 def of_member(command: _F) -> _F:
     """Add the FILE argument and the `--at` option, which selects the member to contact."""
-    at = click.option("--at", metavar="HOST:PORT", help="HTTP of a member.  [default: that of this machine]")
+    at = click.option(
+        "--at",
+        metavar="HOST:PORT",
+        help="HTTP address of the member to contact.  [default: the member on this machine]",
+    )
     return click.argument("file", type=click.Path(dir_okay=False, path_type=Path))(at(command))
 
 
 @click.command()
 @of_member
-@click.option("--json", "as_json", is_flag=True, help="All that the member knows.")
+@click.option("--json", "as_json", is_flag=True, help="Print the member's full status as JSON.")
 def status(file: Path, at: str | None, as_json: bool) -> None:
     """Show the members and the host of the cluster in FILE."""
     said = Client(file, at).ask("GET", "/status")
@@ -95,18 +101,18 @@ def status(file: Path, at: str | None, as_json: bool) -> None:
         return
     known = json.loads(said)
     table = Table(title=f"term {known['term']}, {known['applied_index']} entries")
-    for head in ("machine", "is", "round trip", "votes"):
+    for head in ("machine", "role", "round trip", "voter"):
         table.add_column(head)
     # Followers communicate only with the host, so they cannot tell which other members are offline.
     knows_all = known["host"] in (None, known["member"])
     for each in known["members"]:
         is_silent = not each["is_connected"] and knows_all
-        role = "host" if each["is_host"] else "away" if is_silent else "member"
+        role = "host" if each["is_host"] else "offline" if is_silent else "member"
         trip = f"{each['round_trip_ms']:.1f} ms" if each["round_trip_ms"] is not None else ""
         table.add_row(Text(each["name"]), role, trip, "yes" if each["kind"] == "voter" else "no")
     Console().print(table)
     if known["host"] is None:
-        click.echo("There is no host: more than half of the voters must be here.")
+        click.echo("The cluster has no host: a majority of the voters must be online.")
 
 
 @click.command()
@@ -142,7 +148,7 @@ def watch(file: Path, at: str | None, prefix: str) -> None:
         if name != "present":
             # Always write JSON as UTF-8, regardless of the pipe's code page.
             click.echo(json.dumps(said, ensure_ascii=False).encode("utf-8", "backslashreplace"))
-    raise click.ClickException("the member has ended")
+    raise click.ClickException("the member closed the connection")
 
 
 @click.command("hand-over")
@@ -168,14 +174,16 @@ def remove(file: Path, at: str | None, machine: str) -> None:
     members = json.loads(client.ask("GET", "/status"))["members"]
     found = [each["member"] for each in members if machine in (each["name"], each["member"])]
     if len(found) != 1:
-        raise click.ClickException(f"{len(found)} members are called {machine}; `failover status --json` has ids")
+        raise click.ClickException(
+            f"expected one member named {machine}, found {len(found)}; use an ID from `failover status --json`"
+        )
     client.ask("POST", f"/members/{found[0]}/remove", b"")
 
 
 @click.command()
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 @click.argument("members", metavar="[HOST:PORT]...", nargs=-1)
-@click.option("--port", default=7709, show_default=True, help="Of the page.")
+@click.option("--port", default=7709, show_default=True, help="Port for the monitoring page.")
 def monitor(file: Path, members: tuple[str, ...], port: int) -> None:
     """Serve a web page that shows all members of the cluster in FILE.
 

@@ -41,10 +41,10 @@ def describe_untrusted(payload: bytes, keys: KeyRing, *, is_whole: bool = True) 
         return said
     said |= {"type": "DATA", "channel": payload[4:8].hex(), "counter": int.from_bytes(payload[8:16], "little")}
     if not is_whole:
-        return said | {"frames": None, "why": "only its beginning was captured"}
+        return said | {"frames": None, "why": "truncated: only the beginning was captured"}
     content = payload[HEADER_SIZE:] if payload[0] == TYPE_OPENED else keys.open_untrusted(payload)
     if content is None:
-        return said | {"frames": None, "why": "sealed, and no key opens it"}
+        return said | {"frames": None, "why": "sealed: no matching decryption key"}
     said["size"] = HEADER_SIZE + len(content) + TAG_SIZE
     try:
         found, unknown = frames.parse_untrusted(content)
@@ -52,7 +52,7 @@ def describe_untrusted(payload: bytes, keys: KeyRing, *, is_whole: bool = True) 
         return said | {"frames": None, "why": f"malformed: {error}"}
     listed = [_frame(frame, keys) for frame in found]
     if unknown is not None:
-        listed.append({"frame": f"unknown type {unknown}: the rest is not read"})
+        listed.append({"frame": f"unknown type {unknown}: remaining frames skipped"})
     return said | {"frames": listed}
 
 

@@ -26,9 +26,11 @@ HEX_SHOWN_MAX = 64
 @click.option(
     "--keys",
     type=click.File("r", encoding="utf-8-sig"),
-    help="The key log of the game, for datagrams that are encrypted.",
+    help="The game's key log, used to decrypt encrypted datagrams.",
 )
-@click.option("--json", "as_json", is_flag=True, help="Print one JSON object a line, with long values in full.")
+@click.option(
+    "--json", "as_json", is_flag=True, help="Print one JSON object per line, without truncating long values."
+)
 def decode(file: BinaryIO, keys: TextIO | None, as_json: bool) -> None:
     """Print the datagrams in a packet capture.
 
@@ -62,7 +64,7 @@ def _read_keys(keys: TextIO, ring: KeyRing) -> None:
     try:
         ring.read_untrusted(iter(lambda: keys.readline(LINE_SIZE_MAX), ""))
     except (MalformedBytes, UnicodeDecodeError) as error:
-        why = error if isinstance(error, MalformedBytes) else "no key log: it is not even text"
+        why = error if isinstance(error, MalformedBytes) else "not a key log: the file is not text"
         raise click.ClickException(f"{_name(keys)}: {why}") from error
 
 
@@ -117,5 +119,5 @@ def _shown(value: Any) -> str:
 def _summary(counts: Counter[str]) -> str:
     sealed, foreign = counts["sealed"], counts["foreign"]
     total = sum(counts.values()) - sealed
-    notes = [f"{sealed:,} not readable"] * bool(sealed) + [f"{foreign:,} not of this library"] * bool(foreign)
+    notes = [f"{sealed:,} not readable"] * bool(sealed) + [f"{foreign:,} from other programs"] * bool(foreign)
     return ", ".join([f"{total:,} datagrams", *notes])

@@ -18,10 +18,10 @@ from failover.raft.membership import Membership
 from failover.storage.inspection import Inspection, inspect_storage
 
 _PLACES = {
-    "here": "where it was opened last",
-    "copied": "a copy of another file of this machine: it refuses to run",
-    "elsewhere": "moved or copied from another machine or file system since it was opened last",
-    "unknown": "not noted yet",
+    "here": "unchanged since the file was last opened",
+    "copied": "a copy of another file on this computer; a member will refuse to open it",
+    "elsewhere": "moved or copied from another computer or file system since it was last opened",
+    "unknown": "not recorded yet",
 }
 
 
@@ -48,11 +48,11 @@ def inspect(file: Path) -> None:
 
 def _rows(found: Inspection) -> list[tuple[str, str]]:
     rows = [
-        ("member", found.member.hex() if found.member else "nobody yet: never founded or joined"),
+        ("member", found.member.hex() if found.member else "none: no cluster has been created or joined"),
         ("cluster", found.cluster.hex() if found.cluster else "none"),
         ("incarnation", str(found.incarnation)),
         ("term", str(found.hard_state.term)),
-        ("voted for", _one(found.hard_state.voted_for, found.member) if found.hard_state.voted_for else "nobody"),
+        ("voted for", _one(found.hard_state.voted_for, found.member) if found.hard_state.voted_for else "none"),
         ("longest promise", f"{found.hard_state.promise_ceiling_s * 1000:.0f} ms"),
     ]
     if found.snapshot:
@@ -70,7 +70,7 @@ def _rows(found: Inspection) -> list[tuple[str, str]]:
     return [
         *rows,
         *_note_rows(found.notes),
-        ("place", _PLACES[found.place]),
+        ("location", _PLACES[found.place]),
         ("file", f"{found.file_size:,} bytes"),
     ]
 
@@ -84,22 +84,25 @@ def _note_rows(notes: dict[str, bytes]) -> list[tuple[str, str]]:
                 known = WIRE.decode_untrusted(note)
                 assert isinstance(known, JoinAccepted)
                 rows += [
-                    ("knows", f"{short(info.member)} {info.name} at {_places(info.addresses)}")
+                    ("known member", f"{short(info.member)} {info.name} at {_places(info.addresses)}")
                     for info in (each.shown() for each in known.members)
                 ]
-                rows.append(("secrets", "of epochs " + ", ".join(str(each.version) for each in known.secrets)))
+                rows.append(("secrets", "key epochs " + ", ".join(str(each.version) for each in known.secrets)))
             case "met":
                 rows += [
-                    ("met", f"{short(met)} in its run {run.incarnation}") for met, run in read_met(note).items()
+                    ("last seen", f"{short(met)} in incarnation {run.incarnation}")
+                    for met, run in read_met(note).items()
                 ]
             case "port":
                 rows.append(("port", note.decode("ascii", "replace")))
             case "ticket":
                 rows.append(("last invite", note.hex()[:8]))
             case "copied":
-                rows.append(("found out", f"a copy or an old backup: others met its run {note.decode('ascii')}"))
+                rows.append(
+                    ("stale copy", f"a copy or an old backup: a peer has seen incarnation {note.decode('ascii')}")
+                )
             case _:
-                rows.append((f"note {name}", f"{len(note):,} bytes"))
+                rows.append((f"metadata {name}", f"{len(note):,} bytes"))
     return rows
 
 
@@ -114,7 +117,7 @@ def _membership_rows(membership: Membership, own: MemberId | None) -> list[tuple
 
 
 def _one(member: MemberId, own: MemberId | None) -> str:
-    return f"{short(member)} (this one)" if member == own else short(member)
+    return f"{short(member)} (this member)" if member == own else short(member)
 
 
 def _places(addresses: tuple[str, ...]) -> str:

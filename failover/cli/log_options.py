@@ -24,11 +24,12 @@ _F = TypeVar("_F", bound=Callable[..., Any])
 def log_options(command: _F) -> _F:
     """Add the logging options to a command. Pass their values to `configure_logging`."""
     for option in (
-        click.option("--log-json", is_flag=True, help="One JSON object a line."),
+        click.option("--log-json", is_flag=True, help="Write the log as one JSON object per line."),
         click.option(
             "--log-file",
             type=click.Path(dir_okay=False, path_type=Path),
-            help="Write the log there; a new file after 10 MB, five are kept.  [default: the standard error]",
+            help="Write the log to this file, rotating at 10 MB and keeping five files.  [default: standard "
+            "error]",
         ),
         click.option("--log-level", type=click.Choice(list(LEVELS)), default="info", show_default=True),
     ):

@@ -61,44 +61,58 @@ def _write_client(language: str, output: Path | None) -> None:
 
 
 @click.command()
-@click.option("--found", is_flag=True, help="Open a new game, if the storage has none.")
+@click.option("--found", is_flag=True, help="Create a new game unless the storage file already has one.")
 @click.option(
     "--ticket",
     envvar="FAILOVER_TICKET",
-    help="Join a game: a ticket or a short code. The variable FAILOVER_TICKET keeps it secret on this machine.",
+    help="Join a game with a ticket or short code. Set FAILOVER_TICKET instead to hide it from other local users.",
 )
 @click.option(
     "--storage",
     type=click.Path(dir_okay=False, path_type=Path),
-    help="Keep the game there, and go on with it next time.  [default: in memory]",
+    help="Save the game in this file, and resume it on the next start.  [default: in memory]",
 )
-@click.option("--name", default="player", show_default=True, help="The name that others see.")
+@click.option("--name", default="player", show_default=True, help="The name shown to other players.")
 @click.option(
     "--settings",
     callback=_settings,
     default="default",
     show_default=True,
-    help="default, wired, internet, steady, or a TOML file. Use the same on all members.",
+    help="A preset (default, wired, internet or steady) or a TOML file. Use the same settings on all members.",
 )
 @click.option(
-    "--bind", default="::", show_default=True, help="The address for the others; 127.0.0.1 = this machine alone."
+    "--bind",
+    default="::",
+    show_default=True,
+    help="The address to listen on for other members. 127.0.0.1 accepts only this computer.",
 )
 @click.option(
-    "--udp-port", type=click.IntRange(0, 65_535), default=0, help="For the others.  [default: any free one]"
+    "--udp-port",
+    type=click.IntRange(0, 65_535),
+    default=0,
+    help="UDP port for other members.  [default: any free port]",
 )
 @click.option(
-    "--address", "addresses", multiple=True, help="Where else the others reach this machine; may be repeated."
+    "--address",
+    "addresses",
+    multiple=True,
+    help="An additional address at which other members can reach this computer. May be repeated.",
 )
-@click.option("--port", type=click.IntRange(0, 65_535), default=0, help="For the game.  [default: any free one]")
+@click.option(
+    "--port",
+    type=click.IntRange(0, 65_535),
+    default=0,
+    help="TCP port that the game connects to.  [default: any free port]",
+)
 @click.option(
     "--ready-file",
     type=click.Path(dir_okay=False, path_type=Path),
-    help="Write port and token there, too, readable for you alone.",
+    help="Also write the port and token to this file, which only you can read.",
 )
 @click.option(
     "--client",
     type=click.Choice(list(CLIENTS)),
-    help="Print the client library for this language, to be copied into the game, and exit.",
+    help="Print the client library for this language and exit. Copy the library into your game.",
 )
 @click.option(
     "--output",

@@ -30,7 +30,7 @@ def ticket(file: BinaryIO | None) -> None:
     except BadTicket as error:
         raise click.ClickException(str(error)) from error
     except UnicodeDecodeError as error:
-        raise click.ClickException("this is no ticket: it is not even text") from error
+        raise click.ClickException("cannot read the ticket: the input is not text") from error
     table = Table(title="Ticket", show_header=False)
     table.add_column(style="bold")
     table.add_column(overflow="fold")

@@ -36,37 +36,40 @@ def _ports(context: click.Context, option: click.Parameter, given: str | None) -
     found = re.fullmatch(r"([0-9]{1,5})(?:-([0-9]{1,5}))?", given)
     ports = range(int(found[1]), int(found[2] or found[1]) + 1) if found else range(0)
     if not (ports and ports[0] >= 1 and ports[-1] <= 65_535):
-        raise click.BadParameter(f"{given!r} is no port from 1 to 65535, and no range of them like 47800-47819")
+        raise click.BadParameter(f"must be a port from 1 to 65535 or a range such as 47800-47819, got {given!r}")
     return ports
 
 
 @click.command()
 @click.argument("tickets", metavar="[TICKET]...", nargs=-1)
 @click.option(
-    "--tickets-from", type=click.File("rb"), help="Read tickets from this file, one a line; - is a pipe."
+    "--tickets-from",
+    type=click.File("rb"),
+    help="Read tickets from this file, one per line. Use - for standard input.",
 )
 @click.option(
     "--folder",
     type=click.Path(path_type=Path, file_okay=False),
     envvar="FAILOVER_FOLDER",
-    help="Keep the storages here, one file for each game.  [default: where this system keeps a program's data]",
+    help="Folder for the storage files, one per game.  [default: the user's data folder]",
 )
-@click.option("--name", default="witness", show_default=True, help="The name that players see.")
-@click.option("--bind", default="::", show_default=True, help="The address to listen on; :: is all.")
+@click.option("--name", default="witness", show_default=True, help="The name shown to players.")
+@click.option("--bind", default="::", show_default=True, help="The address to listen on. :: means all interfaces.")
 @click.option(
     "--ports",
     callback=_ports,
     metavar="FIRST-LAST",
-    help="UDP ports to use, one for each game, such as 47800-47819.  [default: any free ones]",
+    help="UDP ports to use, one per game, such as 47800-47819.  [default: any free ports]",
 )
 @click.option(
     "--address",
     "addresses",
     multiple=True,
-    help="An address or name by which players reach this machine from outside; needs --ports. May be repeated.",
+    help="A public address or hostname at which players can reach this computer. Requires --ports. May be "
+    "repeated.",
 )
 @click.option(
-    "--settings", "settings_file", type=click.File("rb"), help="A TOML file with the settings of the games."
+    "--settings", "settings_file", type=click.File("rb"), help="A TOML file with the settings that the games use."
 )
 def witness(
     tickets: tuple[str, ...],
@@ -91,7 +94,9 @@ def witness(
     Press Ctrl+C to stop. The witness remains a member of each game until a player removes it.
     """
     if addresses and not ports:
-        raise click.UsageError("--address needs --ports: players must know at which port they reach this machine")
+        raise click.UsageError(
+            "--address requires --ports, because players need a fixed port to reach this computer"
+        )
     options = Options(
         name=name,
         bind=bind,
@@ -108,10 +113,12 @@ def witness(
     if not given and server.is_empty and stdin_is_terminal():
         given = [str(click.prompt("Ticket", hide_input=True))]
     with _plain_output():
-        _say("", f"in {folder}; tickets of more games go into {folder / TICKETS}")
+        _say("", f"storing games in {folder}; to add a game, put its ticket in {folder / TICKETS}")
         was_told_to_end = trio.run(_serve, server, given)
     if not was_told_to_end:
-        raise click.ClickException("nothing to witness: no ticket was of use, and the folder holds no game")
+        raise click.ClickException(
+            "no games to witness: none of the tickets worked, and the folder has no stored games"
+        )
 
 
 @contextmanager
@@ -140,14 +147,14 @@ def _own_folder() -> Path:
     try:
         return data_folder() / "witness"
     except RuntimeError:  # HOME is not set and the user has no passwd entry
-        raise click.ClickException("this account has no home folder: set HOME, or give --folder") from None
+        raise click.ClickException("this account has no home folder; set HOME or specify --folder") from None
 
 
 def _read(file: BinaryIO | None) -> list[str]:
     try:
         return tickets_in(read_text(file, TEXT_MAX)) if file is not None else []
     except UnicodeDecodeError as error:
-        raise click.ClickException("these are no tickets: it is not even text") from error
+        raise click.ClickException("cannot read tickets: the input is not text") from error
 
 
 def _settings(file: BinaryIO | None) -> Settings:
@@ -166,7 +173,7 @@ async def _serve(server: WitnessServer, tickets: Sequence[str]) -> bool:
         with trio.open_signal_receiver(*_SIGNALS) as signals:
             async for _ in signals:
                 was_told_to_end = True
-                _say("", "ending; it stays a member, and goes on when it is started again")
+                _say("", "shutting down; this witness remains a member and will resume its games when restarted")
                 nursery.cancel_scope.cancel()
 
     async with trio.open_nursery() as nursery:

@@ -113,11 +113,11 @@ class WitnessedGame:
             self._tried(False)
             return True
         except FailoverError as error:
-            self._log.write(f"{error}; trying again")
+            self._log.write(f"{error}; retrying")
             return False
         except Exception as error:
             logging.getLogger("failover").error("%s: %r", self._path.name, error, exc_info=error)
-            self._log.write(f"a bug in this program: {error!r}; trying again")
+            self._log.write(f"internal error: {error!r}; retrying")
             return False
         finally:
             self.witness = None
@@ -144,7 +144,7 @@ class WitnessedGame:
             old = self._path.with_suffix(REMOVED)
             with suppress(OSError):
                 self._path.replace(old)
-            self._log.write(f"the members removed this witness; {old.name} is of no more use")
+            self._log.write(f"this witness was removed from the game; {old.name} can be deleted")
         return was_removed
 
     @contextmanager
@@ -172,7 +172,7 @@ class WitnessedGame:
                 transport = failover.UdpTransport(self._options.bind, port)
                 storage.set_note(NOTE_PORT, b"%d" % port)
                 return transport
-        raise PortInUse(f"none of the ports {ports[0]} to {ports[-1]} is free; give more of them")
+        raise PortInUse(f"all ports from {ports[0]} to {ports[-1]} are in use; give --ports a larger range")
 
     def _tried(self, was_useful: bool) -> None:
         ticket, self._ticket = self._ticket, None

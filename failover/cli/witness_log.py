@@ -43,7 +43,7 @@ class GameLog:
             self._left_out += 1
             return
         if self._left_out:
-            self._say(f"({self._left_out} lines were left out)")
+            self._say(f"({self._left_out} lines suppressed)")
             self._left_out = 0
         self._last = line
         self._say(line)
@@ -53,7 +53,7 @@ class GameLog:
         self._learn_names(witness)
         others = ", ".join(sorted(name for member, name in self._names.items() if member != witness.id))
         how = "joined" if has_joined else "resumed"
-        self.write(f"{how}; it listens on UDP port {witness.address.port}; the others are {others or 'not known'}")
+        self.write(f"{how}; listening on UDP port {witness.address.port}; other members: {others or 'unknown'}")
 
     async def follow(self, witness: failover.Witness) -> bool:
         """Log the witness's events until it closes. Return True if it was removed from the cluster."""
@@ -74,24 +74,24 @@ class GameLog:
         while True:
             before, trouble = trouble, witness.status().trouble
             if trouble != before:
-                self.write(f"the disk: {trouble}" if trouble else "the disk is well again")
+                self.write(f"storage error: {trouble}" if trouble else "storage recovered")
             await trio.sleep(LOOK_S)
 
     def _line(self, event: failover.Event) -> str:
         match event:
             case failover.HostChanged():
-                return f"{self._name(event.host)} hosts"
+                return f"{self._name(event.host)} is now the host"
             case failover.QuorumLost():
                 missing = f" for {', '.join(event.missing)}" if event.missing else ""
-                return f"too few are here: {event.reachable} of {event.voters} that vote; waiting{missing}"
+                return f"quorum lost: {event.reachable} of {event.voters} voters reachable; waiting{missing}"
             case failover.QuorumRegained():
-                return "enough are here again"
+                return "quorum regained"
             case failover.MemberJoined():
                 return f"{self._name(event.member)} joined"
             case failover.MemberLeft():
-                return f"{self._name(event.member)} left for good"
+                return f"{self._name(event.member)} left permanently"
             case failover.Stopped(failover.Superseded()):
-                return "a player went on alone, as another generation of the game; following in a moment"
+                return "a player continued alone and started a new generation of the game; rejoining shortly"
             case failover.Stopped(error) if error is not None:
                 return f"stopped: {error}"
         return ""

@@ -96,7 +96,7 @@ class WitnessServer:
     async def _look_up(self, code: str, done: Done) -> None:
         bind = self._options.bind
         try:
-            ticket = await ticket_by_code(code, bind="0.0.0.0" if ":" in bind else bind)  # noqa: S104  # the word for "all"
+            ticket = await ticket_by_code(code, bind="0.0.0.0" if ":" in bind else bind)  # noqa: S104  # all interfaces
         except FailoverError as error:
             self._say("", str(error))
             done(False)
@@ -107,7 +107,7 @@ class WitnessServer:
 
     def _begin(self, name: str, ticket: NewTicket | None) -> None:
         if len(self.games) >= GAMES_MAX:
-            self._say(name[:8], f"not served: this process has {GAMES_MAX} games already")
+            self._say(name[:8], f"cannot serve this game: this process has reached its limit of {GAMES_MAX} games")
             if ticket is not None:
                 ticket.done(False)
             return
