@@ -44,7 +44,9 @@ class CandidateRole:
         self._due = math.inf
         self._vote_timeout_s = VOTE_TIMEOUT_S
         self._pre_vote_timeout_s = 0.0
-        """Raised when responses arrive after their round has ended."""
+        """The minimum length of a pre-vote round. It is raised when responses arrive after their round has
+        ended.
+        """
         self._pre_vote_began_at = -math.inf
         self._yielded_in_term = Term(0)
         self.quorum_loss: QuorumLoss | None = None
@@ -54,7 +56,7 @@ class CandidateRole:
 
     @property
     def deadline(self) -> float:
-        """When `tick` has something to do."""
+        """The time at which `tick` must next be called."""
         if self.election is not None:
             return self.election.deadline
         state = self._state

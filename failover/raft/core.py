@@ -147,7 +147,7 @@ class Core:
         return state.leader_heard_at if self._leader_role is None else now, state.promise.granted_s
 
     def view(self) -> CoreView:
-        """Return who leads and who is a member."""
+        """Return this member's role, the current leader and the membership."""
         state, log = self._state, self._state.log
         return CoreView(
             self.role,
@@ -208,7 +208,7 @@ class Core:
                 assert_never(message)
 
     def receive_exit_notice(self, secret: bytes, now: float) -> bool:
-        """Handle an unauthenticated exit notice, and return whether it is that of the current term's leader."""
+        """Handle an unauthenticated exit notice. Return True if it proves that the current leader has died."""
         self._check_lease(now)
         is_valid = self._follower_role.is_exit_notice(secret)
         if is_valid:

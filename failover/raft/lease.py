@@ -1,15 +1,32 @@
 """Promises and the lease, which ensure that there is at most one host at any instant.
 
+Raft allows at most one leader per term, but a deposed leader can keep running until it learns of the new term.
+That is harmless for the log. It is not harmless for a host, whose server function has effects outside the log, so
+a host must stop before its successor can be elected, even if it receives no messages at all.
+
 A heartbeat asks its receiver to promise not to vote, even for itself, for P seconds. The leader holds a lease for
 as long as a quorum's promises are running, shortened to `LEASE_FRACTION` to allow for clock drift. A new leader
 needs the votes of a quorum, any two quorums share a member, and that member votes only after its promise has
 ended. The old lease is therefore over before a new leader can be elected. (Compare Raft, section 8, and Gray and
 Cheriton 1989.)
 
-A release ends promises early. It proves that the leader of a term will never act as host again: the leader sends
-it once its server function has stopped, or its watchdog reveals that its process has died. Because that leader was
-elected, the leases of all earlier terms are over as well. A release therefore voids every promise up to its term,
-including those that a restarted member has forgotten, but none of a later term.
+    leader      sends heartbeat |------- lease: 0.81 P -------|
+    follower        receives it    |----------- promise: P -----------| may vote
+
+The leader counts each promise from the time it sent the heartbeat, and the follower from the time it received it.
+Network delay therefore only shortens the lease, and clocks need not be synchronized: they only have to run at
+about the same rate. The host stops `Timing.margin_s` before the lease ends. In a joint membership, the lease needs
+promises from a majority of both voter sets.
+
+Promises must survive a restart, but writing each one to disk would put an fsync into every heartbeat. Instead, a
+member stores a ceiling on the length of its promises, never grants more than the durable ceiling, and withholds
+its vote for that long after a restart.
+
+A release ends promises early, so that a leadership transfer or a detected crash does not have to wait for them. It
+proves that the leader of a term will never act as host again: the leader sends it once its server function has
+stopped, or its watchdog reveals that its process has died. Because that leader was elected, the leases of all
+earlier terms are over as well. A release therefore voids every promise up to its term, including those that a
+restarted member has forgotten, but none of a later term.
 """
 
 from __future__ import annotations
@@ -37,7 +54,7 @@ class Promise:
         self._until = restarted_at + ceiling_s
         """When the last promise ends. A restarted member has forgotten that, and assumes the worst."""
         self._term = term
-        """No promise was made in a later term."""
+        """The latest term in which this member may have made a promise."""
         self.granted_s = 0.0
         """The length of the latest promise."""
         self.released_term = Term(0)
@@ -56,7 +73,9 @@ class Promise:
         return self.granted_s
 
     def void(self, term: Term) -> None:
-        """Apply a release of `term`."""
+        """Cancel this member's promises after a release of `term`, unless it has made a promise in a later
+        term.
+        """
         if term >= self._term:
             self._until, self.released_term = -math.inf, term
 
@@ -94,7 +113,7 @@ class Lease:
         """The longest promise that each round requested. A response that claims more is cut to this."""
         self._backed_until: dict[MemberId, float] = {}
         self._first_due = first_due
-        """A leader that has no lease by then steps down."""
+        """A new leader that has not acquired a lease by this time steps down."""
         self._held = False
         self._known: tuple[Membership, float] | None = None
         """The cached result of `until`, which changes only with a response or a new membership."""

@@ -1,11 +1,27 @@
-"""Voters, learners and witnesses, and joint consensus.
+"""Cluster membership (voters, learners and witnesses), and membership changes by joint consensus.
 
-A membership takes effect when its entry is appended (Raft, 6). Every change of voters goes through a joint
-membership, so one rule covers all of them: a decision needs a majority of `voters` and, unless `outgoing` is
-empty, also a majority of `outgoing`.
+Voters elect the leader and count toward commits. Learners only receive the log. A witness is a voter or learner
+that holds the log but runs no application, and it stays a witness for as long as it is a member.
 
-A witness holds the log but runs no application. A member is a witness either for all of its membership or not at
-all.
+A membership takes effect on each member when its entry is appended, not when it is committed (Raft, 6), and is
+rolled back if that entry is truncated. Members therefore switch at different times. If the voters changed in one
+step, a majority of the old set and a majority of the new set could be disjoint and elect two leaders. Every change
+of voters instead goes through a joint membership, in which a decision needs a majority of `voters` and also a
+majority of `outgoing`. For example, replacing voter C with learner D takes two entries:
+
+    membership      voters    outgoing    learners    learners_next
+    before          A B C     -           D           -
+    enter_joint     A B D     A B C       -           C
+    leave_joint     A B D     -           C           -
+
+The leader appends the second entry automatically once the first is committed, even if an earlier leader began the
+change. Every quorum of the joint membership intersects every quorum of the memberships before and after it, so the
+old and the new voters can never decide independently. A demoted voter waits in `learners_next`, because it still
+votes in `outgoing` and a member cannot be both a voter and a learner. A change that affects only learners alters
+no quorum, and takes a single entry.
+
+`LeaderRole.change_membership` allows only one change at a time. It begins none until the leader has committed an
+entry of its own term, and refuses one that would remove the leader's vote or invalidate its lease.
 """
 
 from __future__ import annotations

@@ -89,7 +89,7 @@ class Heartbeat:
     round: int
     """Echoed in the response, so that the leader can look up when it sent the heartbeat."""
     promise_s: float
-    """0 tells a closing member that it has no vote and will not be given one, so it is free to go."""
+    """The requested promise length. 0 notifies a closing member that it has no vote and is free to exit."""
     commit_index: LogIndex
     """Never beyond the receiver's match index."""
     rank: int | None = None
@@ -206,7 +206,7 @@ class Ranked:
 
     member: MemberId
     hint: int
-    """Its fitness, smoothed by the leader."""
+    """The member's fitness score, smoothed by the leader."""
 
     def __post_init__(self) -> None:
         require(0 <= self.hint <= HINT_MAX)

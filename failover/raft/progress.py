@@ -50,9 +50,11 @@ class Sent:
     last_index: LogIndex
     size: int
     at: float
-    """When it was last sent."""
+    """When the append was last sent."""
     is_retransmitted: bool = False
-    """If so, a response may belong to either copy and is not a round-trip sample (Karn's algorithm)."""
+    """After a retransmission, a response may belong to either copy, so it is not an RTT sample (Karn's
+    algorithm).
+    """
 
 
 class Progress:
@@ -66,14 +68,16 @@ class Progress:
         self.commit_sent = LogIndex(0)
         """The highest commit index that was sent to the follower."""
         self.heard_at = -math.inf
-        """The time of its last response of any kind."""
+        """The time of the follower's last response of any kind."""
 
         # What the follower reports in its heartbeat responses.
         self.reported_index = LogIndex(0)
-        """The end of its log, which need not be durable or match the leader's."""
+        """The end of the follower's log, which need not be durable or match the leader's."""
         self.is_leaving = self.is_deprioritized = False
         self._leaving_round = 0
-        """The latest round when it reported leaving. Only a response to a later round can take that back."""
+        """The heartbeat round during which the follower reported closing. Only a later round's response can undo
+        that.
+        """
         self.hint: int | None = None
         self._caught_up_at = -math.inf
         self._ready_since = math.inf
@@ -84,7 +88,9 @@ class Progress:
         self.heartbeat_attempts = 0
         self.heartbeat_round_trip = RoundTrip(INITIAL_ROUND_TRIP_S)
         self.commitment_acks = 0
-        """Heartbeats that it answered since the exit commitment began to accompany them."""
+        """The number of heartbeats that the follower has answered since the exit commitment began to accompany
+        them.
+        """
         self.first_commitment_round = 0
         """Earlier heartbeats did not bring the commitment to this process, so their responses do not count."""
 

@@ -29,7 +29,7 @@ class QuorumLoss:
 
 
 class CoreView(NamedTuple):
-    """Who leads and who is a member. This changes rarely, and is cheap enough to compare after every input."""
+    """The current role, leader and membership. They rarely change, and are cheap to compare after every input."""
 
     role: Role
     term: Term
@@ -38,7 +38,7 @@ class CoreView(NamedTuple):
     """The membership in force; None until a joiner has received its first entry."""
     membership_index: LogIndex
     previous_membership: Membership | None
-    """The membership before that, for as long as the change is not known to be committed."""
+    """The previous membership, for as long as the change from it is not known to be committed."""
     quorum_loss: QuorumLoss | None
     crashed_term: Term
     """The latest term whose leader is known to have crashed."""
@@ -58,7 +58,7 @@ class CoreView(NamedTuple):
 
     @property
     def members(self) -> frozenset[MemberId]:
-        """All members of those. A departing member is included for as long as its vote may be needed."""
+        """The members of all possible memberships. A departing member is included while its vote may be needed."""
         return frozenset().union(*(each.members for each in self.memberships))
 
 

@@ -1,4 +1,7 @@
-"""The core's numbers: durations in seconds, sizes in bytes. Checked when made; `Settings` gives presets."""
+"""Configurable timeouts and limits of the Raft core. Durations are in seconds and sizes are in bytes.
+
+The values are validated on construction. `Settings` provides presets for common networks.
+"""
 
 from __future__ import annotations
 
@@ -10,11 +13,11 @@ from failover.errors import BadSettings
 from failover.raft.messages import HINT_MAX
 
 LEASE_FRACTION = 0.81
-"""A lease is this part of the promise that backs it.
+"""The length of a lease as a fraction of the promise that backs it. This tolerates 10 % clock drift on each side.
 
-The promise is granted after the heartbeat was sent at s, and ends no earlier than s + P / 1.1 of true time when
-the promising clock runs 10 % fast; the lease ends no later than s + L / 0.9 when the leader's runs 10 % slow.
-P / 1.1 > L / 0.9 needs L < 0.818 P.
+Suppose that a heartbeat is sent at real time s. The promise P is granted after that, so even if the follower's
+clock runs 10 % fast, it ends no earlier than s + P / 1.1. Even if the leader's clock runs 10 % slow, the lease L
+ends no later than s + L / 0.9. The lease must end first, which requires L < 0.818 P.
 """
 
 _A_MOMENT_S: Final = 0.001
@@ -29,7 +32,7 @@ _BOUNDS: Final = {
     "swap_margin": (1, HINT_MAX),
     "fitter_margin": (0, HINT_MAX),
 }
-"""The least and the most that each may be by itself."""
+"""The minimum and maximum of each field, regardless of the other fields."""
 
 
 class _Default(float):
@@ -47,67 +50,103 @@ _HEARTBEATS_PER_LEASE: Final = 6
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Timing:
-    """Timeouts and limits of the consensus core. The defaults work from loopback to Wi-Fi on another continent."""
+    """Timeouts and limits of the Raft core. The defaults suit anything from loopback to intercontinental Wi-Fi.
+
+    Fields that end in `_s` are in seconds. Raises BadSettings if a value is out of range or conflicts with
+    another.
+    """
 
     heartbeat_s: float = _HEARTBEAT_S
-    """The heartbeat interval. Unless it is given, it shrinks with `promise_s`, down to 0.02."""
+    """The interval between the host's heartbeats. If not set, it shrinks with `promise_s`, to a minimum of
+    0.02.
+    """
     promise_s: float = _PROMISE_S
-    """How long a silent host keeps its role, not counting latency. A stall is harmless if it is shorter than
-    `lease_s - heartbeat_s`, which is 0.54 s by default. Unless it is given, it is capped at `promise_max_s`."""
+    """The election timeout: how long voters wait for an unresponsive host before replacing it, excluding latency.
+
+    With each heartbeat, a voter promises not to vote for this long. The host survives any stall shorter than
+    `lease_s - heartbeat_s`, which is 0.54 s by default. If not set, the value is capped at `promise_max_s`.
+    """
     promise_max_s: float = 1.5
-    """No promise is ever longer. A constant of the cluster."""
+    """The upper limit on the election timeout, which grows with latency and stalls. Must be equal on all
+    members.
+    """
     promise_ceiling_first_s: float = 0.100
-    """A new member's ceiling: the longest promise that it can grant before it has stored a higher ceiling."""
+    """The longest promise not to vote that a new member may grant before it has stored a higher limit on disk."""
     margin_s: float = 0.010
-    """The host is stopped this long before its lease ends."""
+    """A safety margin: the host's server function is canceled this long before its lease expires."""
     stagger_s: float = 0.012
-    """Between the candidacies of members of neighbouring rank."""
+    """The delay between the campaigns of consecutively ranked voters, which avoids split votes."""
     repeat_min_s: float = 0.005
-    """The shortest wait before something unanswered is sent again."""
+    """The minimum retransmission timeout for heartbeats, log entries and leadership transfer requests."""
     notice_s: float = 0.002
-    """How long a moved commit index may wait for entries that carry it along."""
+    """How long the leader waits to piggyback a new commit index on log entries before sending it separately."""
     write_stall_s: float = 0.250
-    """A member whose disk has been writing for longer does not stand. If it leads it hands over, but not
-    before two seconds."""
+    """A disk write that takes longer than this counts as stalled, and the member does not campaign meanwhile.
+
+    A leader with a stalled disk transfers leadership, but only once the write has taken at least two seconds.
+    """
     hand_over_s: float = 1.0
-    """How long a hand-over may wait for its target to catch up before it is given up."""
+    """How long a leadership transfer waits for its target to catch up before it is aborted."""
     batch_bytes: int = 64 * 1024
-    """The most command bytes in one `AppendEntries` (one entry may exceed it)."""
+    """The maximum size of the commands in one `AppendEntries` message. A single larger entry is sent by itself."""
     window_messages: int = 64
-    """The most `AppendEntries` under way to one follower."""
+    """The maximum number of unacknowledged `AppendEntries` messages in flight to one follower."""
     window_bytes: int = 128 * 1024
-    """The most command bytes under way to one follower."""
+    """The maximum number of unacknowledged command bytes in flight to one follower."""
     uncommitted_bytes: int = 16 * 1024 * 1024
-    """Proposals beyond this much uncommitted are refused."""
+    """The host's proposals are refused while more than this many bytes of entries are uncommitted."""
     snapshot_entries: int = 20_000
-    """A snapshot is due after this many applied entries."""
+    """A snapshot is taken once this many entries have been applied since the previous one."""
     snapshot_bytes: int = 8 * 1024 * 1024
-    """... or after this many applied command bytes."""
+    """A snapshot is also taken once this many command bytes have been applied since the previous one."""
     kept_entries: int = 5_000
-    """This many entries stay behind a snapshot, so that a short absence needs none ..."""
+    """The number of log entries retained after compaction, so that a briefly disconnected follower can catch up
+    without a snapshot. Must not exceed `snapshot_entries`.
+    """
     kept_bytes: int = 64 * 1024 * 1024
-    """... but no more than these bytes, in memory and on disk. A follower that takes a snapshot needs what was
-    appended meanwhile: with a few snapshots' worth it would never catch up under load."""
+    """The maximum size of the log entries retained after compaction, in memory and on disk.
+
+    A follower that installs a snapshot also needs the entries appended during the transfer. If this limit were
+    only a few times `snapshot_bytes`, such a follower would never catch up under load.
+    """
     voter_grace_s: float = 2.0
-    """A voter that is silent for longer gives its vote to a warm member, where that is of use."""
+    """A voter that is unresponsive for longer than this is replaced by a learner, if that improves fault
+    tolerance.
+    """
     voters_kept: int = 1
-    """Of three voters or more, so many keep their votes when members close one after another. 1: the last one goes
-    on alone, and is needed when the others come back. 3: any two of the last three can begin again, and one alone
-    cannot go on."""
+    """The minimum number of voters that remain when the members of a cluster of three or more close one by one.
+
+    With 1, the last member can continue alone, but the cluster cannot restart without that member. With 3, any two
+    of the last three members can restart the cluster, but a single member cannot continue alone.
+    """
     swap_margin: int = 48
-    """A warm member whose hint is higher than a voter's by this much takes its place ..."""
+    """A learner replaces a voter if its fitness score (1 to 255) is higher by at least this much for
+    `swap_dwell_s`.
+    """
     swap_dwell_s: float = 30.0
-    """... once that has been so for this long."""
+    """How long a learner must stay fitter than a voter by `swap_margin` before it takes over that voter's vote."""
     fitter_margin: int = 64
-    """A healthy host hands over to a voter whose hint is higher by this much; 0 = never ..."""
+    """A healthy host hands over to a voter whose fitness score (1 to 255) is at least this much higher than its
+    own.
+
+    0 disables these transfers. See also `fitter_dwell_s` and `fitter_rest_s`.
+    """
     fitter_dwell_s: float = 30.0
-    """... once that has been so for this long, which outlasts a burst of congestion ..."""
+    """How long a voter must stay fitter than the host by `fitter_margin` before the host hands over to it.
+
+    The default is long enough to ignore a burst of congestion.
+    """
     fitter_rest_s: float = 30.0
-    """... and at least this long after it became host or last tried. Each attempt doubles a member's wait."""
+    """The cooldown before a host may hand over to a fitter voter, counted from its election or its last attempt.
+
+    Each attempt doubles that member's cooldown.
+    """
 
     @property
     def lease_s(self) -> float:
-        """The lease that a heartbeat gives the host when promises are at their shortest, `promise_s`."""
+        """The usable length of the lease that one heartbeat gives the host, at the minimum promise of
+        `promise_s`.
+        """
         return self.promise_s * LEASE_FRACTION - self.margin_s
 
     def __post_init__(self) -> None:

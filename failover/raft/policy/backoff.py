@@ -13,8 +13,9 @@ COMMIT_TIMEOUT_MAX_S = 80.0
 """How long a leader may go without committing; a slow link needs seconds for a full window. The timeout doubles
 each time it expires, and is reset by the next commit."""
 DISK_TIMEOUT_S = 2.0
-"""A shared disk occasionally takes a second. Players do not notice that, because the other members commit without
-it, but they do notice a host migration."""
+"""How long a leader's write may take before it hands over. A shared disk occasionally takes a second. Players do
+not notice that, because the other members commit without it, but they do notice a host migration.
+"""
 DISK_TIMEOUT_MAX_S = 16.0
 DISK_TIMEOUT_RESET_S = 600.0
 

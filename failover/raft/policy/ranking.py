@@ -25,18 +25,18 @@ class MemberHealth:
     hint: int = UNKNOWN_HINT
     is_witness: bool = False
     is_ready: bool = True
-    """It is reachable and holds nearly the whole log."""
+    """True if the member is reachable and holds nearly the whole log."""
     is_steady: bool = True
-    """It has been ready for long enough to be given a vote."""
+    """True if the member has been ready for long enough to be given a vote."""
     has_failed: bool = False
-    """It has been unresponsive for so long that another member should get its vote."""
+    """True if the member has been unresponsive for so long that another member should get its vote."""
     is_leaving: bool = False
     is_deprioritized: bool = False
-    """Its server function failed recently, or its application is busy."""
+    """True if the member's server function failed recently, or its application is busy."""
 
     @property
     def is_absent(self) -> bool:
-        """Whether it cannot be counted on as a voter."""
+        """Whether the member has failed or is closing, and so cannot be relied on as a voter."""
         return self.has_failed or self.is_leaving
 
 
@@ -117,7 +117,9 @@ class Debounce:
         self._since = 0.0
 
     def update(self, value: object, now: float) -> float:
-        """Record the current value, and return for how many seconds it has held. None never holds."""
+        """Record the current value, and return for how many seconds it has been unchanged. None always returns
+        0.
+        """
         if value is None or value != self._value:
             self._value, self._since = value, now
         return now - self._since
