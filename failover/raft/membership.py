@@ -51,11 +51,11 @@ class Membership:
     """The voters and learners that run no application, and therefore never host."""
 
     def __post_init__(self) -> None:
-        require(self.voters, "a cluster has at least one voter")
+        require(self.voters, "a membership must have at least one voter")
         require(not self.learners & (self.voters | self.outgoing))
         require(self.learners_next <= self.outgoing - self.voters)
         require(self.witnesses <= self.members)
-        require(self.voters - self.witnesses, "a voter that may host")
+        require(self.voters - self.witnesses, "a membership must have at least one voter that is not a witness")
 
     @cached_property
     def is_joint(self) -> bool:

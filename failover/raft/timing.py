@@ -159,12 +159,12 @@ class Timing:
         for name, (least, most) in _BOUNDS.items():
             if not least <= (value := getattr(self, name)) <= most:
                 limit = "" if most == math.inf else f" and at most {most}"
-                raise BadSettings(f"{name} = {value} must be at least {least}{limit}")
+                raise BadSettings(f"{name} must be at least {least}{limit}, got {value}")
         usable_s = self.lease_s
         if not self.heartbeat_s < usable_s:
             raise BadSettings(
-                f"heartbeat_s = {self.heartbeat_s} must be below {usable_s:.4f}, which is what "
-                f"promise_s = {self.promise_s} and margin_s = {self.margin_s} leave of the lease that it renews"
+                f"heartbeat_s must be less than the lease of {usable_s:.4f} s that results from promise_s "
+                f"= {self.promise_s} and margin_s = {self.margin_s}, got {self.heartbeat_s}"
             )
         for name, bound in (
             ("promise_s", "promise_max_s"),
@@ -173,4 +173,4 @@ class Timing:
         ):
             value, most = getattr(self, name), getattr(self, bound)
             if not value <= most:
-                raise BadSettings(f"{name} = {value} must be at most {bound} = {most}")
+                raise BadSettings(f"{name} must be at most {bound} ({most}), got {value}")
