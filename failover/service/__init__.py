@@ -1,16 +1,17 @@
-"""A service on a few machines: the state that its programs share, over HTTP on every member.
+"""Runs a highly available service on a few computers, with replicated state that every member serves over HTTP.
 
-General layout:
+Layout:
 
-- `cluster_file` is what all machines have in common. `machine` runs one of them: its member, HTTP, and with
-  `command_runner` a command, on the one that hosts. `command_guard` is a process that ends the command in time,
-  whatever happens to the rest; `checks` tell whether it is well.
-- `state` is one state machine with a dictionary and a queue, made of `failover.machines`; `lending` gives items of
-  the queue to clients that are no members, and `answered_keys` has writes that are sent again happen once.
-- `http/` shows a member over HTTP (`serve_http`), and all members on one page (`serve_monitor`). `page/` has what
-  a browser gets, and `log_stream` what it is told of the library's log.
+- `cluster_file` parses the configuration that all computers share. `machine` runs one computer's member and HTTP
+  server, and uses `command_runner` to run the user's command while that member is the host.
+- `command_supervisor` is a separate process that stops the command before the lease expires, even if the member
+  has crashed or hangs. `checks` implements the command's health checks.
+- `state` combines a dictionary and a queue from `failover.machines` into one state machine. `receipts` lets HTTP
+  clients consume from the queue, and `idempotency_cache` deduplicates retried writes.
+- `http/` serves one member's API (`serve_http`) and a status page for all members (`serve_monitor`). `page/` holds
+  the static files, and `log_stream` streams the library's log to HTTP clients.
 
-Needs the extra `service`: `pip install 'failover[service]'`. docs/reference/http.md has all that can be asked.
+Requires the `service` extra: `pip install 'failover[service]'`. The API is documented in docs/reference/http.md.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""What was answered to writes that came with a key, so that a write that is sent again happens once.
+"""Remembers the replies to writes that carry an idempotency key, so that a retried write is applied only once.
 
-The table is part of the replicated state: the second try may reach another member, after a change of host. It
-keeps the newest keys, and forgets the oldest for them.
+The cache is part of the replicated state, because a retry may reach a different member or follow a host migration.
+When the cache is full, the oldest key is evicted.
 """
 
 from __future__ import annotations
@@ -15,38 +15,45 @@ from failover.machines.coding import Reader, Sum, number, sized
 from failover.machines.tree import Tree
 
 KEYS_MAX = 65_536
-"""At 100 such writes a second, those of the last eleven minutes."""
+"""Default number of keys to remember. At 100 keyed writes per second, this covers about 11 minutes."""
 KEY_SIZE_MAX = 128
 REPLY_SIZE_MAX = 64
 MISUSED = 7
-"""The reply's code where a key was used for another write; the first seven are those of the ready machines."""
+"""Reply code for an idempotency key that was already used for a different write. Codes 0 to 6 belong to the
+built-in state machines.
+"""
 
 _FORMAT = b"answered keys 1\n"
 _MARK_SIZE = 16
 
 
 class AnsweredKeys:
-    """See the module's docstring."""
+    """A bounded map from each idempotency key to the reply of the write that first used it."""
 
     def __init__(self, keys_max: int = KEYS_MAX) -> None:
-        """`keys_max`: how many are kept; equal on all members."""
+        """Create an empty cache for up to `keys_max` keys. The limit must be the same on all members."""
         self._keys_max = keys_max
         self._by_key: Tree[bytes] = Tree()
-        """The number of the key, a mark of the write, and the reply."""
+        """Maps each idempotency key to its sequence number, the hash of its command and the reply,
+        concatenated.
+        """
         self._by_age: Tree[bytes] = Tree()
-        """Keys by their numbers."""
+        """Maps each sequence number to its idempotency key, so that the oldest key can be evicted."""
         self._last = 0
         self._sum = Sum()
 
     def find(self, key: bytes, command: bytes, index: int) -> bytes | None:
-        """What was answered to this key before; None if it is new."""
+        """Return the cached reply for `key`, or None if the key is new.
+
+        Returns a `KEY_REUSED` reply if the key was first used with a different command.
+        """
         known = self._by_key.get(key)
         if known is None:
             return None
         return known[8 + _MARK_SIZE :] if known[8 : 8 + _MARK_SIZE] == _mark(command) else reply(MISUSED, index)
 
     def keep(self, key: bytes, command: bytes, answer: bytes) -> None:
-        """Remember a new key."""
+        """Cache the reply for a new key, evicting the oldest key if the cache is full."""
         assert len(answer) <= REPLY_SIZE_MAX
         self._last += 1
         self._put(key, number(self._last) + _mark(command) + answer)
@@ -58,11 +65,11 @@ class AnsweredKeys:
             self._sum.take_away(oldest, known)
 
     def snapshot(self) -> Iterator[bytes]:
-        """Yield all of it, oldest first."""
+        """Serialize the cache as a sequence of chunks, oldest key first."""
         return in_pieces(_parts(self._by_age, self._by_key))
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """Take over what `snapshot` wrote. MalformedBytes: it did not write this."""
+        """Replace the cache with the output of `snapshot`. Raises MalformedBytes if the data is invalid."""
         source = Chunks(chunks, _FORMAT)
         self._by_key, self._by_age, self._last, self._sum = Tree(), Tree(), 0, Sum()
         for _ in range(source.number()):
@@ -74,7 +81,7 @@ class AnsweredKeys:
         source.end()
 
     def digest(self) -> bytes:
-        """Return 16 bytes of all of it."""
+        """Return a 16-byte digest of the cache's contents."""
         return self._sum.digest()
 
     def _put(self, key: bytes, value: bytes) -> None:
@@ -96,6 +103,8 @@ def _parts(by_age: Tree[bytes], by_key: Tree[bytes]) -> Iterator[bytes]:
 
 
 def read_once_untrusted(data: bytes) -> tuple[bytes, bytes]:
-    """The key and the command. MalformedBytes: there are none."""
+    """Parse the payload of a `ONCE` command into (idempotency key, inner command). Raises MalformedBytes if
+    invalid.
+    """
     reader = Reader(data)
     return reader.sized_untrusted(KEY_SIZE_MAX, 1), reader.rest()

@@ -1,4 +1,4 @@
-"""Whether a command is well: another command, or its own HTTP, says so."""
+"""Health checks for the command that `failover run` supervises: run a check command, or request a URL."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ WITHIN_S = 5.0
 
 
 def check_command(command: list[str]) -> Check:
-    """It must end with status 0, in time."""
+    """Return a health check that passes if `command` exits with status 0 within `TIMEOUT_S`."""
 
     async def check() -> str:
         with trio.move_on_after(WITHIN_S):
@@ -32,12 +32,15 @@ def check_command(command: list[str]) -> Check:
 
 
 def check_http(url: str) -> Check:
-    """It must answer with 2xx or 3xx, in time. Raises UsageError for what is no URL."""
+    """Return a health check that passes if `url` responds with 2xx or 3xx within `TIMEOUT_S`.
+
+    Raises UsageError if `url` is not an HTTP or HTTPS URL.
+    """
 
     parts = urlsplit(url)
     if parts.scheme not in ("http", "https") or not parts.hostname:
         raise failover.UsageError(f"{url!r} is no URL, such as http://127.0.0.1:8080/health")
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # it is on this machine
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # the URL is local, so bypass proxies
 
     def ask() -> str:
         try:

@@ -1,4 +1,6 @@
-"""The cluster file: one TOML file that is copied as it is to every machine of a service."""
+"""Reads and writes the cluster file: the TOML configuration that is copied unchanged to every machine of a
+service.
+"""
 
 from __future__ import annotations
 
@@ -20,8 +22,11 @@ _KNOWN = {"name", "members", "size", "secret", "token", "settings"}
 
 
 def service_settings() -> failover.Settings:
-    """No service is moved because its machine stood still for a second: a lease lasts 1.35 s from the last
-    heartbeat that was answered, and its end belongs to the command's guard. A crash is noticed after 1.7 s."""
+    """Return the default settings for a service, under which a one-second stall does not cause a failover.
+
+    A lease lasts 1.35 s from the last acknowledged heartbeat, and the supervisor needs the end of that time to
+    stop the command. A crash is detected after 1.7 s.
+    """
     steady = failover.Settings.steady()
     timing = replace(steady.timing, heartbeat_s=0.1, promise_s=1.7, promise_ceiling_first_s=1.7)
     return replace(steady, timing=timing)
@@ -29,20 +34,23 @@ def service_settings() -> failover.Settings:
 
 @dataclass(frozen=True, slots=True)
 class ClusterFile:
-    """What all machines of a service have in common."""
+    """The configuration that all machines of a service share."""
 
     name: str
     group: failover.Group
     token: str = field(repr=False)
-    """For what changes something over HTTP."""
+    """The bearer token that authorizes HTTP requests."""
     settings: failover.Settings
 
     @classmethod
     def parse(cls, raw: bytes, environment: Mapping[str, str]) -> ClusterFile:
-        """Read a file, as whatever editor has saved it; `FAILOVER_HEARTBEAT_S=0.5` goes before its settings.
+        """Parse a cluster file, in any encoding that `decode_text` accepts.
+
+        Environment variables such as `FAILOVER_HEARTBEAT_S=0.5` override the settings in the file.
 
         Raises:
-            BadSettings, BadAddress: with one line that says what is wrong.
+            BadSettings: The file or an environment variable is invalid.
+            BadAddress: A member's address is invalid.
         """
         try:
             values = tomllib.loads(decode_text(raw))
@@ -67,7 +75,7 @@ class ClusterFile:
         return cls(name, group, token, _settings(settings, environment))
 
     def text(self) -> str:
-        """The file."""
+        """Return the contents of the cluster file as TOML."""
         name_and_members = tomli_w.dumps({"name": self.name, "members": self.group.addresses})
         size = f"size = {self.group.size}   # machines behind the names above\n" if self.group.size else ""
         secret = base64.b32encode(self.group.secret).decode().rstrip("=").lower()
@@ -89,7 +97,9 @@ def _decoded(secret: str) -> bytes:
 
 
 def _settings(table: Mapping[str, Any], environment: Mapping[str, str]) -> failover.Settings:
-    """The settings of a service, with what the file says, then what the environment says."""
+    """Return the service defaults, overridden first by the file's `[settings]` table and then by the
+    environment.
+    """
     values = tomllib.loads(service_settings().to_toml())
     for name, value in table.items():
         is_table = isinstance(values.get(name), dict)

@@ -1,14 +1,16 @@
-"""A small process that runs one command, and ends it with all its children when the lease of its member ends.
+"""A supervisor process that runs one command, and kills it and its descendants before the member's lease expires.
 
-It outlives the program that starts it, which may be killed or stopped: nobody else would end the command then, and
-another machine starts it again as soon as the lease is over. It is started by its path, without the rest of the
-library, and knows only what it is told.
+The supervisor is a separate process because the member's process may be killed or suspended. The command must stop
+even then, since another machine starts its own copy as soon as the lease expires. This file is run by path and
+does not import the rest of the library.
 
-    heard   until 1234.5    the lease ends then, on the clock that counts suspended time, too
-            stop 5          end the command within so many seconds
-            nothing more    whoever started this is gone: end the command
-    said    started 4711    the command's process
-            ended 0         its status; nothing of it is left
+The supervisor talks to its parent over a socket, one message per line:
+
+    receives  until 1234.5    the lease expires at this time, on a clock that includes suspended time
+              stop 5          stop the command within this many seconds
+              (end of file)   the parent has exited; stop the command
+    sends     started 4711    the command's process ID
+              ended 0         the command's exit status; none of its processes remain
 """
 
 from __future__ import annotations
@@ -26,16 +28,16 @@ from contextlib import suppress
 from pathlib import Path
 
 LOOK_S = 0.02
-"""Between two looks at the clock: a machine that slept wakes whoever waits only after the rest of its time."""
+"""Seconds between clock checks. One long timeout would fire late if the computer were suspended meanwhile."""
 KILL_BEFORE_S = 0.04
-"""Before the lease ends."""
+"""SIGKILL is sent this many seconds before the lease expires."""
 ASK_BEFORE_S = 0.1
-"""SIGTERM comes so long before the end of the lease at the latest."""
+"""SIGTERM is sent at least this many seconds before the lease expires."""
 GRACE_S = 5.0
-"""For a command whose starter is gone, if the lease lasts so long."""
+"""Seconds that the command gets to exit after the supervisor's parent has died, if the lease lasts that long."""
 ENDING = [getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)]
 MARK = "FAILOVER_MARK"
-"""A variable that a command gives to all its children."""
+"""Name of the environment variable that tags a command and its descendants, so that orphans can be found."""
 _PR_SET_PDEATHSIG, _PR_SET_CHILD_SUBREAPER = 1, 36
 
 
@@ -49,13 +51,13 @@ def now() -> float:
 
 
 def prctl(option: int, value: int) -> None:
-    """Linux has it; elsewhere a command's own children may outlive it."""
+    """Call prctl(2) on Linux. Other systems lack it, so there a command's children may outlive the command."""
     if sys.platform == "linux":
         ctypes.CDLL(None).prctl(option, value, 0, 0, 0)
 
 
 def descendants() -> list[int]:
-    """The processes that come from this one, whatever sessions and groups they have made."""
+    """Return the IDs of all descendants of this process, including those in other sessions or process groups."""
     parents: dict[int, list[int]] = {}
     for folder in Path("/proc").glob("[0-9]*"):
         with suppress(OSError, ValueError, IndexError):
@@ -69,7 +71,9 @@ def descendants() -> list[int]:
 
 
 def marked(mark: str) -> list[int]:
-    """The processes whose environment says that a command left them: their guard may have been killed."""
+    """Return the IDs of other processes whose `MARK` variable equals `mark`, such as orphans of a killed
+    supervisor.
+    """
     found, line = [], f"{MARK}={mark}".encode()
     for folder in Path("/proc").glob("[0-9]*"):
         with suppress(OSError):
@@ -79,14 +83,14 @@ def marked(mark: str) -> list[int]:
 
 
 def kill(processes: list[int]) -> None:
-    """At once. What has changed its user stays, unless this is root."""
+    """Send SIGKILL to each process. A process that has switched to another user survives unless we run as root."""
     for process in processes:
         with suppress(ProcessLookupError, PermissionError):
             os.kill(process, signal.SIGKILL)
 
 
 class Guard:
-    """Of one command."""
+    """Runs one command and stops it on request, or when the lease is about to expire."""
 
     def __init__(self, line: socket.socket, until: float, command: list[str]) -> None:
         self._line, self._heard = line, b""
@@ -94,18 +98,19 @@ class Guard:
         self._kill_at = math.inf
         self._was_asked = False
         self._status: int | None = None
-        prctl(_PR_SET_CHILD_SUBREAPER, 1)  # whoever loses its parent becomes a child of this process
+        prctl(_PR_SET_CHILD_SUBREAPER, 1)  # orphaned descendants become children of this process
         self._process = subprocess.Popen(command, start_new_session=True, preexec_fn=_begin)  # noqa: PLW1509, S603
         self._pid = self._process.pid
         self._say(f"started {self._pid}")
 
     def run(self) -> None:
-        """Until the command has ended, by itself or not, and all that it left."""
+        """Supervise the command until it exits or must be killed, then kill all of its remaining processes."""
         try:
             self._wait()
         finally:
             while self._reap():
-                with suppress(ProcessLookupError, PermissionError):  # all that is known without /proc (macOS)
+                # Without /proc (macOS), only the process group can be found.
+                with suppress(ProcessLookupError, PermissionError):
                     os.killpg(self._pid, signal.SIGKILL)
                 kill(descendants())
                 time.sleep(0.002)
@@ -120,7 +125,7 @@ class Guard:
 
     def _listen(self) -> None:
         data = b""
-        with suppress(OSError):  # it was killed before it had read all that was said
+        with suppress(OSError):  # the parent was killed with unread data in its socket
             data = self._line.recv(4096)
         if not data:
             self._line.close()
@@ -144,7 +149,7 @@ class Guard:
                 os.killpg(self._pid, signal.SIGTERM)
 
     def _reap(self) -> bool:
-        """Take what has ended; whether anything is left."""
+        """Reap the children that have exited, and return whether any children remain."""
         while True:
             try:
                 pid, status = os.waitpid(-1, os.WNOHANG)
@@ -156,12 +161,12 @@ class Guard:
                 self._status = os.waitstatus_to_exitcode(status)
 
     def _say(self, words: str) -> None:
-        with suppress(OSError):  # nobody listens any more
+        with suppress(OSError):  # the parent may have exited
             self._line.sendall(words.encode() + b"\n")
 
 
 def _begin() -> None:
-    """In the command's process, before its program: it hears signals again, and does not outlive its guard."""
+    """Restore default signal handling and arrange to die with the supervisor. Runs in the child before exec."""
     for number in ENDING:
         signal.signal(number, signal.SIG_DFL)
     prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
@@ -169,12 +174,13 @@ def _begin() -> None:
 
 if __name__ == "__main__":
     for each in ENDING:
-        signal.signal(each, signal.SIG_IGN)  # a service manager asks all processes; this one ends last
+        # A service manager signals every process, but the supervisor must exit last.
+        signal.signal(each, signal.SIG_IGN)
     line = socket.socket(fileno=int(sys.argv[1]))
     try:
         guard = Guard(line, float(sys.argv[2]), sys.argv[3:])
     except OSError as error:
         sys.stderr.write(f"{sys.argv[3]}: {error.strerror}\n")
-        line.sendall(b"ended 127\n")  # as a shell says it
+        line.sendall(b"ended 127\n")  # the shell's status for "command not found"
     else:
         guard.run()

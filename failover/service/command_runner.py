@@ -1,4 +1,4 @@
-"""Runs a command on the member that hosts: the server function of `failover run`."""
+"""The server function of `failover run`: keeps a command running on the member that is the host."""
 
 from __future__ import annotations
 
@@ -21,60 +21,66 @@ from failover.service import command_guard
 log = logging.getLogger("failover")
 
 TELL_S = 0.05
-"""How often the guard hears how long the lease lasts."""
+"""Seconds between lease updates to the supervisor."""
 LEASE_MAX_S = 1.3
-"""A member that is alone has one without an end. Its guard hears of so much at a time, which is less than a member
-that starts again takes to host."""
+"""Longest lease reported to the supervisor, in seconds.
+
+The lease of a single-member cluster never expires, so it is capped at less than the time that a restarted member
+needs to become host.
+"""
 WELL_S = 10.0
-"""A command that ran for so long did not fail at once."""
+"""A command that exits after running for at least this many seconds resets the count of consecutive failures."""
 PAUSE_S = 0.1
-"""Before a command is started again: doubled each time that it failed at once."""
+"""Initial delay before restarting the command, in seconds. The delay doubles with each consecutive failure."""
 STARTS_WITHIN_S = 60.0
-"""A command may not be well for so long, before it was so once."""
+"""Failed health checks are ignored for this many seconds after the command starts, or until a check passes."""
 STARTS_WITH_S = 0.5
-"""Nothing begins in the last moments of a lease."""
+"""The command is started only if at least this many seconds of the lease remain."""
 SHORT_LEASE_WARNING_S = 2.0
-"""How long the lease may stay below `STARTS_WITH_S` before a warning is logged."""
+"""Seconds that the lease may stay below `START_LEASE_MIN_S` before a warning is logged."""
 FAILURES_MAX = 5
-"""At once, one after another; then another member may try."""
+"""After this many consecutive failures of the command, the runner gives up so that another member can try."""
 STOPPED_WITHIN_S = 2.0
-"""A guard that says nothing for so long after it had to end the command is ended, and the command with it."""
+"""Seconds to wait for the supervisor beyond the stop deadline, before killing it together with the command."""
 
 Check = Callable[[], Awaitable[str]]
-"""Looks whether the command is well; returns what is wrong."""
+"""A health check. Returns a description of the problem, or an empty string if the command is healthy."""
 
 
 class CommandFails(failover.FailoverError):
-    """The command ends again and again, at once, on this machine."""
+    """The command failed `FAILURES_MAX` times in a row on this machine."""
 
 
 @dataclass
 class CommandRunner:
-    """Keeps one command running while this member hosts; give `serve` to `open_member`."""
+    """Keeps one command running while this member is the host. Pass its `serve` method to `open_member`."""
 
     command: list[str]
     environment: Mapping[str, str]
-    """What the command gets besides the epoch."""
+    """The command's environment variables. `FAILOVER_EPOCH` is added at each start."""
     stop_within_s: float = 3.0
-    """It has so long to end after SIGTERM, if the lease lasts."""
+    """Seconds that the command gets to exit after SIGTERM, if the lease lasts that long."""
     checks: tuple[Check, ...] = ()
     check_every_s: float = 5.0
     check_failures: int = 3
-    """One after another; then the command is started again."""
+    """Number of consecutive failed health checks that restart the command."""
     _is_ending: bool = False
     _was_unwell: bool = False
-    """Whether the last one was ended since a check said so."""
+    """Whether the last run was stopped because of failed health checks."""
     _line: socket.socket | None = None
-    """To the guard, while there is one."""
+    """The socket to the supervisor process, or None if no supervisor is running."""
     _idle: trio.Event = field(default_factory=trio.Event)
 
     @property
     def name(self) -> str:
-        """For people."""
+        """The command line, shortened for log messages."""
         return shlex.join(self.command)[:80]
 
     async def serve(self, host: failover.Host) -> None:
-        """The server function: the command, and what the members ask. Raises CommandFails: another is to try."""
+        """Run the command and propose all requests while this member is the host.
+
+        Raises CommandFails if the command keeps failing, so that another member takes over.
+        """
         async with open_hidden_nursery() as nursery:
             nursery.start_soon(propose_all, host)
             await self._keep_running(host)
@@ -111,7 +117,9 @@ class CommandRunner:
             await trio.sleep(TELL_S)
 
     async def end(self) -> None:
-        """End the command while this member still hosts, so that it has its time; it starts no more here."""
+        """Stop the command and do not restart it. Call this while still the host, so that the command gets its
+        full grace period.
+        """
         self._is_ending = True
         if self._line is not None:
             self._say(f"stop {self.stop_within_s}")
@@ -119,13 +127,13 @@ class CommandRunner:
                 await self._idle.wait()
 
     async def _run(self, host: failover.Host) -> int | None:
-        """Run it once; returns its status, None if nobody knows it."""
+        """Run the command once and return its exit status, or None if the status is unknown."""
         async with self._guarded(host) as line, trio.open_nursery() as nursery:
             nursery.start_soon(self._tell_lease, host)
             nursery.start_soon(self._keep_checking)
             try:
                 status = await _ended(line)
-            except trio.Cancelled:  # the tenure is over, or nearly: the guard knows until when it has time
+            except trio.Cancelled:  # this member is losing the host role; the supervisor enforces the lease
                 with trio.CancelScope(shield=True), trio.move_on_after(self.stop_within_s + STOPPED_WITHIN_S):
                     self._say(f"stop {self.stop_within_s}")
                     await _ended(line)
@@ -135,9 +143,9 @@ class CommandRunner:
 
     @asynccontextmanager
     async def _guarded(self, host: failover.Host) -> AsyncIterator[trio.socket.SocketType]:
-        """Start the command in its guard; at the end neither is left."""
+        """Start the command under a supervisor and yield the socket to it. Both are gone when the block exits."""
         mark = self.environment.get(command_guard.MARK)
-        while mark and (left := command_guard.marked(mark)):  # by one whose guard was killed
+        while mark and (left := command_guard.marked(mark)):  # orphans of a killed supervisor
             command_guard.kill(left)
             await trio.sleep(0.01)
         ours, its = socket.socketpair()
@@ -154,7 +162,7 @@ class CommandRunner:
                 yield line
         finally:
             self._line = None
-            process.kill()  # it has ended, or hangs; its command does not outlive it
+            process.kill()  # the supervisor has exited or hangs; the command dies with it
             with trio.CancelScope(shield=True):
                 await process.wait()
             self._idle.set()
@@ -163,18 +171,19 @@ class CommandRunner:
         was_over = False
         while True:
             until, is_over = _until(host), host.lease_s == 0
-            if not is_over or was_over:  # else this is about to be cancelled, and the command has its time
+            # Delay reporting an expired lease once: cancellation is imminent, and stops the command gracefully.
+            if not is_over or was_over:
                 self._say(f"until {until}")
             was_over = is_over
             await trio.sleep(TELL_S)
 
     def _say(self, words: str) -> None:
         if self._line is not None:
-            with suppress(OSError):  # it is gone, or hangs and has not read a thousand lines
+            with suppress(OSError):  # the supervisor has exited, or hangs with a full socket buffer
                 self._line.send(words.encode() + b"\n")
 
     async def _keep_checking(self) -> None:
-        """Have a command that does not answer started again."""
+        """Run the health checks periodically, and stop the command for a restart if they keep failing."""
         failures, counts_at = 0, trio.current_time() + STARTS_WITHIN_S
         while self.checks:
             await trio.sleep(self.check_every_s)
@@ -202,19 +211,24 @@ def check_lease(timing: failover.Timing) -> None:
 
 
 def _until(host: failover.Host) -> float:
-    """When the lease ends, at least. The clock comes first: this process may stand still between the two."""
+    """Return a lower bound on the time at which the lease expires.
+
+    The clock is read before the remaining lease, so that a stall between the two reads errs on the safe side.
+    """
     now = command_guard.now()
     return now + min(host.lease_s, LEASE_MAX_S)
 
 
 async def propose_all(host: failover.Host) -> None:
-    """What members write to the shared state is judged when it is applied."""
+    """Propose every request unchecked. The state machine validates each write when it applies it."""
     async for request in host.requests():
         await request.propose()
 
 
 async def _ended(line: trio.socket.SocketType) -> int | None:
-    """Wait until the guard says how the command has ended; None if it is gone itself."""
+    """Wait for the supervisor to report the command's exit status. Return None if it exits without reporting
+    one.
+    """
     heard = b""
     with suppress(OSError):
         while data := await line.recv(4096):

@@ -1,8 +1,9 @@
-"""Items lent to clients that are no members: each for a time that the client names, in the cluster's time.
+"""Queue commands for HTTP clients, which receive an item for a visibility timeout measured in cluster time.
 
-The queue knows takers that are processes of members. A client of HTTP may talk to one member now and to another
-later, so each item that it takes gets a taker of its own, which any member may speak for. All of it is made of the
-queue's own commands, several of them at one place in the log: nobody sees a state in between.
+The queue expects each consumer to belong to a member's process, but an HTTP client may use a different member for
+every request. Each received item therefore gets its own consumer, identified by a receipt that any member can
+present. Every command here applies several of the queue's own commands at a single log index, so no intermediate
+state is visible.
 """
 
 from __future__ import annotations
@@ -15,34 +16,36 @@ from failover.machines.changes import DONE, NO_TAKER, NOT_HELD, read_reply, repl
 from failover.machines.coding import Reader, number, sized
 
 POP, LEND, FINISH, GIVE_BACK, KEEP = range(4, 9)
-"""Kinds of commands, stored in logs: no number ever changes its meaning."""
+"""Command kinds. They are stored in logs, so a number must never change its meaning."""
 _BORROWER = b"http"
-"""Begins the name of such a taker, of 12 bytes; a member's id has 32."""
+"""Prefix of the 12-byte sender ID of an HTTP consumer. Member IDs have 32 bytes, so the two cannot collide."""
 
 
 def pop(topic: bytes) -> bytes:
-    """The command that takes the oldest item of a topic for good."""
+    """Encode a command that permanently removes and returns the oldest item of a topic."""
     return number(POP, 1) + sized(topic, 1)
 
 
 def lend(topic: bytes, hold_s: float) -> bytes:
-    """The command that lends the oldest item of a topic, for so long."""
+    """Encode a command that receives the oldest item of a topic and hides it from others for `hold_s` seconds."""
     return number(LEND, 1) + number(round(hold_s * 1_000_000)) + sized(topic, 1)
 
 
 def let_go(kind: int, loan: int, item: int) -> bytes:
-    """The command that says what becomes of a lent item: `FINISH`, `GIVE_BACK`, or `KEEP` for its time again."""
+    """Encode a command for a received item: `FINISH` (ack), `GIVE_BACK` (nack) or `KEEP` (restart its timeout)."""
     return number(kind, 1) + number(loan) + number(item)
 
 
 class Lending:
-    """Carries these commands out on a queue."""
+    """Applies the receipt-based commands of HTTP clients to a queue."""
 
     def __init__(self, queue: QueueMachine) -> None:
         self._queue = queue
 
     def apply_untrusted(self, command: bytes, context: failover.Context) -> bytes:
-        """Carry one out. MalformedBytes: it is none; nothing was changed."""
+        """Apply one command and return the reply. Raises MalformedBytes, without changing the queue, if it is
+        invalid.
+        """
         reader = Reader(command)
         kind = reader.number_untrusted(1)
         if kind in (POP, LEND):
@@ -57,7 +60,7 @@ class Lending:
         return self._let_go(kind, loan, item, context)
 
     def _lend(self, hold: bytes, topic: bytes, context: failover.Context, *, for_good: bool) -> bytes:
-        loan = number(context.index)  # the queue names a taker by the index at which it came
+        loan = number(context.index)  # the queue identifies a consumer by the log index of its registration
         answer = self._ask(context, loan, queue_machine.HELLO, hold)
         if read_reply(answer)[0] != DONE:
             return answer

@@ -1,7 +1,8 @@
-"""The library's log for whoever looks: the newest lines are kept, and readers get what follows.
+"""Streams the library's log to HTTP clients: buffers the most recent lines and notifies readers of new ones.
 
-Lines below the level that the program has set are made while somebody asks for them, and only for those who ask:
-the program's own handlers get what they always got. While nobody looks, this costs what one handler costs.
+While a reader asks for more detail than the application has configured, the logger's level is lowered and the
+levels of the application's handlers are raised to match, so their output does not change. Without readers, the
+only cost is that of one extra handler.
 """
 
 from __future__ import annotations
@@ -17,13 +18,13 @@ import trio
 LEVELS = {"trace": 5, "debug": 10, "info": 20, "warning": 30, "error": 40, "critical": 50}
 LINES_MAX = 2_000
 LINE_SIZE_MAX = 4_000
-"""Characters of a line; of what is longer, such as a traceback, the end is cut off."""
+"""Maximum characters per line. Longer records, such as tracebacks, are truncated."""
 QUIET_S = 15.0
 
 
 @dataclass(frozen=True, slots=True)
 class Line:
-    """One record of the log."""
+    """One formatted log record."""
 
     number: int
     unix_time: float
@@ -32,7 +33,7 @@ class Line:
 
 
 class _Reader:
-    """Somebody who waits for lines, in a trio loop that need not be that of the others."""
+    """A subscriber waiting for log lines. Different readers may run in different trio event loops."""
 
     def __init__(self, level: int) -> None:
         self.level = level
@@ -40,7 +41,7 @@ class _Reader:
         self._token = trio.lowlevel.current_trio_token()
 
     def wake(self) -> None:
-        """From any thread."""
+        """Wake the reader. Safe to call from any thread."""
         with suppress(trio.RunFinishedError):
             self._token.run_sync_soon(self._set, idempotent=True)
 
@@ -49,7 +50,10 @@ class _Reader:
 
 
 class LogStream(logging.Handler):
-    """A handler for one logger, made by `open_log` and shared by all who look. Lines come from any thread."""
+    """A logging handler that buffers one logger's records for all readers. Records may come from any thread.
+
+    Use `open_log` to get one.
+    """
 
     def __init__(self, logger: logging.Logger) -> None:
         super().__init__()
@@ -62,18 +66,22 @@ class LogStream(logging.Handler):
         self._readers: list[_Reader] = []
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Keep a line, and wake the readers. Called by `logging`, which has this handler's lock."""
+        """Buffer a record and wake the readers. `logging` calls this with the handler's lock held."""
         self._last += 1
         text = self.format(record)[:LINE_SIZE_MAX]
         self._lines.append(Line(self._last, record.created, _name(record.levelno), text))
         for reader in self._readers:
             reader.wake()
-        last_resort = logging.lastResort  # writes warnings to stderr where a program has no handlers: still so
+        # Installing this handler disables logging's fallback to stderr, so invoke the fallback explicitly.
+        last_resort = logging.lastResort
         if last_resort and record.levelno >= last_resort.level and not any(self._others()):
             last_resort.handle(record)
 
     async def follow(self, level: str) -> AsyncGenerator[list[Line]]:
-        """Yield the lines that are kept, then new ones as they come; nothing new for a while is an empty list."""
+        """Yield the buffered lines at or above `level`, then batches of new lines as they are logged.
+
+        Yields an empty list after `KEEPALIVE_INTERVAL_S` without new lines.
+        """
         reader, seen = _Reader(LEVELS[level]), 0
         with self._read_by(reader):
             while True:
@@ -95,7 +103,7 @@ class LogStream(logging.Handler):
             self._set_levels()
 
     def _set_levels(self) -> None:
-        """Have lines made for the most curious reader, and kept from handlers that did not ask for them."""
+        """Lower the logger's level for the most verbose reader, and keep the extra records from other handlers."""
         for handler, level in self._held_back:
             handler.setLevel(level)
         self._held_back.clear()
@@ -111,7 +119,7 @@ class LogStream(logging.Handler):
         self._logger.setLevel(wanted)
 
     def _others(self) -> Iterator[logging.Handler]:
-        """The program's own handlers that get what this logger gets."""
+        """Yield the application's own handlers that receive this logger's records."""
         logger: logging.Logger | None = self._logger
         while logger is not None:
             yield from (handler for handler in logger.handlers if handler is not self)
@@ -119,13 +127,13 @@ class LogStream(logging.Handler):
 
 
 def _name(level: int) -> str:
-    """The level's name; of one in between, that of the next below."""
+    """Return the name of a log level, rounding down if the level lies between two named ones."""
     return next((name for name, least in reversed(LEVELS.items()) if level >= least), "trace")
 
 
 @contextmanager
 def open_log(name: str = "failover") -> Iterator[LogStream]:
-    """Keep the newest lines of a logger for the length of a block; several blocks share them."""
+    """Buffer a logger's most recent lines for the duration of the block. Overlapping blocks share one buffer."""
     logger = logging.getLogger(name)
     stream = next((each for each in logger.handlers if isinstance(each, LogStream)), None)
     if stream is None:

@@ -1,4 +1,4 @@
-"""One machine of a service: its member, HTTP, and the command, from the start to the end."""
+"""Runs a service on one machine, from startup to shutdown: its member, its HTTP server and its command."""
 
 from __future__ import annotations
 
@@ -29,29 +29,30 @@ STORAGE = "member.db"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Place:
-    """What differs from machine to machine."""
+    """The configuration that is specific to one machine of a service."""
 
     name: str
     port: int
-    """Of UDP."""
+    """The member's UDP port."""
     folder: Path | None
-    """For the storage; None = nothing survives this process."""
+    """Directory for the storage file, or None to keep the state in memory only."""
     http: tuple[str, int]
-    """Address and port."""
+    """The address and TCP port on which the HTTP server listens."""
 
 
 async def run_machine(
     cluster: ClusterFile, place: Place, make_runner: Callable[[Mapping[str, str]], CommandRunner] | None
 ) -> None:
-    """Be a member until told to end by a signal.
+    """Run this machine's member until a signal or `POST /stop` shuts it down.
 
     Args:
-        cluster: the file.
-        place: this machine.
-        make_runner: gets what a command is told by its environment; None = there is no command.
+        cluster: The configuration that all machines share.
+        place: This machine's own configuration.
+        make_runner: Creates the command runner from the `FAILOVER_*` variables to pass to the command, or None if
+            there is no command.
 
     Raises:
-        FailoverError: it cannot go on; the words say why.
+        FailoverError: The member failed and cannot continue.
     """
     if make_runner is not None and cluster.group.machines > 1:  # a single machine's lease never ends
         check_lease(cluster.settings.timing)
@@ -74,7 +75,7 @@ async def run_machine(
 
 
 async def _live(cluster: ClusterFile, place: Place, runner: CommandRunner | None, ending: trio.Event) -> None:
-    """Open the member, and keep it until it stops."""
+    """Open the member and serve HTTP until the member stops."""
     if place.folder is not None:
         try:
             place.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -115,7 +116,7 @@ async def _hear_signals(ending: trio.Event) -> None:
 
 
 async def _end(ending: trio.Event, runner: CommandRunner | None, everything: trio.CancelScope) -> None:
-    """End the command while its machine still hosts, then all."""
+    """Wait for a shutdown request, stop the command while this member is still the host, then cancel all tasks."""
     await ending.wait()
     if runner is not None:
         await runner.end()
@@ -126,7 +127,7 @@ def _told(cluster: ClusterFile, place: Place) -> dict[str, str]:
     bind, port = place.http
     here = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(bind, bind)  # noqa: S104
     here = f"[{here}]" if ":" in here else here
-    # With the secret in it: another cluster on this machine may have the same names.
+    # Keyed with the secret, because another cluster on this machine may use the same member name.
     mark = blake2s(f"{place.name}/{place.port}".encode(), key=cluster.group.secret[:32])
     return {
         command_guard.MARK: mark.hexdigest(),
@@ -138,7 +139,7 @@ def _told(cluster: ClusterFile, place: Place) -> dict[str, str]:
 
 
 def _forget(place: Place) -> None:
-    """A storage in which nothing was ever accepted makes room for a new one."""
+    """Delete the storage file. Only called when the file holds no committed commands."""
     if place.folder is not None:
         for path in place.folder.glob(f"{STORAGE}*"):
             path.unlink(missing_ok=True)

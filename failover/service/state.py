@@ -1,13 +1,13 @@
-"""The replicated state of a service: a dictionary, a queue with topics, and answers to writes with a key.
+"""The replicated state of a service: a dictionary, a queue with topics, and a cache of idempotency keys.
 
-One cluster has one state machine. This one is made of the ready machines of `failover.machines`, each with its own
-commands and its own bytes in a snapshot; the first byte of each command says whose it is.
+A cluster has exactly one state machine, so `ServiceMachine` combines several from `failover.machines`. Each part
+has its own commands and its own section in a snapshot. The first byte of a command selects the part.
 
-async with failover.open_member(ServiceMachine(), storage="office.db", found=True) as member:
-    settings = dictionary_of(member)
-    await settings.set("colour", b"blue")
-    async with queue_of(member) as queue:
-        await queue.put("mail", {"to": "ann"})
+    async with failover.open_member(ServiceMachine(), storage="office.db", create=True) as member:
+        settings = dictionary_of(member)
+        await settings.set("color", b"blue")
+        async with queue_of(member) as queue:
+            await queue.put("mail", {"to": "ann"})
 """
 
 from __future__ import annotations
@@ -40,28 +40,30 @@ from failover.service.lending import Lending
 
 DICTIONARY, QUEUE, TOPICS = 1, 2, 3
 ONCE, MANY = 9, 10
-"""First bytes of commands, as are 4 to 8 (`lending`); stored in logs: none ever changes its meaning."""
+"""Command kinds (the first byte of a command); `receipts` uses 4 to 8. They are stored in logs, so a number must
+never change its meaning.
+"""
 SIZE_MAX = 64 * 1024 * 1024
-"""Bytes of the dictionary, and as many of the queue."""
+"""Size limit in bytes for the dictionary, and separately for the queue."""
 TOPICS_SIZE_MAX = 1024 * 1024
-"""Bytes of all names of topics, with 100 for each."""
+"""Size limit in bytes for all topic names together, counting 100 bytes of overhead for each."""
 
 _FORMAT = b"failover service 1\n"
 _FRAME_SIZE_MAX = 1024 * 1024
 
 
 class _Json:
-    """Items of the queue: what HTTP puts is what Python gets, and the other way round."""
+    """Encodes queue items as JSON, so that HTTP clients and Python code can read each other's items."""
 
     def encode(self, value: Any) -> bytes:
-        """As JSON. UsageError: it has none."""
+        """Encode `value` as JSON. Raises UsageError if it is not serializable."""
         try:
             return json.dumps(value, allow_nan=False, separators=(",", ":")).encode()
         except (TypeError, ValueError, RecursionError) as error:
             raise failover.UsageError(f"this is no JSON value: {error}") from None
 
     def decode(self, data: bytes) -> Any:
-        """Of JSON."""
+        """Decode JSON. Raises MalformedBytes if `data` is invalid."""
         try:
             return json.loads(data)
         except (ValueError, RecursionError) as error:
@@ -73,12 +75,14 @@ JSON: Codec[Any] = _Json()
 
 @dataclass(frozen=True, slots=True)
 class ServicePicture:
-    """The whole state as it was at one moment; never changes, for any thread."""
+    """An immutable view of a service's whole replicated state. Safe to read from any thread."""
 
     dictionary: Picture[str, bytes]
+    """The key-value store, which maps strings to bytes."""
     queue: QueuePicture
+    """The message queue."""
     topics: Picture[str, bytes]
-    """The topics that were made over HTTP; the values are empty."""
+    """The topics that were created over HTTP, as keys with empty values."""
 
 
 class _Part(Protocol):
@@ -86,7 +90,10 @@ class _Part(Protocol):
 
 
 class ServiceMachine:
-    """The `failover.StateMachine`: give it to `open_member`, then use `dictionary_of` and `queue_of`."""
+    """The `failover.StateMachine` of a service, with a dictionary and a queue.
+
+    Pass an instance to `open_member`, then access the state with `dictionary_of` and `queue_of`.
+    """
 
     def __init__(self) -> None:
         self._dictionary = DictionaryMachine(TEXT, RAW, size_max=SIZE_MAX)
@@ -100,22 +107,27 @@ class ServiceMachine:
             TOPICS: self._topics,
         }
         self._stored = (self._dictionary, self._queue, self._topics, self._answered)
-        """In the order in which a snapshot has them."""
+        """The parts of the state, in the order in which they appear in a snapshot."""
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
-        """Have the part that it belongs to carry out a command, or give the answer that its key has had before."""
+        """Apply a command to the part that it addresses, and return the reply.
+
+        A command with a known idempotency key is not applied again; its cached reply is returned.
+        """
         try:
             if command[:1] != number(MANY, 1):
                 return self._apply_untrusted(command, context)
             writes = _sized_parts_untrusted(command[1:])
             if not writes:
                 raise failover.MalformedBytes("many of nothing")
-        except failover.MalformedBytes:  # raised before anything was changed
+        except failover.MalformedBytes:  # raised before any state was changed
             return reply(MALFORMED, context.index)
         return _sized_parts([self._apply_one_of_many(write, context) for write in writes])
 
     def _apply_one_of_many(self, command: bytes, context: failover.Context) -> bytes:
-        """Keys alone are written so: the queue knows its items by their places in the log, one at each."""
+        """Apply one write of a batch. Only dictionary writes may be batched, because the queue identifies each
+        item by its log index.
+        """
         try:
             inner = read_once_untrusted(command[1:])[1] if command[:1] == number(ONCE, 1) else command
             if inner[:1] != number(DICTIONARY, 1):
@@ -141,27 +153,33 @@ class ServiceMachine:
         return part.apply(command[1:], context) if part else self._lending.apply_untrusted(command, context)
 
     def view(self) -> ServicePicture:
-        """Return the present picture: a few references."""
+        """Return an immutable view of the current state, without copying the data."""
         return ServicePicture(self._dictionary.view(), self._queue.view(), self._topics.view())
 
     def snapshot(self) -> Iterator[bytes]:
-        """Yield the snapshots of the parts one after the other, each piece behind its size."""
+        """Serialize the state as a sequence of chunks, one part after another."""
         return framed(_FORMAT, [part.snapshot() for part in self._stored])
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """Take over what `snapshot` wrote. MalformedBytes: it did not write this, and this machine is useless."""
+        """Replace the state with the output of `snapshot`.
+
+        Raises MalformedBytes if the data is invalid. The state machine must not be used after that.
+        """
         source = Chunks(chunks, _FORMAT)
         for part in self._stored:
             part.restore(frames(source))
         source.end()
 
     def digest(self) -> bytes:
-        """Return 32 bytes: half of the digest of each part."""
+        """Return a 32-byte digest of the state: the first 8 bytes of the digest of each of its four parts."""
         return b"".join([part.digest()[:8] for part in self._stored])
 
 
 def framed(form: bytes, parts: list[Iterator[bytes]]) -> Iterator[bytes]:
-    """Snapshots one after the other, behind what says of what form the whole is."""
+    """Concatenate several snapshots after the format header `form`.
+
+    Each chunk is prefixed with its length, and a length of zero ends each snapshot.
+    """
     yield form
     for pieces in parts:
         for piece in pieces:
@@ -171,7 +189,7 @@ def framed(form: bytes, parts: list[Iterator[bytes]]) -> Iterator[bytes]:
 
 
 def frames(source: Chunks) -> Iterator[bytes]:
-    """The pieces of the next one of them."""
+    """Yield the chunks of the next snapshot in a stream that `framed` wrote."""
     while size := source.number(4):
         source.check(size <= _FRAME_SIZE_MAX, "damaged: a piece is too large")
         yield source.take(size)
@@ -181,7 +199,9 @@ def frames(source: Chunks) -> Iterator[bytes]:
 
 
 class _PartOfMember:
-    """A member as the handle of one part sees it: that part is all of its state, and gets all requests."""
+    """A proxy for a member that exposes one part of the service as its whole state, and routes requests to that
+    part.
+    """
 
     def __init__(self, member: failover.Member, kind: int, name: str) -> None:
         self._member = member
@@ -212,30 +232,38 @@ def _part(member: failover.Member, kind: int, name: str) -> failover.Member:
 
 
 def dictionary_of(member: failover.Member) -> Dictionary[str, bytes]:
-    """The dictionary in the state of a member that was opened with a `ServiceMachine`: text to bytes."""
+    """Return the replicated dictionary of a member that was opened with a `ServiceMachine`.
+
+    Keys are strings and values are bytes. Raises UsageError if the member has a different state machine.
+    """
     return Dictionary(_part(member, DICTIONARY, "dictionary"))
 
 
 def queue_of(member: failover.Member, *, hold_s: float = HOLD_S) -> AbstractAsyncContextManager[Queue]:
-    """Use the queue in the state of a member that was opened with a `ServiceMachine`; items are JSON values.
+    """Return a context manager for the replicated queue of a member that was opened with a `ServiceMachine`.
 
-    See `failover.machines.use_queue`. A member has one at a time.
+    Items are JSON values. A member can have only one open queue handle at a time. See
+    `failover.machines.use_queue` for `hold_s`. Raises UsageError if the member has a different state machine.
     """
     return use_queue(_part(member, QUEUE, "queue"), hold_s=hold_s)
 
 
 def once(key: bytes, command: bytes) -> bytes:
-    """The same command with a key of 1 to 128 bytes: sent again with it, by whatever way, it happens once."""
+    """Wrap a command with an idempotency key of 1 to 128 bytes, so that retries through any member apply it only
+    once.
+    """
     return number(ONCE, 1) + sized(key, 1) + command
 
 
 def many(commands: list[bytes]) -> bytes:
-    """One command of several that write keys, with `once` or without; each is judged by itself."""
+    """Combine dictionary writes, with or without `once`, into one command. Each write succeeds or fails
+    separately.
+    """
     return number(MANY, 1) + _sized_parts(commands)
 
 
 def answers_to_many(answer: bytes) -> list[bytes]:
-    """The answers to each of them."""
+    """Split the reply to a `many` command into one reply per write."""
     return _sized_parts_untrusted(answer)
 
 
