@@ -75,7 +75,10 @@ class AnsweredKeys:
         for _ in range(source.number()):
             key, value = source.take(source.number(1)), source.take(source.number(1))
             age = int.from_bytes(value[:8], "big")
-            source.check(age > self._last and self._by_key.get(key) is None, "not in order")
+            source.check(
+                age > self._last and self._by_key.get(key) is None,
+                "idempotency keys are out of order or duplicated",
+            )
             self._last = age
             self._put(key, value)
         source.end()

@@ -24,9 +24,9 @@ def check_command(command: list[str]) -> Check:
             try:
                 done = await trio.run_process(command, check=False, stdin=subprocess.DEVNULL, capture_stdout=True)
             except OSError as error:
-                return f"{command[0]}: {error.strerror}"
-            return f"{command[0]} ended with status {done.returncode}" if done.returncode else ""
-        return f"{command[0]} said nothing for {WITHIN_S:g} s"
+                return f"cannot run {command[0]}: {error.strerror}"
+            return f"{command[0]} exited with status {done.returncode}" if done.returncode else ""
+        return f"{command[0]} timed out after {WITHIN_S:g} s"
 
     return check
 
@@ -39,7 +39,9 @@ def check_http(url: str) -> Check:
 
     parts = urlsplit(url)
     if parts.scheme not in ("http", "https") or not parts.hostname:
-        raise failover.UsageError(f"{url!r} is no URL, such as http://127.0.0.1:8080/health")
+        raise failover.UsageError(
+            f"the health check needs a URL such as http://127.0.0.1:8080/health, got {url!r}"
+        )
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # the URL is local, so bypass proxies
 
     def ask() -> str:

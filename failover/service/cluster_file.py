@@ -55,17 +55,21 @@ class ClusterFile:
         try:
             values = tomllib.loads(decode_text(raw))
         except (ValueError, RecursionError) as error:
-            raise failover.BadSettings(f"this is no cluster file: {error}") from None
+            raise failover.BadSettings(f"invalid cluster file: {error}") from None
         if unknown := sorted(values.keys() - _KNOWN):
-            raise failover.BadSettings(f"unknown: {', '.join(unknown)}; a cluster file has {', '.join(_KNOWN)}")
+            raise failover.BadSettings(
+                f"unknown keys in the cluster file: {', '.join(unknown)}; valid keys are {', '.join(_KNOWN)}"
+            )
         name, members, secret, token = (values.get(each) for each in ("name", "members", "secret", "token"))
         size, settings = values.get("size", 0), values.get("settings", {})
         if not isinstance(members, list) or not all(isinstance(each, str) for each in members):
             raise failover.BadSettings('members must be a list, such as ["10.0.0.1:7700", "10.0.0.2:7700"]')
         if not (isinstance(name, str) and isinstance(secret, str) and isinstance(token, str)):
-            raise failover.BadSettings("name, secret and token must be texts: make the file with `failover init`")
+            raise failover.BadSettings(
+                "name, secret and token must be strings; create the file with `failover init`"
+            )
         if type(size) is not int or not isinstance(settings, dict):
-            raise failover.BadSettings("size must be a whole number, and [settings] a table")
+            raise failover.BadSettings("size must be an integer, and [settings] must be a table")
         try:
             group = failover.Group(addresses=tuple(members), secret=_decoded(secret), size=size)
         except failover.BadAddress:
@@ -77,13 +81,17 @@ class ClusterFile:
     def text(self) -> str:
         """Return the contents of the cluster file as TOML."""
         name_and_members = tomli_w.dumps({"name": self.name, "members": self.group.addresses})
-        size = f"size = {self.group.size}   # machines behind the names above\n" if self.group.size else ""
+        size = (
+            f"size = {self.group.size}   # number of machines that the names above resolve to\n"
+            if self.group.size
+            else ""
+        )
         secret = base64.b32encode(self.group.secret).decode().rstrip("=").lower()
         return (
-            "# Copy this file as it is to every machine. Whoever has it can read and change everything.\n"
+            "# Copy this file unchanged to every machine. Keep it secret: it grants full access to the cluster.\n"
             f"{name_and_members}{size}"
             f'secret = "{secret}"\n'
-            f'token = "{self.token}"   # for HTTP\n'
+            f'token = "{self.token}"   # bearer token for the HTTP API\n'
             "\n[settings]\n# request_timeout_s = 10.0\n"
         )
 
@@ -93,7 +101,7 @@ def _decoded(secret: str) -> bytes:
     try:
         return base64.b32decode(letters + "=" * (-len(letters) % 8))
     except ValueError:
-        raise failover.BadSettings("the secret was mistyped: copy the whole file again") from None
+        raise failover.BadSettings("the secret is not valid base32; copy the whole cluster file again") from None
 
 
 def _settings(table: Mapping[str, Any], environment: Mapping[str, str]) -> failover.Settings:
@@ -120,5 +128,7 @@ def _value(name: str, said: str, before: object) -> object:
     try:
         value = tomllib.loads(f"value = {said.strip().lower()}")["value"]
     except ValueError:
-        raise failover.BadSettings(f"{VARIABLE}{name.upper()}={said[:40]!r} must be like {before}") from None
+        raise failover.BadSettings(
+            f"{VARIABLE}{name.upper()} must be a value such as {before}, got {said[:40]!r}"
+        ) from None
     return float(value) if type(before) is float and type(value) is int else value

@@ -97,8 +97,8 @@ class CommandRunner:
             failures = failures + 1 if self._was_unwell or trio.current_time() - began < WELL_S else 0
             pause_s = PAUSE_S * 2 ** max(0, failures - 1)
             if failures >= FAILURES_MAX:
-                raise CommandFails(f"{self.name} failed {failures} times, one after another")
-            log.warning("%s ended (%s); it starts again in %.1f s", self.name, _words(status), pause_s)
+                raise CommandFails(f"{self.name} failed {failures} times in a row")
+            log.warning("%s exited (%s); restarting it in %.1f s", self.name, _words(status), pause_s)
             await trio.sleep(pause_s)
         await trio.sleep_forever()
 
@@ -192,7 +192,7 @@ class CommandRunner:
                 counts_at = 0.0
             failures = failures + 1 if wrong and trio.current_time() >= counts_at else 0
             if failures >= self.check_failures:
-                log.warning("%s is not well (%s): it is started again", self.name, wrong)
+                log.warning("health check failed for %s (%s); restarting it", self.name, wrong)
                 self._was_unwell = True
                 self._say(f"stop {self.stop_within_s}")
                 return
@@ -241,5 +241,5 @@ async def _ended(line: trio.socket.SocketType) -> int | None:
 
 def _words(status: int | None) -> str:
     if status is None:
-        return "nobody knows how"
+        return "status unknown"
     return f"signal {-status}" if status < 0 else f"status {status}"

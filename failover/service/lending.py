@@ -54,7 +54,7 @@ class Lending:
             reader.end_untrusted()
             return self._lend(hold, topic, context, for_good=kind == POP)
         if kind not in (FINISH, GIVE_BACK, KEEP):
-            raise failover.MalformedBytes("no command of this version")
+            raise failover.MalformedBytes(f"unknown queue command kind {kind}")
         loan, item = reader.take_untrusted(8), reader.take_untrusted(8)
         reader.end_untrusted()
         return self._let_go(kind, loan, item, context)

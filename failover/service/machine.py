@@ -69,7 +69,7 @@ async def run_machine(
                 log.warning("%s", error)
                 _forget(place)
             except (failover.Unreachable, failover.NotAdmitted) as error:
-                log.warning("%s; trying again", error)
+                log.warning("%s; retrying", error)
             await trio.sleep(AGAIN_S)
         nursery.cancel_scope.cancel()
 
@@ -80,7 +80,9 @@ async def _live(cluster: ClusterFile, place: Place, runner: CommandRunner | None
         try:
             place.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         except OSError as error:
-            raise failover.StorageFailed(f"{place.folder}: {error.strerror}; give another --folder") from None
+            raise failover.StorageFailed(
+                f"cannot create {place.folder}: {error.strerror}; choose a different --folder"
+            ) from None
     # The command outlives a killed member until the lease ends, so the others must wait out their promises.
     settings = cluster.settings if runner is None else replace(cluster.settings, exit_notice=False)
     async with (
@@ -97,21 +99,21 @@ async def _live(cluster: ClusterFile, place: Place, runner: CommandRunner | None
     ):
         bind, port = place.http
         http = partial(serve_http, member, bind=bind, port=port, token=cluster.token, stop=ending.set)
-        log.info("HTTP at %s", await nursery.start(http))
+        log.info("serving HTTP at %s", await nursery.start(http))
         async for event in member.events():
             if isinstance(event, failover.Stopped):
                 nursery.cancel_scope.cancel()
                 if event.error is not None:
                     raise event.error
                 raise failover.Closed(
-                    "this machine was removed from the cluster; with a new storage it joins again"
+                    "this machine was removed from the cluster; delete its storage file to join as a new member"
                 )
 
 
 async def _hear_signals(ending: trio.Event) -> None:
     with trio.open_signal_receiver(*shutdown_signals()) as signals:
         async for number in signals:
-            log.info("told to end by %s", signal.Signals(number).name)
+            log.info("received %s; shutting down", signal.Signals(number).name)
             ending.set()
 
 

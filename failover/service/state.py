@@ -60,14 +60,14 @@ class _Json:
         try:
             return json.dumps(value, allow_nan=False, separators=(",", ":")).encode()
         except (TypeError, ValueError, RecursionError) as error:
-            raise failover.UsageError(f"this is no JSON value: {error}") from None
+            raise failover.UsageError(f"a queue item must be JSON-serializable: {error}") from None
 
     def decode(self, data: bytes) -> Any:
         """Decode JSON. Raises MalformedBytes if `data` is invalid."""
         try:
             return json.loads(data)
         except (ValueError, RecursionError) as error:
-            raise failover.MalformedBytes(f"no JSON: {error}") from None
+            raise failover.MalformedBytes(f"invalid JSON: {error}") from None
 
 
 JSON: Codec[Any] = _Json()
@@ -119,7 +119,7 @@ class ServiceMachine:
                 return self._apply_untrusted(command, context)
             writes = _sized_parts_untrusted(command[1:])
             if not writes:
-                raise failover.MalformedBytes("many of nothing")
+                raise failover.MalformedBytes("a batch must contain at least one write")
         except failover.MalformedBytes:  # raised before any state was changed
             return reply(MALFORMED, context.index)
         return _sized_parts([self._apply_one_of_many(write, context) for write in writes])
@@ -131,7 +131,7 @@ class ServiceMachine:
         try:
             inner = read_once_untrusted(command[1:])[1] if command[:1] == number(ONCE, 1) else command
             if inner[:1] != number(DICTIONARY, 1):
-                raise failover.MalformedBytes("this kind comes alone")
+                raise failover.MalformedBytes("only dictionary writes may be batched")
             return self._apply_untrusted(command, context)
         except failover.MalformedBytes:
             return reply(MALFORMED, context.index)
@@ -141,7 +141,7 @@ class ServiceMachine:
             return self._carry_out_untrusted(command, context)
         key, inner = read_once_untrusted(command[1:])
         if not inner or inner[0] not in self._by_kind:
-            raise failover.MalformedBytes("answers to this kind are not kept")
+            raise failover.MalformedBytes("this kind of command does not support an idempotency key")
         answer = self._answered.find(key, inner, context.index)
         if answer is None:
             answer = self._carry_out_untrusted(inner, context)
@@ -191,7 +191,7 @@ def framed(form: bytes, parts: list[Iterator[bytes]]) -> Iterator[bytes]:
 def frames(source: Chunks) -> Iterator[bytes]:
     """Yield the chunks of the next snapshot in a stream that `framed` wrote."""
     while size := source.number(4):
-        source.check(size <= _FRAME_SIZE_MAX, "damaged: a piece is too large")
+        source.check(size <= _FRAME_SIZE_MAX, "corrupt snapshot: a chunk exceeds the size limit")
         yield source.take(size)
 
 
@@ -227,7 +227,7 @@ class _PartOfMember:
 
 def _part(member: failover.Member, kind: int, name: str) -> failover.Member:
     if not isinstance(member.state, ServicePicture):
-        raise failover.UsageError("open this member with a ServiceMachine")
+        raise failover.UsageError("the member must be opened with a ServiceMachine")
     return cast(failover.Member, _PartOfMember(member, kind, name))
 
 
