@@ -1,1 +1,1 @@
-"""A member over HTTP: what a request may ask is in `routes`, who may ask it in `guard`, bytes in `connection`."""
+"""A member's HTTP API. `routes` lists the endpoints, `auth` controls access and `connection` handles the I/O."""

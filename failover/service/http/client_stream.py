@@ -8,7 +8,7 @@ from contextlib import contextmanager
 import trio
 
 READ_AHEAD_MAX = 65_536
-"""Reading pauses once this many bytes are unprocessed. A disconnect behind them is not noticed until then."""
+"""Reading pauses once this many bytes are unprocessed. A disconnect is not detected while reading is paused."""
 SLICE_SIZE = 8_192
 """Bytes parsed between two checkpoints, so that a flood of tiny chunks cannot delay the member's heartbeats."""
 RESPONSE_PREFIX = b"HTTP/1.1 "
@@ -17,7 +17,7 @@ PROBE_DELAYS_S = (0.002, 0.01, 0.04, 0.2, 0.0)
 
 
 class ClientStream:
-    """Wraps a connection's stream and tracks whether the client is still there."""
+    """Wraps a connection's stream and tracks whether the client is still connected."""
 
     def __init__(self, stream: trio.abc.Stream, received: bytes = b"") -> None:
         """`received` holds bytes that were already read from the stream."""
@@ -26,7 +26,7 @@ class ClientStream:
         self._changed = trio.lowlevel.ParkingLot()
         self._waiting: trio.CancelScope | None = None
         self._probe_bytes_sent = 0
-        """How much of the next response `is_gone` has already sent."""
+        """Number of bytes of the next response that `is_gone` has already sent."""
         self._is_broken = False
         self.at_eof = False
         """Whether the client has stopped sending: it has either disconnected or half-closed the connection."""

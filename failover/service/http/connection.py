@@ -1,4 +1,4 @@
-"""One HTTP connection: requests in, answers out, one after the other, and a limit to every wait."""
+"""Serves one HTTP connection: handles its requests one at a time, with a timeout on every wait."""
 
 from __future__ import annotations
 
@@ -16,15 +16,15 @@ from failover.service.http.messages import EVENTS, Answer, Refusal, Request, Str
 from failover.service.http.request_reader import RequestReader
 
 IDLE_S = 75.0
-"""A connection without a request for longer is closed."""
+"""A connection is closed after this many seconds without a request."""
 REQUEST_S = 10.0
-"""A request that comes in pieces has so long for the others after the first."""
+"""Seconds allowed for the rest of a request to arrive after its first bytes."""
 ANSWER_S = 100.0
-"""An answer has so long to be found and taken: some calls wait for a minute."""
+"""Seconds allowed for producing and sending a response. Long-polling handlers wait for up to a minute."""
 PIECE_S = 45.0
-"""Each event of a stream has so long, from the one before; the calls send one at least every 15 s."""
+"""Seconds allowed between two chunks of an event stream. Handlers send one at least every 15 s."""
 LINGER_S = 1.0
-"""A client that is refused while it sends is listened to for this long, so that it sees the answer."""
+"""Seconds to keep reading after rejecting a request, so that a client that is still sending sees the response."""
 
 _DISCONNECTED = (trio.BrokenResourceError, trio.ClosedResourceError)
 
@@ -32,10 +32,10 @@ Respond = Callable[[Request], Awaitable[Answer | Stream | Takeover]]
 
 
 class Connection:
-    """Reads requests from a stream and sends what `respond` answers."""
+    """Reads HTTP requests from a stream and sends the responses that `respond` returns."""
 
     def __init__(self, stream: trio.abc.Stream, respond: Respond, begun: bytes = b"") -> None:
-        """`begun`: what has come already."""
+        """`received` holds bytes that were already read from the stream."""
         self._stream = stream
         self._respond = respond
         self._client = ClientStream(stream, begun)
@@ -49,7 +49,7 @@ class Connection:
         await self._run(self._serve_all)
 
     async def refuse(self, refusal: Refusal) -> None:
-        """Send a refusal without waiting for a request, then close the connection."""
+        """Send an error response without waiting for a request, then close the connection."""
         await self._run(lambda: self._end_with(refusal))
 
     async def _run(self, serve: Callable[[], Awaitable[None]]) -> None:
@@ -74,7 +74,7 @@ class Connection:
             pass
 
     async def _serve_one(self) -> bool:
-        """Answer the next request, and return whether another may follow."""
+        """Serve the next request, and return whether the connection can take another."""
         try:
             request = await self._read()
         except Refusal as refusal:
@@ -129,7 +129,7 @@ class Connection:
         return request
 
     async def _end_with(self, refusal: Refusal) -> None:
-        """Refuse, then linger: an immediate close can destroy the response (RFC 9112, section 9.6)."""
+        """Send an error, then linger: closing immediately can destroy the response (RFC 9112, section 9.6)."""
         self._allow(LINGER_S)
         await self._client.send(_written(refusal.answer, is_last=True))
         if isinstance(self._stream, trio.abc.HalfCloseableStream):
@@ -167,7 +167,10 @@ def _written(answer: Answer, *, is_last: bool, without_body: bool = False) -> by
 
 @lru_cache(maxsize=64)
 def _head(status: int, kind: str, second: int) -> bytes:
-    """What all answers have in a second: nobody keeps one, and none is taken for what it does not say it is."""
+    """Return the status line and the common headers, which forbid caching and content sniffing.
+
+    `second` is only a cache key, which refreshes the Date header once per second.
+    """
     lines = (
         f"HTTP/1.1 {status} {HTTPStatus(status).phrase}",
         f"date: {formatdate(usegmt=True)}",

@@ -1,7 +1,7 @@
-"""`/kv`: the dictionary over HTTP. Keys are text, values bytes; an ETag says which value it is.
+"""HTTP handlers for `/kv`, the replicated dictionary. Keys are strings and values are bytes.
 
-The ETag is the mark by which the dictionary's own conditions compare values, so `If-Match` is such a condition,
-and is judged where the write is carried out.
+A value's ETag is the hash that the dictionary's conditional writes compare. `If-Match` therefore becomes a
+condition of the command, and is checked atomically when the write is applied.
 """
 
 from __future__ import annotations
@@ -24,15 +24,15 @@ from failover.service.state import DICTIONARY
 
 LIMIT_MAX = 1_000
 LIST_SIZE_MAX = 256 * 1024
-"""Bytes of the values in one list: made into JSON in two milliseconds, in which the member does nothing else."""
+"""Approximate limit in bytes for the values in one listing. Encoding this much JSON blocks the member for 2 ms."""
 QUIET_S = 15.0
-"""A stream on which nothing happens says so this often, so that nobody on the way closes it."""
+"""Seconds between keepalive comments on an idle event stream, so that proxies do not close it."""
 PIECE = 64
-"""Entries sent at a time, so that the member has turns in between."""
+"""Number of entries sent per chunk of an event stream. The member's other tasks run between chunks."""
 
 
 async def get_value(served: Served, request: Request, path: str) -> Answer:
-    """`GET /kv/{key}`."""
+    """Handle `GET /kv/{key}`: return the value and its ETag."""
     key = _key(path)
     value = (await served.newest(request)).dictionary.tree.get(key)
     if value is None:
@@ -43,7 +43,7 @@ async def get_value(served: Served, request: Request, path: str) -> Answer:
 
 
 async def put_value(served: Served, request: Request, path: str) -> Answer:
-    """`PUT /kv/{key}`."""
+    """Handle `PUT /kv/{key}`: set the value and return its ETag."""
     if len(request.body) > VALUE_SIZE_MAX:
         raise Refusal(413, f"a value has at most {VALUE_SIZE_MAX} bytes")
     await _write(served, request, _key(path), request.body)
@@ -51,13 +51,13 @@ async def put_value(served: Served, request: Request, path: str) -> Answer:
 
 
 async def delete_value(served: Served, request: Request, path: str) -> Answer:
-    """`DELETE /kv/{key}`."""
+    """Handle `DELETE /kv/{key}`: delete the key if it exists."""
     await _write(served, request, _key(path), None)
     return Answer(204)
 
 
 async def list_values(served: Served, request: Request, _: str) -> Answer | Stream:
-    """`GET /kv`."""
+    """Handle `GET /kv`: return one page of entries, or stream changes if the query contains `watch`."""
     prefix = request.query.get("prefix", "").encode()
     if "watch" in request.query:
         return Stream(_watch(served, prefix, with_present=request.query["watch"] != "changes"))
@@ -84,7 +84,7 @@ async def _write(served: Served, request: Request, key: bytes, value: bytes | No
 
 
 def _expected(request: Request) -> bytes | None:
-    """The mark that the present value must have; None if any will do."""
+    """Return the hash that the request's precondition requires of the current value, or None if there is none."""
     match, none_match = request.header(b"if-match"), request.header(b"if-none-match")
     if none_match:
         if none_match != "*" or match:
@@ -115,7 +115,7 @@ def _tag(value: bytes) -> str:
 
 
 def _entry(key: bytes, value: bytes | None) -> dict[str, Any]:
-    """A key and its value: as text if it is text, else in base64, None if it was deleted."""
+    """Return an entry's JSON form. The value is a string if it is UTF-8, base64 if not, and null if deleted."""
     entry: dict[str, Any] = {"key": key.decode("utf-8", "replace")}
     if value is None:
         return entry | {"value": None}
@@ -127,7 +127,7 @@ def _entry(key: bytes, value: bytes | None) -> dict[str, Any]:
 
 
 def _from(tree: Tree[bytes], prefix: bytes, after: bytes = b"") -> Iterable[tuple[bytes, bytes]]:
-    """The entries that begin with `prefix` and come after a key."""
+    """Yield the entries whose keys start with `prefix` and sort after `after`."""
     for key, value in tree.items(max(prefix, after)):
         if not key.startswith(prefix):
             return
@@ -136,9 +136,9 @@ def _from(tree: Tree[bytes], prefix: bytes, after: bytes = b"") -> Iterable[tupl
 
 
 async def _watch(served: Served, prefix: bytes, *, with_present: bool) -> AsyncGenerator[bytes]:
-    """Events of the present entries, an event `present` behind them, and of each change from there on.
+    """Yield server-sent events: the current entries if `with_present`, then a `present` event, then each change.
 
-    Of several changes of a key within a moment there is one event, with the last value.
+    Changes to a key in quick succession are coalesced into one event with the latest value.
     """
     seen = served.picture.dictionary
     entries = iter(_from(seen.tree, prefix)) if with_present else iter(())

@@ -1,7 +1,9 @@
-"""Who may ask: people and programs on this machine, and whoever has the token.
+"""Access control for the HTTP API: a request must carry the token, or reach a server that listens only on
+loopback.
 
-On loopback no token is needed, and yet not everything that reaches it comes from the user: any web page in the
-user's browser can send requests to 127.0.0.1. Browsers say whose page it was, and under which name it called.
+Loopback alone does not prove that a request comes from the user, because any web page in the user's browser can
+send requests to 127.0.0.1. Requests without a token are therefore also checked for the headers in which a browser
+reports the page's origin and the host name that it used.
 """
 
 from __future__ import annotations
@@ -19,18 +21,18 @@ CHALLENGE = ("www-authenticate", "Bearer")
 
 
 class Access(Enum):
-    """What a request must show."""
+    """The level of authorization that a route requires."""
 
     ANYBODY = "anybody"
-    """Says yes or no, or is a page without data: for load balancers and browsers."""
+    """No authorization. For health probes and static pages, which reveal no data."""
     USERS = "users"
-    """The token, or to be sent from this machine to a server that listens there alone."""
+    """Requires the token, unless the server listens only on loopback."""
     PROVEN = "proven"
-    """The token, from everywhere."""
+    """Always requires the token."""
 
 
 def is_loopback(address: str) -> bool:
-    """Whether only this machine reaches a server that listens there."""
+    """Return whether `address` is `localhost` or a loopback IP address."""
     try:
         return address == "localhost" or ip_address(address).is_loopback
     except ValueError:
@@ -38,10 +40,10 @@ def is_loopback(address: str) -> bool:
 
 
 class Guard:
-    """Refuses what may not ask."""
+    """Rejects HTTP requests that lack the required authorization."""
 
     def __init__(self, bind: str, token: str | None) -> None:
-        """Raises UsageError for a token that is none, or missing where it is needed."""
+        """Raises UsageError if the token is invalid, or if it is missing and `bind` is not a loopback address."""
         self._is_local = is_loopback(bind)
         if token is not None:
             if not TOKEN_SIZE_MIN <= len(token) <= TOKEN_SIZE_MAX or not token.isascii() or " " in token:
@@ -53,7 +55,7 @@ class Guard:
         self._token = token
 
     def check(self, request: Request, access: Access) -> None:
-        """Raise `Refusal` if this request may not have what needs this access."""
+        """Raise HttpError if the request is not authorized for the given access level."""
         if access is Access.ANYBODY or self._has_token(request):
             return
         if access is Access.PROVEN and self._token is None:
@@ -63,7 +65,10 @@ class Guard:
         _check_page(request)
 
     def _has_token(self, request: Request) -> bool:
-        """Compared in the same time wherever it differs. A wrong one is refused, also where none is needed."""
+        """Return whether the request carries the token, comparing in constant time.
+
+        Raises HttpError for a wrong token, even if the route needs none.
+        """
         given = request.headers.get(b"authorization")
         if given is None or self._token is None:
             return False
@@ -74,11 +79,11 @@ class Guard:
 
 
 def _check_page(request: Request) -> None:
-    """Refuse what a page of another site sent, or one that calls this machine by a name of its own.
+    """Reject cross-site requests from browsers, and requests whose Host header does not name this computer.
 
-    The second is DNS rebinding: a site's own name is made to point to 127.0.0.1, so that its pages may read the
-    answers. `Sec-Fetch-Site` comes with every request of today's browsers, `Origin` with those that change
-    something.
+    The Host check prevents DNS rebinding, in which a site points its own name at 127.0.0.1 so that its pages can
+    read the responses. Current browsers send `Sec-Fetch-Site` with every request, and `Origin` with those that
+    modify state.
     """
     headers = request.headers
     host = headers.get(b"host", b"localhost").lower()

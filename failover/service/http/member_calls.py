@@ -1,4 +1,4 @@
-"""The member itself over HTTP: is it host, how is it, what does its log say; and hand over, remove, stop."""
+"""HTTP handlers for the member itself: health probes, status, the log, and handing over, removing and stopping."""
 
 from __future__ import annotations
 
@@ -15,24 +15,24 @@ from failover.service.log_stream import LEVELS
 
 
 async def is_host(served: Served, _: Request, path: str) -> Answer:
-    """`GET /host`."""
+    """Handle `GET /host`: respond with 200 on the host and 503 on other members."""
     return _yes("host") if served.member.is_host else _no("another member is host, or none")
 
 
 async def is_ready(served: Served, _: Request, path: str) -> Answer:
-    """`GET /ready`."""
+    """Handle `GET /ready`: respond with 200 if this member knows of a host, and 503 otherwise."""
     served.member.check_open()
     return _yes("ready") if served.member.status().host is not None else _no("no host is known")
 
 
 async def is_live(served: Served, _: Request, path: str) -> Answer:
-    """`GET /live`."""
+    """Handle `GET /live`: respond with 200 while the member is running."""
     served.member.check_open()
     return _yes("live")
 
 
 async def status(served: Served, _: Request, path: str) -> Answer:
-    """`GET /status`."""
+    """Handle `GET /status`: return `Member.status()` as JSON."""
     now = served.clock()
     picture = served.member.status()
     timeline = [{"ago_s": now - change.at, "event": plain(change.event)} for change in picture.timeline]
@@ -40,27 +40,27 @@ async def status(served: Served, _: Request, path: str) -> Answer:
 
 
 async def hand_over(served: Served, request: Request, _: str) -> Answer:
-    """`POST /hand-over`."""
+    """Handle `POST /hand-over`: transfer the host role, to the member named by `to` if given."""
     to = request.query.get("to")
     await served.member.hand_over(_member(served, to) if to else None)
     return json_answer({"success": True}, 202)
 
 
 async def remove(served: Served, _: Request, path: str) -> Answer:
-    """`POST /members/{id}/remove`."""
+    """Handle `POST /members/{id}/remove`: remove a member from the cluster permanently."""
     await served.member.remove(_member(served, path))
     return json_answer({"success": True})
 
 
 async def stop(served: Served, _: Request, path: str) -> Answer:
-    """`POST /stop`."""
+    """Handle `POST /stop`: shut this member down once the response has been sent."""
     if served.stop is None:
         raise Refusal(409, "this member cannot be stopped over HTTP: stop its process")
     return dataclasses.replace(json_answer({"success": True}, 202), afterwards=served.stop)
 
 
 async def follow_log(served: Served, request: Request, _: str) -> Stream:
-    """`GET /log`."""
+    """Handle `GET /log`: stream the member's log as server-sent events."""
     level = request.query.get("level", "info")
     if level not in LEVELS:
         raise Refusal(400, f"the level is one of {', '.join(LEVELS)}")
@@ -74,7 +74,9 @@ async def _log(served: Served, level: str) -> AsyncGenerator[bytes]:
 
 
 def plain(value: Any) -> Any:
-    """A frozen value of the library as JSON has it: bytes in hex digits, errors in words."""
+    """Convert a library value, such as a status or an event, to JSON types. Bytes become hex and exceptions
+    strings.
+    """
     match value:
         case None | bool() | int() | float() | str():
             return value
@@ -93,7 +95,7 @@ def plain(value: Any) -> Any:
 
 
 def _member(served: Served, text: str) -> failover.MemberId:
-    """A member by its id, by the first 8 or more digits of it, or by its name if only one has it."""
+    """Look up a member by its name, its hex ID, or an ID prefix of at least 8 digits. The match must be unique."""
     members = served.member.status().members
     found = [
         each.member

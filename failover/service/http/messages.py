@@ -22,52 +22,52 @@ QUERY_FIELDS_MAX = 16
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """A whole response."""
+    """A complete HTTP response."""
 
     status: int = 200
     body: bytes = b""
     kind: str = JSON
     headers: tuple[tuple[str, str], ...] = ()
     afterwards: Callable[[], None] | None = None
-    """Called when the answer is on its way."""
+    """Called after the response has been sent."""
     if_undelivered: Callable[[], Awaitable[None]] | None = None
-    """Awaited instead if the client certainly did not receive the answer."""
+    """Awaited instead of `afterwards` if the client certainly did not receive the response."""
 
 
 @dataclass(frozen=True, slots=True)
 class Stream:
-    """A response that goes on: server-sent events, as they come."""
+    """A streaming HTTP response of server-sent events."""
 
     pieces: AsyncGenerator[bytes]
-    """Each is one event or more."""
+    """The chunks of the response body. Each contains one or more complete events."""
 
 
 @dataclass(frozen=True, slots=True)
 class Takeover:
-    """From here on the connection speaks another protocol, such as WebSocket."""
+    """A response that switches the connection to another protocol, such as WebSocket."""
 
     answer: bytes
-    """The last one in HTTP, as it goes out."""
+    """The serialized HTTP response to send before switching protocols."""
     speak: Callable[[trio.abc.Stream], Awaitable[None]]
-    """Returns when the connection is of no more use."""
+    """Runs the new protocol on the stream. The connection is closed when it returns."""
 
 
 class Refusal(Exception):
-    """The answer to a request that is not carried out, in words for who sent it."""
+    """Raised by a handler to respond with an HTTP error status and a JSON error message."""
 
     def __init__(self, status: int, words: str, *headers: tuple[str, str]) -> None:
-        """`words`: what is wrong, and what to do."""
+        """`message` is shown to the client, and should state the problem and the fix."""
         super().__init__(words)
         self.answer = json_answer({"success": False, "error": words}, status, *headers)
 
 
 def json_answer(value: Any, status: int = 200, *headers: tuple[str, str]) -> Answer:
-    """An answer in JSON, on a line of its own for people at a terminal."""
+    """Return a JSON response. The body ends with a newline, for readability in a terminal."""
     return Answer(status, json.dumps(value, ensure_ascii=False).encode("utf-8", "replace") + b"\n", JSON, headers)
 
 
 class Request:
-    """A whole request, its bounds kept."""
+    """A complete HTTP request that is within the size limits."""
 
     __slots__ = ("body", "client", "headers", "is_last", "method", "path", "query_text")
 
@@ -75,19 +75,19 @@ class Request:
     """Lets a handler notice a disconnect. Set by the connection that received the request."""
 
     def __init__(self, method: str, target: bytes, headers: dict[bytes, bytes], body: bytes = b"") -> None:
-        """`headers`: by their names in small letters."""
+        """The keys of `headers` must be lowercase."""
         path, _, self.query_text = target.partition(b"?")
         self.method = method
         self.path = path.decode("ascii", "replace")
-        """As it was sent, without the query."""
+        """The request path without the query, still percent-encoded."""
         self.headers = headers
         self.body = body
         self.is_last = False
-        """Whether the client wants the connection to end with the answer."""
+        """Whether the client wants the connection closed after the response."""
 
     @property
     def query(self) -> dict[str, str]:
-        """What follows the `?`; a name without a value has an empty one."""
+        """The decoded query parameters. A parameter without a value maps to an empty string."""
         if not self.query_text:
             return {}
         try:
@@ -102,11 +102,13 @@ class Request:
         return dict(fields)
 
     def header(self, name: bytes) -> str:
-        """A header's value; empty if it is not there."""
+        """Return the value of a header, or an empty string if it is absent."""
         return self.headers.get(name, b"").decode("latin-1").strip()
 
     def number(self, name: str, otherwise: float, least: float, most: float) -> float:
-        """A number of the query within its range."""
+        """Return a numeric query parameter, or `default` if it is absent. Raises HttpError if it is out of
+        range.
+        """
         text = self.query.get(name)
         if text is None:
             return otherwise
@@ -119,7 +121,7 @@ class Request:
         return value
 
     def json(self) -> Any:
-        """The body, which must be JSON."""
+        """Parse the body as JSON. Raises HttpError if it is invalid."""
         try:
             return json.loads(self.body)
         except (ValueError, RecursionError) as error:
@@ -127,7 +129,7 @@ class Request:
 
 
 def from_path(part: str, what: str) -> str:
-    """A part of a path as text."""
+    """Percent-decode a path parameter. Raises HttpError, naming it as `what`, if it is empty or not UTF-8."""
     try:
         text = unquote_to_bytes(part).decode()
     except UnicodeDecodeError:

@@ -1,4 +1,4 @@
-"""`/metrics`: the member's figures for Prometheus, read when it asks."""
+"""The `/metrics` endpoint: the member's Prometheus metrics, computed at each scrape."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from failover.service.http.served import Served
 
 
 async def metrics(served: Served, _: Request, path: str) -> Answer:
-    """`GET /metrics`."""
+    """Handle `GET /metrics`: return the metrics in the Prometheus text format."""
     registry = CollectorRegistry()
     registry.register(_Figures(served))
     return Answer(200, generate_latest(registry), CONTENT_TYPE_LATEST)
@@ -25,7 +25,7 @@ class _Figures(Collector):
         self._served = served
 
     def collect(self) -> Iterable[Metric]:
-        """Called by the library of Prometheus."""
+        """Yield the current metrics. Called by `prometheus_client`."""
         served, status, picture = self._served, self._served.member.status(), self._served.picture
         gauges = {
             "is_host": ("1 on the host", served.member.is_host),

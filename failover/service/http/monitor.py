@@ -1,7 +1,8 @@
-"""One page for all members: the status page, and a relay by which it reaches each of them.
+"""Serves one status page for all members, with a reverse proxy through which the page reaches each of them.
 
-A browser lets a page ask nobody but the server that it came from. So this server passes on what the page asks, to
-the members that it was given and to nobody else. It adds no rights: each member sees the token that the page sent.
+The browser's same-origin policy limits a page to the server that it came from, so this server forwards the page's
+requests, and only to the configured members. It grants no extra access: each member checks the token that the page
+sent.
 """
 
 from __future__ import annotations
@@ -33,20 +34,22 @@ async def serve_monitor(
     start: Start | None = None,
     task_status: trio.TaskStatus[str] = trio.TASK_STATUS_IGNORED,
 ) -> None:
-    """Show all members of a service on one page until cancelled.
+    """Serve a status page that shows all members of a service. Runs until cancelled.
 
     Args:
-        members: where they answer HTTP, such as "http://10.0.0.1:7701".
-        bind: as for `serve_http`.
-        port: as for `serve_http`.
-        token: theirs. The page needs it as well: open it as URL + "/#token=" + token.
-        start: called with the number of a member that the page's user wants started, from 0; None = the page has
-            no button for that.
-        task_status: `url = await nursery.start(serve_monitor, members)` returns when it listens.
+        members: The base URL of each member's HTTP server, such as "http://10.0.0.1:7701".
+        bind: The address to listen on, as in `serve_http`.
+        port: The TCP port to listen on, or 0 for any free port.
+        token: The members' token. The page needs it too; open it as `URL/#token=TOKEN`.
+        start: Called with a member's index in `members` when the user clicks its Start button. If None, the page
+            has no such button.
+        task_status: `url = await nursery.start(serve_monitor, members)` returns the page's URL once the server is
+            listening.
 
     Raises:
-        UsageError: no member, an address that is none, or a token is missing.
-        PortInUse, BadAddress: as `serve_http`.
+        UsageError: `members` is empty or contains an invalid URL, or the token is invalid or missing.
+        PortInUse: Another program is using the port.
+        BadAddress: The server cannot listen on `bind`.
     """
     site = _Monitor([_place(member) for member in members], Guard(bind, token), start)
     listeners = await listen(bind, port)
@@ -81,7 +84,7 @@ class _Monitor:
         self._pages["/"] = replace(page, body=body)
 
     async def respond(self, request: Request) -> Answer | Stream:
-        """A page, or what the member says that is asked."""
+        """Serve a static page, or forward a request for `/at/N/...` to member number N."""
         if request.method == "GET" and (page := self._pages.get(request.path)):
             return page
         try:

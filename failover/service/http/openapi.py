@@ -1,4 +1,4 @@
-"""The description of the API (OpenAPI 3.1), made from the routes: for programs, and for the page at `/docs`."""
+"""Generates the OpenAPI 3.1 description of the HTTP API from the route table. The `/docs` page renders it."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ ABOUT = (
 
 
 def describe() -> dict[str, Any]:
-    """The whole document."""
+    """Return the OpenAPI document."""
     paths: dict[str, Any] = {}
     for route in ROUTES:
         paths.setdefault(route.path, {})[route.method.lower()] = _operation(route)

@@ -1,4 +1,4 @@
-"""The pages for people, as files beside the code: read once, and without anything from elsewhere."""
+"""Loads the static files of the status and API pages. The pages use no external resources."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ FILES = {
     "/docs.js": ("docs.js", "text/javascript; charset=utf-8"),
 }
 HEADERS = (
-    # Scripts and styles from this server alone, and no other site may put the page, with its buttons, in a frame.
+    # Allow scripts and styles from this server only, and forbid framing to prevent clickjacking.
     (
         "content-security-policy",
         "default-src 'self'; img-src 'self' data:; base-uri 'none'; frame-ancestors 'none'",
@@ -25,7 +25,9 @@ HEADERS = (
 
 
 def load_pages() -> dict[str, Answer]:
-    """All pages by their paths; they hold no data, so anybody may read them."""
+    """Return the response for each static page, keyed by path. The pages contain no data, so they need no
+    token.
+    """
     folder = files("failover.service") / "page"
     pages = {
         path: Answer(200, (folder / name).read_bytes(), kind, HEADERS) for path, (name, kind) in FILES.items()

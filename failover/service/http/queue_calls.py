@@ -1,7 +1,8 @@
-"""`/topic`, `/message`, `/taken`: the queue over HTTP. Messages are JSON values.
+"""HTTP handlers for the replicated queue: `/topic`, `/message` and `/taken`. Messages are JSON values.
 
-`GET /message/{topic}` takes a message for good. Who may die while working on one takes it with `POST`, and says
-when it is done; otherwise another gets it after the time that was asked for.
+`GET /message/{topic}` removes a message immediately. A consumer that may crash while processing should use `POST`
+instead and acknowledge the message afterward. An unacknowledged message is redelivered when its visibility timeout
+(`hold`) expires.
 """
 
 from __future__ import annotations
@@ -39,11 +40,11 @@ log = logging.getLogger("failover")
 WAIT_MAX_S = 60.0
 HOLD_S = 30.0
 LOOK_S = 1.0
-"""Between two looks for messages that were taken and whose time is up."""
+"""Seconds between checks for messages whose visibility timeout has expired."""
 
 
 async def make_topic(served: Served, request: Request, path: str) -> Answer:
-    """`PUT /topic`."""
+    """Handle `PUT /topic`: create a topic."""
     (topic,) = _fields(request, "topic")
     name = _topic(topic)
     command = Command(((name, mark(None)),), ((name, b""),))
@@ -54,13 +55,13 @@ async def make_topic(served: Served, request: Request, path: str) -> Answer:
 
 
 async def list_topics(served: Served, request: Request, _: str) -> Answer:
-    """`GET /topic`."""
+    """Handle `GET /topic`: list all topics."""
     picture = await served.newest(request)
     return json_answer({"success": True, "topics": sorted({*picture.topics, *picture.queue.topics})})
 
 
 async def count_messages(served: Served, request: Request, path: str) -> Answer:
-    """`GET /topic/{topic}`."""
+    """Handle `GET /topic/{topic}`: return the number of waiting messages."""
     picture, topic = await served.newest(request), from_path(path, "the topic")
     if not _has_topic(picture, topic):
         raise Refusal(404, "there is no such topic")
@@ -68,14 +69,14 @@ async def count_messages(served: Served, request: Request, path: str) -> Answer:
 
 
 async def forget_topic(served: Served, request: Request, path: str) -> Answer:
-    """`DELETE /topic/{topic}`."""
+    """Handle `DELETE /topic/{topic}`: delete a topic. Messages that are already in it can still be received."""
     command = Command((), ((_topic(from_path(path, "the topic")), None),))
     await served.write(number(TOPICS, 1) + command.encode(), request)
     return json_answer({"success": True})
 
 
 async def put_message(served: Served, request: Request, _: str) -> Answer:
-    """`PUT /message`."""
+    """Handle `PUT /message`: append a message to a topic."""
     topic, message = _fields(request, "topic", "message")
     name, body = _topic(topic), ITEMS.encode(message)
     if len(body) > BODY_SIZE_MAX:
@@ -87,14 +88,14 @@ async def put_message(served: Served, request: Request, _: str) -> Answer:
 
 
 async def pop_message(served: Served, request: Request, path: str) -> Answer:
-    """`GET /message/{topic}`."""
+    """Handle `GET /message/{topic}`: remove and return the oldest message."""
     topic = from_path(path, "the topic")
     _, rest = await _take(served, request, topic, pop(_topic(topic)))
     rest.number_untrusted()
     message = rest.rest()
 
     async def requeue() -> None:
-        # The queue has forgotten the message, so it can only go to the back, as a new one.
+        # The message has already been removed, so it can only be appended again as a new message.
         try:
             await served.write(_put(_topic(topic), message))
         except failover.FailoverError as error:
@@ -108,36 +109,40 @@ async def pop_message(served: Served, request: Request, path: str) -> Answer:
 
 
 async def borrow_message(served: Served, request: Request, path: str) -> Answer:
-    """`POST /message/{topic}`."""
+    """Handle `POST /message/{topic}`: return the oldest message and hide it for the visibility timeout."""
     topic = from_path(path, "the topic")
     hold_s = request.number("hold", HOLD_S, HOLD_MIN_S, HOLD_MAX_S)
     loan, rest = await _take(served, request, topic, lend(_topic(topic), hold_s))
     item = rest.number_untrusted()
 
     async def give_back() -> None:
-        with suppress(failover.FailoverError):  # the message returns anyway when the hold expires
+        with suppress(failover.FailoverError):  # the message is redelivered anyway when its timeout expires
             await served.write(let_go(GIVE_BACK, loan, item))
 
     return _with_message({"success": True, "id": f"{loan}-{item}", "hold": hold_s}, rest.rest(), give_back)
 
 
 async def finish_message(served: Served, _: Request, path: str) -> Answer:
-    """`POST /taken/{id}/done`."""
+    """Handle `POST /taken/{id}/done`: acknowledge a message, which deletes it."""
     return await _let_go(served, FINISH, path)
 
 
 async def return_message(served: Served, _: Request, path: str) -> Answer:
-    """`POST /taken/{id}/back`."""
+    """Handle `POST /taken/{id}/back`: return a message to the queue for immediate redelivery (nack)."""
     return await _let_go(served, GIVE_BACK, path)
 
 
 async def keep_message(served: Served, _: Request, path: str) -> Answer:
-    """`POST /taken/{id}/keep`."""
+    """Handle `POST /taken/{id}/keep`: restart a message's visibility timeout."""
     return await _let_go(served, KEEP, path)
 
 
 async def return_overdue(served: Served) -> None:
-    """The queue looks at its time when it gets a command: have the host give it one when a message is overdue."""
+    """Requeue messages whose visibility timeout has expired. Runs until cancelled.
+
+    The queue checks its timeouts only when it applies a command, so the host submits one whenever a message is
+    overdue.
+    """
     time_seen, seen_at = 0, trio.current_time()
     while True:
         await trio.sleep(LOOK_S)
@@ -151,7 +156,10 @@ async def return_overdue(served: Served) -> None:
 
 
 async def _take(served: Served, request: Request, topic: str, command: bytes) -> tuple[int, Reader]:
-    """Take the oldest message of a topic, as soon as there is one; returns the loan and the message."""
+    """Receive the oldest message of a topic, waiting up to `?wait` seconds for one.
+
+    Returns the receipt and a reader for the rest of the reply, which holds the item number and the message.
+    """
     deadline = trio.current_time() + request.number("wait", 0.0, 0.0, WAIT_MAX_S)
     if request.headers.get(b"idempotency-key"):
         raise Refusal(400, "answers with messages are not kept: take with `POST`, and say when it is done")

@@ -13,14 +13,14 @@ from failover.service.http.messages import EVENTS, TEXT, Answer, Refusal, Reques
 
 CONNECT_S = 2.0
 ANSWER_S = 90.0
-"""Long enough for the calls that wait up to a minute."""
+"""Seconds to wait for the member's response. Long-polling handlers wait for up to a minute."""
 ANSWER_SIZE_MAX = 8 * 1024 * 1024
 REQUEST_HEADERS = (b"authorization", b"if-match", b"if-none-match", b"idempotency-key")
 RESPONSE_HEADERS = ("content-length", "etag", "retry-after", "www-authenticate", "allow")
 
 
 async def relay(member: tuple[str, int], request: Request, path: str) -> Answer | Stream:
-    """Send `request` to `path` on a member and return its response. Raises Refusal (502) if there is none."""
+    """Send `request` to `path` on a member and return its response. Raises HttpError (502) if there is none."""
     try:
         with trio.fail_after(CONNECT_S):
             stream = await trio.open_tcp_stream(*member)
@@ -36,10 +36,10 @@ async def relay(member: tuple[str, int], request: Request, path: str) -> Answer 
             with request.client.move_on_at_eof():
                 answer = await upstream.response()
             if answer is None:
-                # The member must see what the client did, or it would hand a message to a client that has left.
+                # Pass the client's EOF on, or the member could deliver a message to a disconnected client.
                 if await request.client.is_gone():
                     raise Refusal(502, "the client disconnected before the member answered")
-                with suppress(trio.BrokenResourceError):  # the member may have answered and closed by now
+                with suppress(trio.BrokenResourceError):  # the member may already have responded and closed
                     await stream.send_eof()
                 answer = await upstream.response()
         return answer
@@ -51,7 +51,7 @@ async def relay(member: tuple[str, int], request: Request, path: str) -> Answer 
 
 
 class _Upstream:
-    """One exchange with a member."""
+    """One HTTP request to a member, and its response."""
 
     def __init__(self, stream: trio.abc.Stream) -> None:
         self._stream = stream

@@ -49,7 +49,7 @@ class RequestReader:
             self._parser.receive_data(data)
 
     def next(self) -> Request | None:
-        """Return the next request, or None if more bytes are needed. Raises Refusal for an invalid request."""
+        """Return the next request, or None if more bytes are needed. Raises HttpError for an invalid request."""
         while self._raw_head and (event := self._next_event()) is not h11.NEED_DATA:
             if isinstance(event, h11.Request):
                 self._request = self._checked_request(event)

@@ -1,4 +1,4 @@
-"""All that can be asked over HTTP: one line each, from which requests are answered and the API is described."""
+"""The route table of the HTTP API, used both to dispatch requests and to generate the OpenAPI description."""
 
 from __future__ import annotations
 
@@ -18,23 +18,23 @@ Call = Callable[[Served, Request, str], Awaitable[Answer | Stream]]
 
 @dataclass(frozen=True, slots=True)
 class Route:
-    """One thing that can be asked."""
+    """One endpoint of the HTTP API, with its handler and its documentation."""
 
     method: str
     path: str
-    """With one part in braces at most; of `/kv/{key}` that is all that follows."""
+    """The path template, with at most one parameter in braces. In `/kv/{key}`, the key may contain slashes."""
     call: Call
     summary: str
     access: Access = Access.USERS
     query: tuple[tuple[str, str], ...] = ()
-    """What may follow the `?`, in words."""
+    """The name and description of each query parameter."""
     headers: tuple[tuple[str, str], ...] = ()
     body: str = ""
-    """An example; JSON if it begins with a brace."""
+    """An example request body. It is documented as JSON if it starts with a brace."""
 
     @property
     def is_safe(self) -> bool:
-        """Whether asking changes nothing, so that HEAD may ask, too."""
+        """Whether the route is read-only, and may therefore also be requested with HEAD."""
         return self.method == "GET" and self.call is not queue.pop_message
 
 

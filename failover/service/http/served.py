@@ -1,4 +1,4 @@
-"""The member that HTTP shows, and what all calls have in common: patience, and errors in words."""
+"""State and helpers that all HTTP handlers share: consistent reads, writes, timeouts and error mapping."""
 
 from __future__ import annotations
 
@@ -21,52 +21,54 @@ from failover.service.log_stream import LogStream
 from failover.service.state import DICTIONARY, TOPICS, ServicePicture, once
 
 PATIENCE_S = 10.0
-"""A question that nobody could answer for this long is refused: a takeover takes a few seconds."""
+"""Seconds to wait for the cluster before failing a request. Long enough for a failover, which takes a few
+seconds.
+"""
 WAITING_MAX = 64
-"""Streams and calls that wait for a message, open at once: each looks at every new picture of the state."""
+"""Maximum number of concurrent event streams and long polls. Each of them is woken by every state change."""
 GATHER_S = 0.02
-"""Between two looks of one of them."""
+"""Seconds that a waiting request sleeps after a state change, so that a burst of changes is handled once."""
 AGAIN = ("retry-after", "1")
 
 
 @dataclass
 class Served:
-    """One member over HTTP."""
+    """The member that an HTTP server exposes, and the state that the server's handlers share."""
 
     member: failover.Member
     logs: LogStream
     stop: Callable[[], None] | None = None
-    """Ends the member, if who runs it lets HTTP do so."""
+    """Shuts the member down for `POST /stop`, or None if that endpoint is disabled."""
     clock: Callable[[], float] = field(default_factory=lambda: failover.Surroundings().clock)
-    """The member's."""
+    """The clock that the member uses for the timestamps in its status."""
     barrier: SharedBarrier = field(init=False)
     writes: SharedWrites = field(init=False)
     answers: Counter[tuple[str, int]] = field(default_factory=Counter)
-    """How many were given, by the method and the status."""
+    """Number of responses sent, by method and status code."""
     waiting: int = 0
-    """Streams and waiting calls that are open."""
+    """Number of open event streams and long polls."""
 
     def __post_init__(self) -> None:
-        """Reads of all connections share what they ask of the host, and so do writes."""
+        """Create the helpers that batch the reads and the writes of all connections."""
         self.barrier = SharedBarrier(self.member)
         self.writes = SharedWrites(self.member, PATIENCE_S)
 
     @property
     def picture(self) -> ServicePicture:
-        """The state as this member knows it."""
+        """This member's local view of the state, which may be stale."""
         picture = self.member.state
         assert isinstance(picture, ServicePicture)
         return picture
 
     def check_room(self) -> None:
-        """Refuse one more that would wait if there are too many."""
+        """Raise HttpError (503) if the limit on event streams and long polls has been reached."""
         if self.waiting >= WAITING_MAX:
             words = f"{WAITING_MAX} streams and waiting calls are open already, which is the most"
             raise Refusal(503, words, AGAIN)
 
     @contextmanager
     def counted(self) -> Iterator[None]:
-        """For the length of a block, one more waits."""
+        """Count one open event stream or long poll for the duration of the block."""
         self.waiting += 1
         try:
             yield
@@ -74,14 +76,18 @@ class Served:
             self.waiting -= 1
 
     async def until(self, hub: Hub, condition: Callable[[], object]) -> None:
-        """Return when a new picture fulfils the condition. Raises Closed if the member ends before."""
+        """Wait until `condition` is true, checking after state changes. Raises Closed if the member stops
+        first.
+        """
         while not condition():
             seen = self.member.state
             await wait_until(self.member, hub, lambda: self.member.state is not seen)  # noqa: B023
             await trio.sleep(GATHER_S)
 
     async def newest(self, request: Request) -> ServicePicture:
-        """The state with all that was accepted before the request; with `?stale`, as this member knows it."""
+        """Return a view that includes every write committed before the request, or the local view with
+        `?stale`.
+        """
         if "stale" not in request.query:
             with trio.CancelScope(deadline=trio.current_time() + PATIENCE_S) as scope:
                 await self.barrier.wait()
@@ -90,9 +96,10 @@ class Served:
         return self.picture
 
     async def write(self, command: bytes, request: Request | None = None) -> tuple[int, int, Reader]:
-        """Have the state carry out a command; returns its place in the log, the reply's code and what follows it.
+        """Submit a command, and wait until this member's local view includes its effect.
 
-        When it returns, this member's own picture holds what was done. With `request`, its Idempotency-Key counts.
+        If `request` has an Idempotency-Key header, the command is deduplicated by that key. Returns the command's
+        log index, the reply code, and a reader for the rest of the reply.
         """
         key = request.headers.get(b"idempotency-key", b"") if request else b""
         if len(key) > KEY_SIZE_MAX:
@@ -116,7 +123,7 @@ class Served:
 
 
 def refusal_of(error: failover.FailoverError) -> Refusal:
-    """What HTTP says of an error of the library."""
+    """Map a library exception to an HTTP error response."""
     match error:
         case failover.UsageError():
             return Refusal(400, str(error))

@@ -1,4 +1,4 @@
-"""`serve_http`: one member over HTTP, in the trio loop in which it runs."""
+"""`serve_http`: serves a member's HTTP API in the same trio event loop as the member."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ log = logging.getLogger("failover")
 
 PORT = 7701
 CONNECTIONS_MAX = 512
-"""Connections open at once."""
+"""Maximum number of concurrent HTTP connections."""
 
 
 async def serve_http(
@@ -34,21 +34,23 @@ async def serve_http(
     stop: Callable[[], None] | None = None,
     task_status: trio.TaskStatus[str] = trio.TASK_STATUS_IGNORED,
 ) -> None:
-    """Answer HTTP for a member until cancelled. docs/reference/http.md says what can be asked.
+    """Serve a member's HTTP API and status page until cancelled. See docs/reference/http.md for the endpoints.
 
     Args:
-        member: opened with a `ServiceMachine`.
-        bind: the address to listen on; "127.0.0.1" = this machine alone, "0.0.0.0" and "::" = all.
-        port: the TCP port; 0 = any free one.
-        token: 16 to 256 letters, digits and signs, which requests must show: all of them, unless only this machine
-            reaches `bind`; those that hand over, remove or stop members in any case.
-        stop: called when `POST /stop` asks for the end of this member; None = it may not.
-        task_status: `url = await nursery.start(serve_http, member)` returns when it listens.
+        member: A member that was opened with a `ServiceMachine`.
+        bind: The address to listen on: "127.0.0.1" for this computer only, or "0.0.0.0" or "::" for all
+            interfaces.
+        port: The TCP port to listen on, or 0 for any free port.
+        token: The bearer token, 16 to 256 ASCII characters without spaces. Handing over, removing and stopping
+            members always require it. Unless `bind` is a loopback address, so does everything else except the
+            health probes and the static pages.
+        stop: Called when a client requests `POST /stop`. If None, that endpoint is disabled.
+        task_status: `url = await nursery.start(serve_http, member)` returns the server's URL once it is listening.
 
     Raises:
-        UsageError: a token is missing, or is none; or the member has another state.
-        PortInUse: another program has the port.
-        BadAddress: this machine has no such address.
+        UsageError: The token is invalid or missing, or the member has a different state machine.
+        PortInUse: Another program is using the port.
+        BadAddress: The server cannot listen on `bind`, for example because it is not a local address.
     """
     if not isinstance(member.state, ServicePicture):
         raise failover.UsageError("open this member with a ServiceMachine")
@@ -64,7 +66,7 @@ async def serve_http(
 
 
 class Door:
-    """Lets so many connections in; others hear at once that they are too many."""
+    """Serves a limited number of concurrent HTTP connections, and immediately rejects the rest with 503."""
 
     def __init__(self, respond: Respond, count_max: int = CONNECTIONS_MAX) -> None:
         self._respond = respond
@@ -72,7 +74,7 @@ class Door:
         self._count = 0
 
     async def enter(self, stream: trio.SocketStream) -> None:
-        """Serve a connection until its end."""
+        """Serve one connection until it closes, or reject it if the limit has been reached."""
         connection = Connection(stream, self._respond)
         if self._count >= self._count_max:
             words = f"{self._count_max} connections are open already, which is the most"
@@ -81,14 +83,14 @@ class Door:
         self._count += 1
         try:
             await connection.run()
-        except Exception:  # one connection must not take the member with it
+        except Exception:  # a failure on one connection must not stop the member
             log.exception("an HTTP connection failed")
         finally:
             self._count -= 1
 
 
 async def listen(bind: str, port: int) -> list[trio.SocketListener]:
-    """Open the port. Raises as `serve_http`."""
+    """Open TCP listeners on `bind` and `port`. Raises PortInUse or BadAddress on failure."""
     try:
         return list(await trio.open_tcp_listeners(port, host=None if bind == "::" else bind))
     except OSError as error:
@@ -103,6 +105,6 @@ async def listen(bind: str, port: int) -> list[trio.SocketListener]:
 
 
 def url_of(bind: str, listener: trio.SocketListener) -> str:
-    """Where this machine reaches it."""
+    """Return the URL at which this computer can reach the listener."""
     name = {"0.0.0.0": "127.0.0.1", "::": "[::1]"}.get(bind, f"[{bind}]" if ":" in bind else bind)  # noqa: S104
     return f"http://{name}:{listener.socket.getsockname()[1]}"

@@ -1,4 +1,4 @@
-"""One question to the host for all reads that wait for it."""
+"""Lets concurrent HTTP reads share one read barrier, and so one round trip to the host."""
 
 from __future__ import annotations
 
@@ -8,22 +8,24 @@ import failover
 
 
 class SharedBarrier:
-    """`Member.read_barrier` for many at once.
+    """Batches concurrent calls of `Member.read_barrier`.
 
-    A read may share a barrier that begins after the read came, never one that was under way already. Whoever finds
-    none under way begins one, for itself and for all that came before.
+    A read may share only a barrier that starts after the read arrived, never one that was already in flight. A
+    caller that finds no barrier in flight starts one, for itself and for all callers that are waiting.
     """
 
     def __init__(self, member: failover.Member) -> None:
         self._member = member
         self._begun = 0
         self._passed = 0
-        """The last one that was passed."""
+        """Sequence number of the last barrier that completed."""
         self._is_under_way = False
         self._ended = trio.Event()
 
     async def wait(self) -> None:
-        """See `Member.read_barrier`. If one caller is cancelled, another begins the next."""
+        """Wait for a read barrier that starts after this call. If its caller is cancelled, another starts a new
+        one.
+        """
         mine = self._begun + 1
         while self._passed < mine:
             if self._is_under_way:

@@ -1,7 +1,8 @@
-"""One entry of the log for all writes that wait for it.
+"""Batches concurrent dictionary writes into a single log entry.
 
-What an entry costs the host, 0.4 ms of its processor, hardly depends on what is in it. So writes that come while
-an entry is under way share the next one. Each is judged by itself, and gets its own answer.
+An entry costs the host about 0.4 ms of CPU time, almost regardless of its contents. Writes that arrive while an
+entry is in flight therefore share the next one. Each write still succeeds or fails separately and gets its own
+reply.
 """
 
 from __future__ import annotations
@@ -15,11 +16,11 @@ from failover.service.state import answers_to_many, many
 
 TOGETHER_MAX = 64
 SIZE_MAX = 65_000
-"""Bytes of all writes of an entry; a command has 65,536."""
+"""Size limit in bytes for the writes in one batch, which keeps it below the 65,536-byte limit on commands."""
 
 
 class _Write:
-    """One of them, on its way."""
+    """A pending write in a batch."""
 
     __slots__ = ("answer", "command", "error")
 
@@ -30,7 +31,7 @@ class _Write:
 
 
 class SharedWrites:
-    """`Member.request` for many writes of keys at once."""
+    """Batches concurrent calls of `Member.request` for dictionary writes."""
 
     def __init__(self, member: failover.Member, timeout_s: float) -> None:
         self._member = member
@@ -40,7 +41,11 @@ class SharedWrites:
         self._ended = trio.Event()
 
     async def request(self, command: bytes) -> bytes:
-        """The answer to one write. Raises as `Member.request`; if cancelled, it may happen or not."""
+        """Submit one write and return its reply.
+
+        Raises the same exceptions as `Member.request`. If the call is cancelled, the write may or may not be
+        applied.
+        """
         write = _Write(command)
         self._waiting.append(write)
         while write.answer is None and write.error is None:
@@ -54,7 +59,7 @@ class SharedWrites:
         return write.answer
 
     def _next(self) -> list[_Write]:
-        """Those that come first, as many as fit into an entry."""
+        """Dequeue the oldest pending writes, as many as fit in one log entry."""
         writes = [self._waiting.popleft()]
         size = len(writes[0].command)
         while self._waiting and len(writes) < TOGETHER_MAX:
@@ -65,7 +70,7 @@ class SharedWrites:
         return writes
 
     async def _carry_out(self, writes: list[_Write]) -> None:
-        """Whoever comes first asks for all."""
+        """Submit a batch on behalf of all its callers, and record each write's reply or error."""
         self._is_under_way = True
         error: failover.FailoverError = failover.OutcomeUnknown("the server was closed; it may have happened")
         try:

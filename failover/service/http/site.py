@@ -1,4 +1,4 @@
-"""From a request to its answer: finds the route, asks the guard, and turns errors into words."""
+"""Dispatches HTTP requests: finds the route, checks authorization, and turns exceptions into error responses."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ METHODS = ("GET", "HEAD", "PUT", "POST", "DELETE")
 
 
 class _Table:
-    """Finds routes by the parts of their paths before and behind the one in braces."""
+    """Indexes routes by the fixed parts of their paths, before and after the path parameter."""
 
     def __init__(self, routes: tuple[Route, ...]) -> None:
         self._routes: dict[str, list[tuple[str, Route]]] = defaultdict(list)
@@ -29,7 +29,7 @@ class _Table:
             self._routes[before].append((rest.partition("}")[2], route))
 
     def find(self, method: str, path: str) -> tuple[Route, str]:
-        """The route, and the part of the path that stands for its braces."""
+        """Return the matching route and its path parameter. Raises HttpError (404 or 405) if no route matches."""
         before = path if path in self._routes else path[: path.find("/", 1) + 1]
         allowed = []
         for behind, route in self._routes.get(before, ()):
@@ -44,7 +44,7 @@ class _Table:
 
 
 class Site:
-    """Answers the requests of all connections to one member."""
+    """Dispatches the requests of all HTTP connections to one member's handlers."""
 
     def __init__(self, served: Served, guard: Guard) -> None:
         self._served = served
@@ -53,14 +53,14 @@ class Site:
         self._pages = load_pages()
 
     async def respond(self, request: Request) -> Answer | Stream:
-        """The answer, whatever the request is."""
+        """Return the response to a request. Exceptions from handlers become error responses."""
         try:
             answer = await self._answer(request)
         except Refusal as refusal:
             answer = refusal.answer
         except failover.FailoverError as error:
             answer = refusal_of(error).answer
-        except Exception:  # one request must not take the member with it
+        except Exception:  # a failure in one request must not stop the member
             log.exception("HTTP: %s %s failed", request.method, request.path[:100])
             answer = Refusal(500, "a mistake of this program; its log says more").answer
         method = request.method if request.method in METHODS else "other"
@@ -79,7 +79,7 @@ class Site:
         return Stream(self._counted(answer))
 
     async def _counted(self, stream: Stream) -> AsyncGenerator[bytes]:
-        with self._served.counted(), suppress(failover.Closed):  # the stream ends with the member
+        with self._served.counted(), suppress(failover.Closed):  # end the stream cleanly when the member stops
             async with aclosing(stream.pieces) as pieces:
                 async for piece in pieces:
                     yield piece
