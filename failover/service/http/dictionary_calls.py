@@ -36,7 +36,7 @@ async def get_value(served: Served, request: Request, path: str) -> Answer:
     key = _key(path)
     value = (await served.newest(request)).dictionary.tree.get(key)
     if value is None:
-        raise Refusal(404, "there is no such key")
+        raise Refusal(404, "key not found")
     tag = _tag(value)
     is_known = request.headers.get(b"if-none-match") == tag.encode()
     return Answer(304 if is_known else 200, b"" if is_known else value, BYTES, (("etag", tag),))
@@ -45,7 +45,7 @@ async def get_value(served: Served, request: Request, path: str) -> Answer:
 async def put_value(served: Served, request: Request, path: str) -> Answer:
     """Handle `PUT /kv/{key}`: set the value and return its ETag."""
     if len(request.body) > VALUE_SIZE_MAX:
-        raise Refusal(413, f"a value has at most {VALUE_SIZE_MAX} bytes")
+        raise Refusal(413, f"the value must be at most {VALUE_SIZE_MAX} bytes, got {len(request.body)}")
     await _write(served, request, _key(path), request.body)
     return Answer(204, headers=(("etag", _tag(request.body)),))
 
@@ -80,7 +80,9 @@ async def _write(served: Served, request: Request, key: bytes, value: bytes | No
     command = number(DICTIONARY, 1) + Command(conditions, ((key, value),)).encode()
     _, code, _ = await served.write(command, request)
     if code == UNMET:
-        raise Refusal(412, "the key has another value by now; nothing happened: read it, then try again")
+        raise Refusal(
+            412, "the key's current value does not match the condition, so nothing was written; read it and retry"
+        )
 
 
 def _expected(request: Request) -> bytes | None:
@@ -89,7 +91,9 @@ def _expected(request: Request) -> bytes | None:
     if none_match:
         if none_match != "*" or match:
             raise Refusal(
-                400, "a write takes `If-None-Match: *` (the key must be new), or `If-Match` with one ETag"
+                400,
+                "a conditional write needs either `If-None-Match: *` (the key must not exist) or "
+                "`If-Match` with one ETag",
             )
         return mark(None)
     if not match:
@@ -99,14 +103,14 @@ def _expected(request: Request) -> bytes | None:
     except ValueError:
         expected = b""
     if len(expected) != MARK_SIZE:
-        raise Refusal(400, "`If-Match` takes one ETag, as a GET or PUT of the key gave it")
+        raise Refusal(400, "`If-Match` must be a single ETag from a GET or PUT of the key")
     return expected
 
 
 def _key(path: str) -> bytes:
     key = from_path(path, "the key").encode()
     if len(key) > KEY_SIZE_MAX:
-        raise Refusal(400, f"a key has at most {KEY_SIZE_MAX} bytes")
+        raise Refusal(400, f"the key must be at most {KEY_SIZE_MAX} bytes, got {len(key)}")
     return key
 
 

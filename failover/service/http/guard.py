@@ -48,10 +48,12 @@ class Guard:
         if token is not None:
             if not TOKEN_SIZE_MIN <= len(token) <= TOKEN_SIZE_MAX or not token.isascii() or " " in token:
                 raise failover.UsageError(
-                    f"a token has {TOKEN_SIZE_MIN} to {TOKEN_SIZE_MAX} letters, digits and signs, without spaces"
+                    f"the token must be {TOKEN_SIZE_MIN} to {TOKEN_SIZE_MAX} ASCII characters without spaces"
                 )
         elif not self._is_local:
-            raise failover.UsageError(f"HTTP at {bind} is open to other machines, and needs a token")
+            raise failover.UsageError(
+                f"serving HTTP on {bind} requires a token, because other machines can reach that address"
+            )
         self._token = token
 
     def check(self, request: Request, access: Access) -> None:
@@ -59,9 +61,9 @@ class Guard:
         if access is Access.ANYBODY or self._has_token(request):
             return
         if access is Access.PROVEN and self._token is None:
-            raise Refusal(403, "this needs a token, and the member was started without one")
+            raise Refusal(403, "this endpoint requires a token, but the member was started without one")
         if access is Access.PROVEN or not self._is_local:
-            raise Refusal(401, "send the header `Authorization: Bearer TOKEN`", CHALLENGE)
+            raise Refusal(401, "missing token; send the header `Authorization: Bearer TOKEN`", CHALLENGE)
         _check_page(request)
 
     def _has_token(self, request: Request) -> bool:
@@ -74,7 +76,7 @@ class Guard:
             return False
         scheme, _, token = given.partition(b" ")
         if scheme.lower() != b"bearer" or not hmac.compare_digest(token, self._token.encode()):
-            raise Refusal(401, "this is not the token", CHALLENGE)
+            raise Refusal(401, "invalid token", CHALLENGE)
         return True
 
 
@@ -88,11 +90,13 @@ def _check_page(request: Request) -> None:
     headers = request.headers
     host = headers.get(b"host", b"localhost").lower()
     if not _is_this_machine(host):
-        raise Refusal(403, "this server is for its own machine: call it localhost, or start it with a token")
+        raise Refusal(
+            403, "this server accepts only local requests; address it as localhost, or start it with a token"
+        )
     origin = headers.get(b"origin")
     site = headers.get(b"sec-fetch-site", b"none")
     if site not in (b"none", b"same-origin") or (origin is not None and origin.lower() != b"http://" + host):
-        raise Refusal(403, "a page of another site may not ask this server")
+        raise Refusal(403, "cross-site requests are not allowed")
 
 
 @lru_cache(maxsize=16)

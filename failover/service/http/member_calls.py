@@ -16,7 +16,7 @@ from failover.service.log_stream import LEVELS
 
 async def is_host(served: Served, _: Request, path: str) -> Answer:
     """Handle `GET /host`: respond with 200 on the host and 503 on other members."""
-    return _yes("host") if served.member.is_host else _no("another member is host, or none")
+    return _yes("host") if served.member.is_host else _no("this member is not the host")
 
 
 async def is_ready(served: Served, _: Request, path: str) -> Answer:
@@ -55,7 +55,7 @@ async def remove(served: Served, _: Request, path: str) -> Answer:
 async def stop(served: Served, _: Request, path: str) -> Answer:
     """Handle `POST /stop`: shut this member down once the response has been sent."""
     if served.stop is None:
-        raise Refusal(409, "this member cannot be stopped over HTTP: stop its process")
+        raise Refusal(409, "this member cannot be stopped over HTTP; stop its process instead")
     return dataclasses.replace(json_answer({"success": True}, 202), afterwards=served.stop)
 
 
@@ -63,7 +63,7 @@ async def follow_log(served: Served, request: Request, _: str) -> Stream:
     """Handle `GET /log`: stream the member's log as server-sent events."""
     level = request.query.get("level", "info")
     if level not in LEVELS:
-        raise Refusal(400, f"the level is one of {', '.join(LEVELS)}")
+        raise Refusal(400, f"level must be one of {', '.join(LEVELS)}")
     return Stream(_log(served, level))
 
 
@@ -90,7 +90,7 @@ def plain(value: Any) -> Any:
             return [plain(each) for each in value]
         case BaseException():
             return f"{type(value).__name__}: {value}"
-    assert dataclasses.is_dataclass(value), f"{type(value)} is new here"
+    assert dataclasses.is_dataclass(value), f"cannot convert {type(value)} to JSON"
     return {field.name: plain(getattr(value, field.name)) for field in dataclasses.fields(value)}
 
 
@@ -104,7 +104,7 @@ def _member(served: Served, text: str) -> failover.MemberId:
     ]
     if len(found) != 1:
         words = "no member has" if not found else "several members have"
-        raise Refusal(404, f"{words} this name or id; /status lists them")
+        raise Refusal(404, f"{words} this name or id; see /status for the list of members")
     return found[0]
 
 

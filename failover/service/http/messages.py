@@ -98,7 +98,9 @@ class Request:
                 max_num_fields=QUERY_FIELDS_MAX,
             )
         except ValueError:
-            raise Refusal(400, f"the query is at most {QUERY_FIELDS_MAX} fields, in UTF-8 with %") from None
+            raise Refusal(
+                400, f"the query must be percent-encoded UTF-8 with at most {QUERY_FIELDS_MAX} fields"
+            ) from None
         return dict(fields)
 
     def header(self, name: bytes) -> str:
@@ -125,7 +127,7 @@ class Request:
         try:
             return json.loads(self.body)
         except (ValueError, RecursionError) as error:
-            raise Refusal(400, f"the body is no JSON: {error}") from None
+            raise Refusal(400, f"the request body is not valid JSON: {error}") from None
 
 
 def from_path(part: str, what: str) -> str:
@@ -133,7 +135,7 @@ def from_path(part: str, what: str) -> str:
     try:
         text = unquote_to_bytes(part).decode()
     except UnicodeDecodeError:
-        raise Refusal(400, f"{what} in the path must be UTF-8, with % where needed") from None
+        raise Refusal(400, f"{what} in the path must be percent-encoded UTF-8") from None
     if not text:
-        raise Refusal(400, f"{what} is missing in the path")
+        raise Refusal(400, f"{what} is missing from the path")
     return text

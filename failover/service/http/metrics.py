@@ -28,38 +28,42 @@ class _Figures(Collector):
         """Yield the current metrics. Called by `prometheus_client`."""
         served, status, picture = self._served, self._served.member.status(), self._served.picture
         gauges = {
-            "is_host": ("1 on the host", served.member.is_host),
-            "has_host": ("1 if this member knows who hosts", status.host is not None),
-            "term": ("Raft's term; it rises with each change of host", status.term),
-            "commit_index": ("Entries accepted by a majority", status.commit_index),
-            "applied_index": ("Entries in this member's state", status.applied_index),
-            "durable_index": ("Entries on this member's disk", status.durable_index),
-            "members": ("Members of the cluster", len(status.members)),
+            "is_host": ("1 if this member is the host", served.member.is_host),
+            "has_host": ("1 if this member knows of a host", status.host is not None),
+            "term": ("Current Raft term; increases with each election", status.term),
+            "commit_index": ("Index of the last log entry known to be committed", status.commit_index),
+            "applied_index": ("Index of the last log entry applied on this member", status.applied_index),
+            "durable_index": ("Index of the last log entry stored durably on this member", status.durable_index),
+            "members": ("Number of members in the cluster", len(status.members)),
             "members_connected": (
-                "Of these, heard in the last two seconds",
+                "Number of members that were reachable in the last two seconds",
                 sum(m.is_connected for m in status.members),
             ),
-            "is_disk_troubled": ("1 while the disk refuses writes", bool(status.trouble)),
-            "keys": ("Keys in the dictionary", len(picture.dictionary)),
-            "messages_waiting": ("Messages in the queue that nobody holds", picture.queue.ready_count),
-            "messages_held": ("Messages that somebody works on", picture.queue.held_count),
-            "http_waiting": ("Streams and waiting calls open over HTTP", served.waiting),
+            "is_disk_troubled": ("1 while writes to storage are failing", bool(status.trouble)),
+            "keys": ("Number of keys in the dictionary", len(picture.dictionary)),
+            "messages_waiting": ("Number of queued messages waiting for a consumer", picture.queue.ready_count),
+            "messages_held": ("Number of messages being processed by a consumer", picture.queue.held_count),
+            "http_waiting": ("Number of open HTTP event streams and long polls", served.waiting),
         }
         for name, (words, value) in gauges.items():
             yield GaugeMetricFamily(f"failover_{name}", words, float(value))
         if status.failures_survived is not None:
-            words = "Voters that may fail now, and there is still a host; only on the host"
+            words = "Number of voters that can fail without losing the quorum; reported only by the host"
             yield GaugeMetricFamily("failover_failures_survived", words, status.failures_survived)
-        trips = GaugeMetricFamily("failover_round_trip_seconds", "To another member and back", labels=("member",))
+        trips = GaugeMetricFamily(
+            "failover_round_trip_seconds", "Round-trip time to each member", labels=("member",)
+        )
         for member in status.members:
             if member.round_trip_ms is not None:
                 trips.add_metric((member.name,), member.round_trip_ms / 1_000)
         yield trips
-        dropped = CounterMetricFamily("failover_dropped", "What was dropped, by reason", labels=("reason",))
+        dropped = CounterMetricFamily(
+            "failover_dropped", "Dropped packets and messages, by reason", labels=("reason",)
+        )
         for reason, count in status.dropped.items():
             dropped.add_metric((reason,), count)
         yield dropped
-        answers = CounterMetricFamily("failover_http_answers", "HTTP answers", labels=("method", "status"))
+        answers = CounterMetricFamily("failover_http_answers", "HTTP responses sent", labels=("method", "status"))
         for (method, code), count in served.answers.items():
             answers.add_metric((method, str(code)), count)
         yield answers

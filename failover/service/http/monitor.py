@@ -65,13 +65,13 @@ def _place(url: str) -> tuple[str, int]:
             return parts.hostname, parts.port
     except ValueError:
         pass
-    raise failover.UsageError(f"{url!r} is not where a member answers HTTP, such as http://10.0.0.1:7701")
+    raise failover.UsageError(f"a member's HTTP address must be a URL such as http://10.0.0.1:7701, got {url!r}")
 
 
 class _Monitor:
     def __init__(self, members: list[tuple[str, int]], guard: Guard, start: Start | None) -> None:
         if not members:
-            raise failover.UsageError("there is no member to show")
+            raise failover.UsageError("the monitor needs the URL of at least one member")
         self._members = members
         self._guard = guard
         self._start = start
@@ -91,7 +91,7 @@ class _Monitor:
             self._guard.check(request, Access.USERS)
             _, at, number, path = (*request.path.split("/", 3), "", "", "")[:4]
             if at != "at" or not number.isdecimal() or int(number) >= len(self._members):
-                raise Refusal(404, "there is nothing here; /at/0/status asks the first member")
+                raise Refusal(404, "not found; use /at/N/PATH to reach member N, such as /at/0/status")
             if (request.method, path) == ("POST", "start") and self._start is not None:
                 self._guard.check(request, Access.PROVEN)
                 self._start(int(number))

@@ -10,8 +10,9 @@ from failover.service.http.messages import BYTES, JSON
 from failover.service.http.routes import ROUTES, Route
 
 ABOUT = (
-    "Every member answers all of this, whoever is host. A read has everything that was accepted before it, unless"
-    " `stale` is in its query. A refusal says in JSON what is wrong and what to do."
+    "Every member serves the whole API, whether or not it is the host. A read reflects every write that "
+    "was committed before it, unless its query contains `stale`. Error responses are JSON, with a message "
+    "that explains the problem."
 )
 
 
@@ -38,7 +39,7 @@ def _operation(route: Route) -> dict[str, Any]:
             *(_parameter("query", name, words) for name, words in route.query),
             *(_parameter("header", name, words) for name, words in route.headers),
         ],
-        "responses": {"2XX": {"description": "done"}, "default": {"description": "refused, in words"}},
+        "responses": {"2XX": {"description": "Success"}, "default": {"description": "Error, with an explanation"}},
     }
     if route.body:
         kind = JSON if route.body.startswith("{") else BYTES

@@ -50,7 +50,7 @@ async def make_topic(served: Served, request: Request, path: str) -> Answer:
     command = Command(((name, mark(None)),), ((name, b""),))
     _, code, _ = await served.write(number(TOPICS, 1) + command.encode(), request)
     if code == UNMET:
-        raise Refusal(409, "there is this topic already")
+        raise Refusal(409, "topic already exists")
     return json_answer({"success": True})
 
 
@@ -64,7 +64,7 @@ async def count_messages(served: Served, request: Request, path: str) -> Answer:
     """Handle `GET /topic/{topic}`: return the number of waiting messages."""
     picture, topic = await served.newest(request), from_path(path, "the topic")
     if not _has_topic(picture, topic):
-        raise Refusal(404, "there is no such topic")
+        raise Refusal(404, "topic not found")
     return json_answer({"success": True, "waiting": picture.queue.waiting(topic)})
 
 
@@ -80,9 +80,9 @@ async def put_message(served: Served, request: Request, _: str) -> Answer:
     topic, message = _fields(request, "topic", "message")
     name, body = _topic(topic), ITEMS.encode(message)
     if len(body) > BODY_SIZE_MAX:
-        raise Refusal(413, f"a message has at most {BODY_SIZE_MAX} bytes")
+        raise Refusal(413, f"the message must be at most {BODY_SIZE_MAX} bytes as JSON, got {len(body)}")
     if not _has_topic(served.picture, topic) and not _has_topic(await served.newest(request), topic):
-        raise Refusal(404, "there is no such topic: make it with `PUT /topic`")
+        raise Refusal(404, "topic not found; create it with `PUT /topic`")
     await served.write(_put(name, body), request)
     return json_answer({"success": True})
 
@@ -162,7 +162,9 @@ async def _take(served: Served, request: Request, topic: str, command: bytes) ->
     """
     deadline = trio.current_time() + request.number("wait", 0.0, 0.0, WAIT_MAX_S)
     if request.headers.get(b"idempotency-key"):
-        raise Refusal(400, "answers with messages are not kept: take with `POST`, and say when it is done")
+        raise Refusal(
+            400, "Idempotency-Key is not supported for receiving; use `POST` and acknowledge the message instead"
+        )
     picture = await served.newest(request)
     while True:
         if picture.queue.waiting(topic):
@@ -171,7 +173,9 @@ async def _take(served: Served, request: Request, topic: str, command: bytes) ->
             try:
                 loan, code, rest = await served.write(command)
             except Full:
-                raise Refusal(503, f"{TAKERS_MAX} messages are held already, which is the most", AGAIN) from None
+                raise Refusal(
+                    503, f"the limit of {TAKERS_MAX} unacknowledged messages has been reached", AGAIN
+                ) from None
             if code == DONE:
                 return loan, rest
         if trio.current_time() < deadline and not request.client.at_eof:
@@ -179,7 +183,7 @@ async def _take(served: Served, request: Request, topic: str, command: bytes) ->
             with served.counted(), trio.move_on_at(deadline), request.client.move_on_at_eof():
                 await served.until(picture.queue.hub, lambda: served.picture.queue.waiting(topic))
         if not served.picture.queue.waiting(topic):
-            words = "there is no message in this topic" if _has_topic(picture, topic) else "there is no such topic"
+            words = "no message in this topic" if _has_topic(picture, topic) else "topic not found"
             raise Refusal(404, words)
         picture = served.picture
 
@@ -187,10 +191,14 @@ async def _take(served: Served, request: Request, topic: str, command: bytes) ->
 async def _let_go(served: Served, kind: int, path: str) -> Answer:
     loan, _, item = path.partition("-")
     if not all(part.isascii() and part.isdigit() and len(part) < 19 for part in (loan, item)):
-        raise Refusal(400, "the id is that of `POST /message/{topic}`, such as 4711-4700")
+        raise Refusal(400, "the id must be one that `POST /message/{topic}` returned, such as 4711-4700")
     _, code, _ = await served.write(let_go(kind, int(loan), int(item)))
     if code == NOT_HELD:
-        raise Refusal(409, "its time was up, or it was done or given back before; another may have it by now")
+        raise Refusal(
+            409,
+            "the message is no longer held: it timed out, or was already acknowledged or returned; another "
+            "consumer may have it",
+        )
     return json_answer({"success": True})
 
 
@@ -212,7 +220,9 @@ def _fields(request: Request, *names: str) -> list[Any]:
     value = request.json()
     if not isinstance(value, dict) or not value.keys() >= set(names):
         wanted = " and ".join(f'"{name}"' for name in names)
-        raise Refusal(400, f'the body is JSON with {wanted}, such as {{"topic": "mail", "message": "hello"}}')
+        raise Refusal(
+            400, f'the body must be a JSON object with {wanted}, such as {{"topic": "mail", "message": "hello"}}'
+        )
     return [value[name] for name in names]
 
 
@@ -222,5 +232,5 @@ def _topic(topic: Any) -> bytes:
     except UnicodeEncodeError:
         coded = b""
     if not 1 <= len(coded) <= TOPIC_SIZE_MAX:
-        raise Refusal(400, f"a topic is text of 1 to {TOPIC_SIZE_MAX} bytes")
+        raise Refusal(400, f"topic must be a string of 1 to {TOPIC_SIZE_MAX} bytes")
     return coded

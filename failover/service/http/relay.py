@@ -25,7 +25,7 @@ async def relay(member: tuple[str, int], request: Request, path: str) -> Answer 
         with trio.fail_after(CONNECT_S):
             stream = await trio.open_tcp_stream(*member)
     except (OSError, trio.TooSlowError):
-        raise Refusal(502, "this member does not answer") from None
+        raise Refusal(502, "the member is not responding") from None
     answer: Answer | Stream | None = None
     try:
         with trio.fail_after(ANSWER_S):
@@ -38,13 +38,13 @@ async def relay(member: tuple[str, int], request: Request, path: str) -> Answer 
             if answer is None:
                 # Pass the client's EOF on, or the member could deliver a message to a disconnected client.
                 if await request.client.is_gone():
-                    raise Refusal(502, "the client disconnected before the member answered")
+                    raise Refusal(502, "the client disconnected before the member responded")
                 with suppress(trio.BrokenResourceError):  # the member may already have responded and closed
                     await stream.send_eof()
                 answer = await upstream.response()
         return answer
     except (trio.BrokenResourceError, trio.TooSlowError, h11.ProtocolError, ValueError):
-        raise Refusal(502, "this member does not answer") from None
+        raise Refusal(502, "the member is not responding") from None
     finally:
         if not isinstance(answer, Stream):
             await trio.aclose_forcefully(stream)

@@ -38,35 +38,51 @@ class Route:
         return self.method == "GET" and self.call is not queue.pop_message
 
 
-STALE = ("stale", "do not ask the host: answer with what this member knows, which may be a moment old")
-WAIT = ("wait", "seconds to wait for a message, 0 to 60; 0 if missing")
-KEY = ("Idempotency-Key", "1 to 128 bytes: the same write sent again with it happens once")
+STALE = (
+    "stale",
+    "Read this member's local state without contacting the host; the result may be slightly out of date",
+)
+WAIT = ("wait", "Seconds to wait for a message, from 0 to 60 (default 0)")
+KEY = (
+    "Idempotency-Key",
+    "A unique key of 1 to 128 bytes; a write that is retried with the same key is applied only once",
+)
 
 ROUTES = (
-    Route("GET", "/host", member.is_host, "200 on the host, 503 on the others", Access.ANYBODY),
-    Route("GET", "/ready", member.is_ready, "200 if this member knows a host, else 503", Access.ANYBODY),
-    Route("GET", "/live", member.is_live, "200 if this member runs", Access.ANYBODY),
-    Route("GET", "/status", member.status, "All that this member knows of itself and the others"),
-    Route("GET", "/metrics", metrics, "Figures for Prometheus"),
+    Route("GET", "/host", member.is_host, "Return 200 on the host and 503 on other members", Access.ANYBODY),
+    Route(
+        "GET",
+        "/ready",
+        member.is_ready,
+        "Return 200 if this member knows of a host, and 503 otherwise",
+        Access.ANYBODY,
+    ),
+    Route("GET", "/live", member.is_live, "Return 200 if this member is running", Access.ANYBODY),
+    Route("GET", "/status", member.status, "Get the status of this member and its view of the cluster"),
+    Route("GET", "/metrics", metrics, "Get metrics in the Prometheus text format"),
     Route(
         "GET",
         "/log",
         member.follow_log,
-        "The newest lines of this member's log, then new ones as they come: server-sent events",
-        query=(("level", "trace, debug, info, warning, error or critical; info if missing"),),
+        "Stream this member's recent and new log lines as server-sent events",
+        query=(("level", "Minimum level: trace, debug, info, warning, error or critical (default info)"),),
     ),
     Route(
         "GET",
         "/kv",
         kv.list_values,
-        "Keys and values in the order of the keys, or their changes as server-sent events",
+        "List entries in key order, or stream changes as server-sent events",
         query=(
-            ("prefix", "only keys that begin so"),
-            ("limit", "1 to 1000 entries; 100 if missing"),
-            ("after", "only keys behind this one: `next` of the answer before"),
+            ("prefix", "Return only keys that start with this prefix"),
+            ("limit", "Maximum number of entries, from 1 to 1000 (default 100)"),
+            (
+                "after",
+                "Return only keys after this one; pass `next` from the previous response to get the next page",
+            ),
             (
                 "watch",
-                "server-sent events: the present entries, then each change; `watch=changes` leaves out the first",
+                "Stream the current entries and then each change as server-sent events; `watch=changes` "
+                "streams only the changes",
             ),
             STALE,
         ),
@@ -75,18 +91,18 @@ ROUTES = (
         "GET",
         "/kv/{key}",
         kv.get_value,
-        "The value of a key, and its ETag",
+        "Get the value of a key and its ETag",
         query=(STALE,),
-        headers=(("If-None-Match", "an ETag: 304 if the value is still that one"),),
+        headers=(("If-None-Match", "Return 304 if the value still has this ETag"),),
     ),
     Route(
         "PUT",
         "/kv/{key}",
         kv.put_value,
-        "Give a key a value, of at most 60000 bytes",
+        "Set the value of a key (at most 60000 bytes)",
         headers=(
-            ("If-Match", "an ETag: 412 if the key has another value"),
-            ("If-None-Match", "`*`: 412 if the key is there"),
+            ("If-Match", "Write only if the current value has this ETag; otherwise return 412"),
+            ("If-None-Match", "With `*`, write only if the key does not exist; otherwise return 412"),
             KEY,
         ),
         body="blue",
@@ -95,42 +111,62 @@ ROUTES = (
         "DELETE",
         "/kv/{key}",
         kv.delete_value,
-        "Have a key not be there",
-        headers=(("If-Match", "an ETag: 412 if the key has another value"), KEY),
+        "Delete a key",
+        headers=(("If-Match", "Delete only if the current value has this ETag; otherwise return 412"), KEY),
     ),
-    Route("PUT", "/topic", queue.make_topic, "Make a topic", headers=(KEY,), body='{"topic": "mail"}'),
-    Route("GET", "/topic", queue.list_topics, "All topics", query=(STALE,)),
-    Route("GET", "/topic/{topic}", queue.count_messages, "How many messages wait in a topic", query=(STALE,)),
-    Route("DELETE", "/topic/{topic}", queue.forget_topic, "Forget a topic; messages in it can still be taken"),
+    Route("PUT", "/topic", queue.make_topic, "Create a topic", headers=(KEY,), body='{"topic": "mail"}'),
+    Route("GET", "/topic", queue.list_topics, "List all topics", query=(STALE,)),
+    Route("GET", "/topic/{topic}", queue.count_messages, "Count the messages waiting in a topic", query=(STALE,)),
+    Route(
+        "DELETE",
+        "/topic/{topic}",
+        queue.forget_topic,
+        "Delete a topic; messages that are already in it can still be received",
+    ),
     Route(
         "PUT",
         "/message",
         queue.put_message,
-        "Put a message behind all others of a topic: any JSON value of at most 60000 bytes",
+        "Append a message to a topic (any JSON value of at most 60000 bytes)",
         headers=(KEY,),
         body='{"topic": "mail", "message": "hello"}',
     ),
     Route(
-        "GET", "/message/{topic}", queue.pop_message, "Take the oldest message of a topic for good", query=(WAIT,)
+        "GET",
+        "/message/{topic}",
+        queue.pop_message,
+        "Remove and return the oldest message of a topic",
+        query=(WAIT,),
     ),
     Route(
         "POST",
         "/message/{topic}",
         queue.borrow_message,
-        "Take the oldest message of a topic for a while: without a word, another gets it then",
-        query=(WAIT, ("hold", "seconds until then, 1 to 3600; 30 if missing")),
+        "Receive the oldest message of a topic; it is redelivered unless it is acknowledged within `hold` seconds",
+        query=(WAIT, ("hold", "Visibility timeout in seconds, from 1 to 3600 (default 30)")),
     ),
-    Route("POST", "/taken/{id}/done", queue.finish_message, "A message that was taken is done with"),
-    Route("POST", "/taken/{id}/back", queue.return_message, "Give it back: another gets it at once"),
-    Route("POST", "/taken/{id}/keep", queue.keep_message, "Hold it for its time again, from now on"),
+    Route("POST", "/taken/{id}/done", queue.finish_message, "Acknowledge a received message, which deletes it"),
+    Route(
+        "POST",
+        "/taken/{id}/back",
+        queue.return_message,
+        "Return a received message to the queue for immediate redelivery",
+    ),
+    Route("POST", "/taken/{id}/keep", queue.keep_message, "Restart the visibility timeout of a received message"),
     Route(
         "POST",
         "/hand-over",
         member.hand_over,
-        "Have the host hand over to another member",
+        "Transfer the host role to another member",
         Access.PROVEN,
-        query=(("to", "to this one, by its name or id"),),
+        query=(("to", "Name or ID of the member that should become the host"),),
     ),
-    Route("POST", "/members/{id}/remove", member.remove, "End a membership for good", Access.PROVEN),
-    Route("POST", "/stop", member.stop, "End this member; it hands over first", Access.PROVEN),
+    Route(
+        "POST",
+        "/members/{id}/remove",
+        member.remove,
+        "Remove a member from the cluster permanently",
+        Access.PROVEN,
+    ),
+    Route("POST", "/stop", member.stop, "Stop this member, handing over first if it is the host", Access.PROVEN),
 )

@@ -63,7 +63,7 @@ class Served:
     def check_room(self) -> None:
         """Raise HttpError (503) if the limit on event streams and long polls has been reached."""
         if self.waiting >= WAITING_MAX:
-            words = f"{WAITING_MAX} streams and waiting calls are open already, which is the most"
+            words = f"the limit of {WAITING_MAX} concurrent event streams and long polls has been reached"
             raise Refusal(503, words, AGAIN)
 
     @contextmanager
@@ -92,7 +92,7 @@ class Served:
             with trio.CancelScope(deadline=trio.current_time() + PATIENCE_S) as scope:
                 await self.barrier.wait()
             if scope.cancelled_caught:
-                raise Refusal(503, "there is no host now; add ?stale to read what this member knows", AGAIN)
+                raise Refusal(503, "no host is available; add ?stale to read this member's local state", AGAIN)
         return self.picture
 
     async def write(self, command: bytes, request: Request | None = None) -> tuple[int, int, Reader]:
@@ -103,17 +103,17 @@ class Served:
         """
         key = request.headers.get(b"idempotency-key", b"") if request else b""
         if len(key) > KEY_SIZE_MAX:
-            raise Refusal(400, f"an Idempotency-Key has at most {KEY_SIZE_MAX} bytes")
+            raise Refusal(400, f"Idempotency-Key must be at most {KEY_SIZE_MAX} bytes, got {len(key)}")
         asked, kind = once(key, command) if key else command, command[0]
         if kind == DICTIONARY:
             answer = await self.writes.request(asked)
         else:
             answer = await self.member.request(asked, PATIENCE_S)
         if answer[0] == MISUSED:
-            raise Refusal(422, "this Idempotency-Key was used for another write")
+            raise Refusal(422, "this Idempotency-Key was already used for a different write")
         code, index, rest = read_reply(answer)
         if code == FULL:
-            raise Full("there is no room for this")
+            raise Full("the size limit of the replicated state has been reached")
         await wait_for_index(self.member, self._part(kind).hub, lambda: self._part(kind).index, index)
         return index, code, rest
 
@@ -128,9 +128,9 @@ def refusal_of(error: failover.FailoverError) -> Refusal:
         case failover.UsageError():
             return Refusal(400, str(error))
         case Full():
-            return Refusal(507, f"{error}; nothing happened: delete or take something first")
+            return Refusal(507, f"{error}; nothing was written; delete keys or consume messages to free space")
         case failover.OutcomeUnknown():
-            return Refusal(504, f"{error}; with an Idempotency-Key it can be sent again, and happens once")
+            return Refusal(504, f"{error}; a write with an Idempotency-Key can be retried safely")
         case failover.NotHost() | failover.Closed():
             return Refusal(503, str(error), AGAIN)
         case failover.Refused():

@@ -53,7 +53,7 @@ async def serve_http(
         BadAddress: The server cannot listen on `bind`, for example because it is not a local address.
     """
     if not isinstance(member.state, ServicePicture):
-        raise failover.UsageError("open this member with a ServiceMachine")
+        raise failover.UsageError("the member must be opened with a ServiceMachine")
     guard = Guard(bind, token)
     listeners = await listen(bind, port)
     with open_log() as logs:
@@ -77,14 +77,14 @@ class Door:
         """Serve one connection until it closes, or reject it if the limit has been reached."""
         connection = Connection(stream, self._respond)
         if self._count >= self._count_max:
-            words = f"{self._count_max} connections are open already, which is the most"
+            words = f"the limit of {self._count_max} concurrent connections has been reached"
             await connection.refuse(Refusal(503, words, AGAIN))
             return
         self._count += 1
         try:
             await connection.run()
         except Exception:  # a failure on one connection must not stop the member
-            log.exception("an HTTP connection failed")
+            log.exception("unexpected error on an HTTP connection")
         finally:
             self._count -= 1
 
@@ -95,12 +95,10 @@ async def listen(bind: str, port: int) -> list[trio.SocketListener]:
         return list(await trio.open_tcp_listeners(port, host=None if bind == "::" else bind))
     except OSError as error:
         if error.errno == errno.EADDRINUSE:
-            words = (
-                f"TCP port {port} of {bind} is in use by another program; choose another, or 0 for any free one"
-            )
+            words = f"TCP port {port} on {bind} is already in use; choose another port, or 0 for any free port"
             raise failover.PortInUse(words) from None
         raise failover.BadAddress(
-            f"HTTP cannot listen at {bind}, port {port}: {error.strerror or error}"
+            f"cannot listen for HTTP on {bind}, port {port}: {error.strerror or error}"
         ) from None
 
 

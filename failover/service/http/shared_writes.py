@@ -72,7 +72,9 @@ class SharedWrites:
     async def _carry_out(self, writes: list[_Write]) -> None:
         """Submit a batch on behalf of all its callers, and record each write's reply or error."""
         self._is_under_way = True
-        error: failover.FailoverError = failover.OutcomeUnknown("the server was closed; it may have happened")
+        error: failover.FailoverError = failover.OutcomeUnknown(
+            "the server shut down; the write may or may not have been applied"
+        )
         try:
             if len(writes) == 1:
                 writes[0].answer = await self._member.request(writes[0].command, self._timeout_s)

@@ -39,8 +39,8 @@ class _Table:
                 return route, path[len(before) : len(path) - len(behind)]
             allowed.append(route.method)
         if allowed:
-            raise Refusal(405, f"{method} is not for this path", ("allow", ", ".join(allowed)))
-        raise Refusal(404, "there is nothing here; /docs lists what there is")
+            raise Refusal(405, f"method {method} is not allowed for this path", ("allow", ", ".join(allowed)))
+        raise Refusal(404, "not found; see /docs for the list of endpoints")
 
 
 class Site:
@@ -61,8 +61,8 @@ class Site:
         except failover.FailoverError as error:
             answer = refusal_of(error).answer
         except Exception:  # a failure in one request must not stop the member
-            log.exception("HTTP: %s %s failed", request.method, request.path[:100])
-            answer = Refusal(500, "a mistake of this program; its log says more").answer
+            log.exception("unexpected error while handling HTTP %s %s", request.method, request.path[:100])
+            answer = Refusal(500, "internal server error; see the server log").answer
         method = request.method if request.method in METHODS else "other"
         self._served.answers[method, answer.status if isinstance(answer, Answer) else 200] += 1
         return answer
