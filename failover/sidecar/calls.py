@@ -1,4 +1,4 @@
-"""From a message to the method that carries it out: the type is its name, the fields are its parameters."""
+"""Maps a game's messages to handler methods: `type` names the method, and the other fields are its arguments."""
 
 from __future__ import annotations
 
@@ -18,26 +18,26 @@ _KINDS: dict[str, tuple[tuple[type, ...], str]] = {
     "int": ((int,), "a whole number"),
     "str": ((str,), "a text"),
 }
-"""What a field may be, by the annotation of the parameter that takes it."""
+"""For each parameter annotation, the Python types that a message field may have, and their name in errors."""
 
 Object = Mapping[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """One type of message."""
+    """The handler for one message type, with the signature that its messages are validated against."""
 
     function: Callable[..., Any]
     parameters: Mapping[str, str]
-    """Their annotations."""
+    """Maps each parameter name to its annotation."""
     needed: frozenset[str]
-    """Those without a default."""
+    """Names of the parameters that have no default."""
     waits: bool
-    """Whether it is a coroutine function."""
+    """Whether the handler is a coroutine function."""
 
 
 def calls_of(methods: object) -> dict[str, Call]:
-    """All public methods of an object by their names."""
+    """Return a handler for each public method of `methods`, keyed by the method's name."""
     found = {}
     for name, function in inspect.getmembers(methods, inspect.ismethod):
         if not name.startswith("_"):
@@ -51,12 +51,15 @@ def calls_of(methods: object) -> dict[str, Call]:
 
 
 def is_id(value: object) -> bool:
-    """Whether a game may give this to a message."""
+    """Return whether `value` is a valid message ID: an integer from 0 to `ID_MAX`."""
     return type(value) is int and 0 <= value <= ID_MAX
 
 
 def read_untrusted(calls: Mapping[str, Call], message: Any) -> tuple[Call, dict[str, Any]]:
-    """Whom to call for a message, and with what. UsageError: it is none of these, or has other fields."""
+    """Validate a message and return its handler and keyword arguments.
+
+    Raises UsageError if the type is unknown, or if a field is missing, unknown or of the wrong type.
+    """
     kind = message.get("type") if isinstance(message, dict) else None
     call = calls.get(kind) if isinstance(kind, str) else None
     if call is None:

@@ -1,6 +1,6 @@
-"""Two ways for a game to its sidecar: a JSON value a line over TCP, or WebSocket, whose messages have such lines.
+"""The two transports between a game and its sidecar: JSON lines over plain TCP, or inside WebSocket messages.
 
-Both give and take whole lines, bounded. What is in them is of no concern here.
+Both send and receive complete lines of bounded size, and neither parses their contents.
 """
 
 from __future__ import annotations
@@ -22,24 +22,27 @@ RECEIVE_SIZE = 65_536
 
 
 class Connection(Protocol):
-    """To one game. Whoever sends holds the lock of `Game.tell`."""
+    """A line-oriented connection to one game. Senders must hold the lock in `Game.send`."""
 
     async def receive_untrusted(self) -> bytes | None:
-        """The next line that is not empty; None if the game has gone. MalformedBytes: nothing good can follow."""
+        """Return the next nonempty line, or None if the game has disconnected.
+
+        Raises MalformedBytes on a protocol violation, after which the connection is unusable.
+        """
 
     async def send(self, lines: list[bytes]) -> None:
-        """Send lines, which have no line breaks in them."""
+        """Send the given lines, which must not contain line breaks."""
 
 
 class _Lines:
-    """Cuts text as it comes into lines."""
+    """Splits incoming bytes into nonempty lines."""
 
     def __init__(self) -> None:
         self.whole: deque[bytes] = deque()
         self._rest = bytearray()
 
     def feed_untrusted(self, data: bytes | bytearray) -> None:
-        """Take more text."""
+        """Buffer received bytes. Raises MalformedBytes if a line exceeds `LINE_SIZE_MAX`."""
         *lines, rest = bytes(data).split(b"\n")
         if lines:
             lines[0] = bytes(self._rest) + lines[0]
@@ -51,16 +54,16 @@ class _Lines:
 
 
 class TcpConnection:
-    """A line each."""
+    """A `Connection` over plain TCP, with one message per line."""
 
     def __init__(self, stream: trio.abc.Stream, begun: bytes = b"") -> None:
-        """`begun`: what has come already."""
+        """`received` holds bytes that were already read from the stream."""
         self._stream = stream
         self._begun = begun
         self._lines = _Lines()
 
     async def receive_untrusted(self) -> bytes | None:
-        """See `Connection`."""
+        """Return the next nonempty line, or None if the game has disconnected."""
         while not self._lines.whole:
             data = self._begun or await self._stream.receive_some(RECEIVE_SIZE)
             self._begun = b""
@@ -70,12 +73,15 @@ class TcpConnection:
         return self._lines.whole.popleft()
 
     async def send(self, lines: list[bytes]) -> None:
-        """See `Connection`."""
+        """Send the given lines in one write, each followed by a newline."""
         await self._stream.send_all(b"\n".join([*lines, b""]))
 
 
 def upgraded(request: Request) -> tuple[WSConnection, bytes]:
-    """A WebSocket that begins with this request, and the answer. Refusal: it asks for something else."""
+    """Accept a WebSocket upgrade, and return the WebSocket and the handshake response to send.
+
+    Raises HttpError (426) if the request is not a valid WebSocket handshake.
+    """
     socket = WSConnection(ConnectionType.SERVER)
     try:
         socket.initiate_upgrade_connection(list(request.headers.items()), request.path)
@@ -85,7 +91,7 @@ def upgraded(request: Request) -> tuple[WSConnection, bytes]:
 
 
 class WebSocketConnection:
-    """Each message of the game is one line or more, and so is each that it gets."""
+    """A `Connection` over WebSocket. Each text message, in either direction, holds one or more lines."""
 
     def __init__(self, stream: trio.abc.Stream, socket: WSConnection) -> None:
         self._stream = stream
@@ -93,7 +99,7 @@ class WebSocketConnection:
         self._lines = _Lines()
 
     async def receive_untrusted(self) -> bytes | None:
-        """See `Connection`."""
+        """Return the next nonempty line, or None if the game has disconnected. Also replies to WebSocket pings."""
         while not self._lines.whole:
             data = await self._stream.receive_some(RECEIVE_SIZE)
             try:
@@ -115,5 +121,5 @@ class WebSocketConnection:
         return self._lines.whole.popleft()
 
     async def send(self, lines: list[bytes]) -> None:
-        """See `Connection`."""
+        """Send the given lines as one WebSocket text message."""
         await self._stream.send_all(self._ws.send(TextMessage(data=b"\n".join(lines).decode())))

@@ -1,4 +1,4 @@
-"""Who comes in to a sidecar: a game that shows the token, one at a time; or somebody who speaks HTTP."""
+"""Accepts the sidecar's connections: one authenticated game at a time, and HTTP clients."""
 
 from __future__ import annotations
 
@@ -24,36 +24,40 @@ log = logging.getLogger("failover")
 PROTOCOL = 1
 PATH = "/game"
 CONNECTIONS_MAX = 64
-"""Open at once; the page for people has a few."""
+"""Maximum number of concurrent connections. The status page needs several."""
 HELLO_S = 10.0
-"""Whoever connects has so long to show the token."""
+"""Seconds that a new connection has to present the token."""
 ANSWER_S = 1.5
-"""A game that says nothing for so long, though it is asked, makes way for another."""
+"""A connected game that does not respond to a ping within this many seconds is replaced by a new connection."""
 LINGER_S = 1.0
-"""For what is about to end."""
+"""Seconds to keep reading from a connection after a fatal error, so that the game receives the error message."""
 RECEIVE_SIZE = 65_536
 
 
 class Entrance:
-    """One port for all of them."""
+    """Serves JSON lines, WebSocket and HTTP on one port, detecting the protocol from the first bytes."""
 
     def __init__(
         self, token: str, came: Callable[[Game, bool], Awaitable[None]], went: Callable[[], None]
     ) -> None:
-        """`came` and `went`: called when a game has shown the token, with whether it decides, and at its end."""
+        """Create a listener that admits games that present `token`.
+
+        `on_connect` is called with each authenticated game and its `decides` flag, and `on_disconnect` when that
+        game's connection ends.
+        """
         self._token = token
         self._came, self._went = came, went
         self._entropy = failover.Surroundings().entropy
         self.game: Game | None = None
-        """Which is there now."""
+        """The connected game, or None."""
         self._count = 0
         self._leave = trio.CancelScope()
-        """Ends the connection of that game."""
+        """Cancel this scope to close the connected game's connection."""
         self.site: Site | None = None
-        """What HTTP shows; None while no member is open."""
+        """Handles HTTP requests. None while no member is open."""
 
     async def enter(self, stream: trio.abc.HalfCloseableStream) -> None:
-        """Serve a connection until its end."""
+        """Serve one connection until it closes, or drop it if there are too many."""
         self._count += 1
         try:
             if self._count <= CONNECTIONS_MAX:
@@ -74,8 +78,8 @@ class Entrance:
                 elif begun:
                     await HttpConnection(stream, self._respond, begun).run()
         except (trio.BrokenResourceError, trio.ClosedResourceError):
-            pass  # it has gone
-        except Exception:  # one connection must not take the member with it
+            pass  # the client disconnected
+        except Exception:  # a failure on one connection must not stop the member
             log.exception("a connection failed")
 
     async def _respond(self, request: Request) -> Answer | Stream | Takeover:
@@ -90,7 +94,7 @@ class Entrance:
         return await self.site.respond(request)
 
     async def _meet(self, stream: trio.abc.Stream, connection: Connection) -> None:
-        """Listen to a game from its first word to its last."""
+        """Handle a game's messages, from `hello` until it disconnects."""
         game = Game(connection, self._entropy(NONCE_SIZE))
         with trio.move_on_after(HELLO_S) as patience:
             game.calls = calls_of(_Greeting(self, game, patience))
@@ -100,7 +104,7 @@ class Entrance:
                 await game.refuse(None, error)
                 with trio.move_on_after(LINGER_S):
                     while await stream.receive_some(RECEIVE_SIZE):
-                        pass  # else its system might throw the answer away
+                        pass  # closing with unread data could reset the connection and discard the error
             finally:
                 if self.game is game:
                     self.game = None
@@ -108,7 +112,10 @@ class Entrance:
                 game.said.set()
 
     async def greet(self, game: Game, token: str, connected: trio.CancelScope, *, decides: bool) -> None:
-        """Let a game in, or raise Refused. Returns when it may say more."""
+        """Authenticate a game and make it the connected game. Returns once the game may send other messages.
+
+        Raises Refused if the token is wrong or another game is still connected.
+        """
         if not hmac.compare_digest(token.encode("utf-8", "replace"), self._token.encode()):
             raise failover.Refused("this is not the token")
         connected.deadline = math.inf
@@ -119,7 +126,10 @@ class Entrance:
         await self._came(game, decides)
 
     async def _is_there(self, game: Game) -> bool:
-        """Whether the game that came before lives; else it makes way, as a page does that is loaded again."""
+        """Ping the connected game and return whether it is still alive.
+
+        An unresponsive game is disconnected, which lets a reloaded browser page replace its old connection.
+        """
         said = game.said
         with trio.move_on_after(ANSWER_S):
             await game.tell({"type": "ping"})
@@ -131,13 +141,13 @@ class Entrance:
 
 
 class _Greeting:
-    """What may be said first."""
+    """The handler for `hello`, the only message that a game may send before it is authenticated."""
 
     def __init__(self, entrance: Entrance, game: Game, patience: trio.CancelScope) -> None:
         self._entrance, self._game, self._patience = entrance, game, patience
 
     async def hello(self, token: str, protocol: int = PROTOCOL, decides: bool = False) -> Any:
-        """Begin. The answer comes when the member is open, if the sidecar was told to open one."""
+        """Authenticate the game. If the command line specifies a cluster, respond only once the member is open."""
         if protocol != PROTOCOL:
             raise failover.Refused(
                 f"this sidecar speaks protocol {PROTOCOL}, not {protocol}: update one of the two"

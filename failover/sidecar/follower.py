@@ -1,4 +1,6 @@
-"""Tells a game what the members share: commands from its last snapshot on, keys and values, events, messages."""
+"""Streams the replicated state to a game: its last snapshot, later commands, keys, events and unreliable
+messages.
+"""
 
 from __future__ import annotations
 
@@ -19,22 +21,22 @@ from failover.sidecar.machine import GameCommand
 from failover.sidecar.session import Session, epoch_text
 
 TOGETHER_MAX = 64
-"""Commands told at once; the member has turns in between."""
+"""Maximum number of commands sent to the game in one batch. The member's other tasks run between batches."""
 TOGETHER_SIZE = 64 * 1024
-"""Bytes of keys and values in one message, or a little more."""
+"""Target size in bytes of the keys and values in one `keys` message. The last entry may exceed it."""
 SNAPSHOT_AFTER, SNAPSHOT_AFTER_SIZE = 4_096, 1024 * 1024
-"""So many commands, or so many bytes of them, after its last snapshot a game is asked for the next."""
+"""The game is asked for a new snapshot once this many commands, or bytes of commands, follow its last one."""
 COMPARE_EVERY = 256
-"""Commands between two digests of the games' own states."""
+"""Number of commands between two comparisons of the games' state digests."""
 STATE_SIZE_MAX = 64 * 1024 * 1024
 GATHER_S = 0.005
-"""Between two tellings of unreliable messages: those of many players travel together."""
+"""Seconds between batches of unreliable messages, so that messages from many players share one write."""
 LOOK_S = 0.5
-"""Between two looks at who is connected."""
+"""Seconds between polls of the member list and its connection states."""
 
 
 class Follower:
-    """Of one game, for as long as both it and the member are there."""
+    """Keeps one connected game up to date, until the game disconnects or the member stops."""
 
     def __init__(self, session: Session, game: Game) -> None:
         self._session = session
@@ -43,31 +45,31 @@ class Follower:
         self._news = trio.Event()
         self._restores = -1
         self._told = 0
-        """How many commands the game has, from the first one on."""
+        """Number of commands that the game has, counted from the start of the history."""
         self._index = 0
-        """Of the last of them."""
+        """Log index of the last command that the game has."""
         self._tree: Tree[bytes] = Tree()
-        """Keys and values as the game has them, once it was told all of `changes`."""
+        """The dictionary as the game will know it once all of `_changes` has been sent."""
         self._changes: Iterator[tuple[bytes, bytes | None, bytes | None]] = iter(())
         self._differing: tuple[failover.MemberId, ...] = ()
         self._is_current = False
-        """Whether all that was accepted before the game came is in this member's state."""
+        """Whether this member has applied everything that was committed before the game connected."""
         self._is_ready = False
         self._asked: tuple[int, int] | None = None
-        """For a snapshot after so many commands, the last of which has this index."""
+        """The command count and log index of the snapshot requested from the game, or None if none is pending."""
         self._parts: list[bytes] = []
 
     def wake(self) -> None:
-        """There may be something to tell."""
+        """Wake the streaming task to check for new data to send."""
         self._news.set()
 
     async def greet(self) -> None:
-        """Say whom the game has here."""
+        """Send the `opened` message, with this member's ID and name."""
         member = self._session.member
         await self._game.tell({"type": "opened", "member": member.id.hex(), "name": member.status().name})
 
     async def run(self) -> None:
-        """Tell all of it, until cancelled."""
+        """Stream state and events to the game until cancelled."""
         session = self._session
         session.events.clear()
         session.wake = self.wake
@@ -101,7 +103,7 @@ class Follower:
                 yield {"type": "diverged", "index": index, "members": plain(differing)}
 
     def _restored(self) -> Iterator[Object]:
-        """The game's last snapshot, where it has to begin (again)."""
+        """Yield `restore` messages with the last snapshot, if the game is new or the state has been replaced."""
         log = self._log
         if self._restores == log.restores:
             return
@@ -134,7 +136,7 @@ class Follower:
             yield {"type": "snapshot", "index": self._index}
 
     def _keys(self) -> Iterator[Object]:
-        """Some of the keys that have other values than the game knows; the rest comes next."""
+        """Yield one `keys` message with the next batch of changed keys, if there are any."""
         found: dict[str, Any] = {}
         size = 0
         while size < TOGETHER_SIZE:
@@ -152,7 +154,7 @@ class Follower:
             yield {"type": "keys", "keys": found}
 
     def snapshot_part(self, index: int, part: str, *, more: bool) -> None:
-        """The game gives a piece of its state as it was when it was asked."""
+        """Accept one part of the requested snapshot, and compact the game's log after the last part."""
         if self._asked is None or self._asked[1] != index:
             raise failover.UsageError(f"no snapshot at index {index} was asked for")
         self._parts.append(part.encode())
@@ -196,7 +198,7 @@ class Follower:
 
 
 def unreliable_message(item: failover.Unreliable) -> Object:
-    """What a member or the host sent without a promise."""
+    """Convert a received unreliable message to its form in the sidecar protocol."""
     return {
         "type": "message",
         "from": item.sender.hex(),
@@ -206,7 +208,7 @@ def unreliable_message(item: failover.Unreliable) -> Object:
 
 
 def value_of(text: bytes) -> Any:
-    """What games write is JSON; what other programs write is a text if it is none."""
+    """Decode a value as JSON. Data that is not JSON, which other programs may write, is returned as a string."""
     try:
         return json_text.read_untrusted(text)
     except failover.MalformedBytes:

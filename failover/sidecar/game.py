@@ -1,4 +1,4 @@
-"""The game that drives a sidecar: what it says is carried out and answered, and it is told what it must know."""
+"""The sidecar's side of a game's connection: dispatches the game's messages, and sends responses and events."""
 
 from __future__ import annotations
 
@@ -16,27 +16,27 @@ from failover.sidecar.connections import Connection
 
 NONCE_SIZE = 8
 UNDER_WAY_MAX = 256
-"""Messages of the game that wait for their answers."""
+"""Maximum number of a game's messages that may be awaiting a response at the same time."""
 ANSWERED: Final = object()
-"""What a method returns where the game hears the answer anyway, as its command in the order of all."""
+"""A handler returns this to suppress the `answer` message, when the committed `command` serves as the response."""
 
 
 class Game:
-    """One connection of a game that has shown the token."""
+    """One connection from a game."""
 
     def __init__(self, connection: Connection, nonce: bytes) -> None:
-        """`nonce`: `NONCE_SIZE` random bytes, by which this game's requests are known in the log."""
+        """`nonce` is `NONCE_SIZE` random bytes that identify this connection's requests in the log."""
         self.calls: Mapping[str, Call] = {}
-        """What it may say at present, by the types of messages."""
+        """The handlers for the messages that the game may currently send, keyed by message type."""
         self.said = trio.Event()
-        """Set, and replaced, with everything that comes from the game."""
+        """Set, and replaced with a new event, whenever a message arrives from the game."""
         self._nonce = nonce
         self._connection = connection
         self._sending = trio.StrictFIFOLock()
         self._under_way = 0
 
     async def tell(self, *messages: Object) -> None:
-        """Send messages; waits for a game that does not read. One that has gone hears nothing."""
+        """Send messages to the game, blocking if it is not reading. Does nothing if the game has disconnected."""
         if messages:
             lines = [json_text.written(message) for message in messages]
             with suppress(trio.BrokenResourceError, trio.ClosedResourceError):
@@ -44,19 +44,19 @@ class Game:
                     await self._connection.send(lines)
 
     def tag(self, number: int) -> bytes:
-        """What goes with this game's request of that id through the log."""
+        """Return the tag that identifies this game's request with ID `number` in the log."""
         return self._nonce + number.to_bytes(8, "big")
 
     def id_of(self, tag: bytes) -> int | None:
-        """The id of this game's request that has the tag; None if it is not this game's."""
+        """Return the request ID encoded in `tag`, or None if the tag belongs to another connection."""
         is_own = len(tag) == NONCE_SIZE + 8 and tag.startswith(self._nonce)
         return int.from_bytes(tag[NONCE_SIZE:], "big") if is_own else None
 
     async def listen(self) -> None:
-        """Carry out what the game says until it has gone.
+        """Handle the game's messages until it disconnects.
 
-        What waits runs beside the others; what does not wait, in the order in which it came. Raises MalformedBytes
-        where nothing good can follow.
+        Synchronous handlers run in arrival order. Asynchronous handlers start in that order and run concurrently.
+        Raises MalformedBytes on a protocol violation that makes the connection unusable.
         """
         async with open_hidden_nursery() as nursery:
             while (line := await self._connection.receive_untrusted()) is not None:
@@ -76,7 +76,7 @@ class Game:
                     continue
                 self._under_way += 1
                 nursery.start_soon(self._carry_out, message, call, fields)
-                await trio.lowlevel.checkpoint()  # it begins before what comes next
+                await trio.lowlevel.checkpoint()  # let the handler start before the next message is read
             nursery.cancel_scope.cancel()
 
     async def _carry_out(self, message: Object, call: Call, fields: dict[str, Any]) -> None:
@@ -92,7 +92,9 @@ class Game:
             await self.tell({"type": "answer", "id": message["id"], "value": value})
 
     async def refuse(self, message: Any, error: failover.FailoverError) -> None:
-        """Say what was wrong: to whom a message has an id, as its answer."""
+        """Report an error to the game: as the `answer` to `message` if that has an ID, and otherwise as an
+        `error`.
+        """
         told = {"error": type(error).__name__, "words": str(error)}
         number = message.get("id") if isinstance(message, dict) else None
         await self.tell({"type": "answer", "id": number, **told} if is_id(number) else {"type": "error", **told})

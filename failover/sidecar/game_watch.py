@@ -1,4 +1,4 @@
-"""When a sidecar is to end: with its game, with the program that started it, or by a signal."""
+"""Decides when a sidecar exits: after its game disconnects, after its parent process exits, or on a signal."""
 
 from __future__ import annotations
 
@@ -16,42 +16,45 @@ from failover.node.runtime.portability import shutdown_signals, stdin_is_termina
 log = logging.getLogger("failover")
 
 GRACE_S = 5.0
-"""A game that has gone may come back within this time, as a page that is loaded again does."""
+"""Seconds that a disconnected game has to reconnect, for example while a browser page reloads."""
 FIRST_S = 60.0
-"""The first game must come within this time, unless a person started the sidecar at a terminal."""
+"""Seconds to wait for the first game to connect. There is no limit if the sidecar was started from a terminal."""
 
 
 class GameWatch:
-    """Knows whether there is a game."""
+    """Tracks whether a game is connected, and requests shutdown when none has been for too long."""
 
     def __init__(self) -> None:
         self.ending = trio.Event()
-        """Set when the sidecar is to end."""
+        """Set when the sidecar should shut down."""
         self._changed = trio.Event()
         self._has_game = self._had_game = False
         self._has_starter = True
         self.is_at_terminal = stdin_is_terminal()
-        """Whether a person has started the sidecar."""
+        """Whether standard input is a terminal, which suggests that a person started the sidecar."""
 
     def game_came(self) -> None:
-        """There is one."""
+        """Record that a game has connected."""
         self._has_game = self._had_game = True
         self._change()
 
     def game_went(self) -> None:
-        """It has gone, and may come back."""
+        """Record that the game has disconnected. It may still reconnect."""
         self._has_game = False
         self._change()
 
     def end(self, why: str) -> None:
-        """The sidecar is to end now."""
+        """Log the reason and request shutdown."""
         log.info("ends: %s", why)
         self.ending.set()
 
     @property
     def _patience_s(self) -> float:
-        """How long to wait for a game. The starter may be gone from the beginning: a game has its own input from
-        whatever started it."""
+        """Seconds to wait for a game to connect before shutting down.
+
+        Standard input may be closed from the start, if the sidecar inherited it from the game's own launcher. The
+        first game therefore gets a grace period even if the parent process seems to be gone.
+        """
         if self._had_game:
             return GRACE_S if self._has_starter else 0.0
         return math.inf if self.is_at_terminal else FIRST_S if self._has_starter else GRACE_S
@@ -61,7 +64,7 @@ class GameWatch:
         self._changed = trio.Event()
 
     async def watch(self) -> None:
-        """End a sidecar that has no game for too long."""
+        """Request shutdown once no game has been connected for too long."""
         while True:
             changed = self._changed
             if self._has_game:
@@ -74,10 +77,12 @@ class GameWatch:
             return
 
     async def watch_starter(self) -> None:
-        """Where the standard input is a pipe, it ends with the program that started this: no game follows."""
+        """Detect that the parent process has exited by waiting for EOF, if standard input is a pipe or a
+        socket.
+        """
         try:
             is_pipe = stat.S_ISFIFO(os.fstat(0).st_mode) or stat.S_ISSOCK(os.fstat(0).st_mode)
-        except OSError:  # closed from the beginning
+        except OSError:  # standard input is closed
             return
         if is_pipe:
             await trio.to_thread.run_sync(_read_to_end, abandon_on_cancel=True)
@@ -85,7 +90,9 @@ class GameWatch:
             self._change()
 
     async def hear_signals(self, task_status: trio.TaskStatus[None]) -> None:
-        """End in good order when the system asks for it, from `task_status.started` on."""
+        """Request a graceful shutdown on a termination signal. Reports `started` once the handlers are
+        installed.
+        """
         with trio.open_signal_receiver(*shutdown_signals()) as signals:
             task_status.started()
             async for number in signals:
@@ -95,4 +102,4 @@ class GameWatch:
 def _read_to_end() -> None:
     with suppress(OSError):
         while os.read(0, 4096):
-            pass  # nobody has anything to say here
+            pass  # discard the input; only EOF matters

@@ -1,4 +1,6 @@
-"""The server function of a sidecar: requests are proposed as they come, unless its game wants to decide."""
+"""The sidecar's server function. Proposes requests as they arrive, or forwards them to a game that set
+`decides`.
+"""
 
 from __future__ import annotations
 
@@ -14,44 +16,46 @@ from failover.sidecar.machine import COMMAND, GameLog, command, parts_untrusted
 from failover.sidecar.session import epoch_text
 
 PING_S = 0.5
-"""A game that decides must answer within `Settings.alive_s`; else another member hosts."""
+"""Seconds between pings to a game that set `decides`. Without a reply within `Settings.alive_s`, the host
+migrates.
+"""
 LOG_SIZE_MAX = 64 * 1024 * 1024
-"""Bytes of commands after the game's last snapshot; a host takes no more."""
+"""The host refuses new commands once those since the game's last snapshot reach this many bytes."""
 
 
 class Hosting:
-    """Of one sidecar, for all its tenures."""
+    """Handles the host's duties for a sidecar. One instance serves all of the member's periods as host."""
 
     def __init__(self) -> None:
         self.host: failover.Host | None = None
-        """What the server function holds, while it runs here."""
+        """The server function's `Host` handle, or None while this member is not the host."""
         self._game: Game | None = None
         self._decides = False
         self._said = trio.Event()
-        """Set once a game has said whether it decides."""
+        """Set once the first game has connected, and so has declared whether it decides requests."""
         self._asked: dict[int, failover.Request] = {}
-        """What the game is to decide, by the numbers that it is told."""
+        """Requests awaiting the game's decision, keyed by the number that was sent to the game."""
         self._last = 0
 
     def game_came(self, game: Game, *, decides: bool) -> None:
-        """This game is asked from now on."""
+        """Record a newly connected game, and whether it decides requests itself."""
         self._game, self._decides = game, decides
         self._said.set()
 
     async def ask_again(self) -> None:
-        """Ask what another game has left open."""
+        """Send the connected game the requests that a previous connection left undecided."""
         for number in list(self._asked):
             await self._ask(number)
 
     def game_went(self) -> None:
-        """Nobody decides for the moment."""
+        """Record that the game has disconnected. Undecided requests wait for the next connection."""
         self._game = None
 
     async def serve(self, log: GameLog, host: failover.Host) -> None:
-        """The server function of a member with this log."""
+        """Handle requests while this member is the host. This is the member's server function."""
         self.host = host
         try:
-            await self._said.wait()  # what belongs before the game must not be done without it
+            await self._said.wait()  # do not propose requests that the game may want to decide
             async with open_hidden_nursery() as nursery:
                 if self._decides:
                     nursery.start_soon(self._ping, host)
@@ -72,14 +76,15 @@ class Hosting:
             self._asked.clear()
 
     def is_alive(self) -> None:
-        """The game has answered."""
+        """Report to the member that the game is responsive. Called when the game replies to a ping."""
         if self.host is not None and self._decides and self.host.is_running():
             self.host.alive()
 
     def propose(self, epoch: str, body: bytes, number: int | None, tag: bytes) -> None:
-        """Append a command of the game that hosts: in answer to a request, or its own with this tag.
+        """Propose a command from the host's game: for the pending request `number`, or else on its own with `tag`.
 
-        Raises NotHost, UsageError: nothing happened.
+        Raises NotHost if the epoch has ended, or UsageError if an argument is invalid. Nothing is proposed in
+        either case.
         """
         host, request = self._find(epoch, number)
         if request is not None:
@@ -88,18 +93,22 @@ class Hosting:
         self._asked.pop(number or 0, None)
 
     def refuse(self, epoch: str, number: int, why: str) -> None:
-        """Refuse a request. Raises NotHost, UsageError."""
+        """Refuse a pending request. Raises NotHost if the epoch has ended, or UsageError if the request is
+        unknown.
+        """
         _, request = self._find(epoch, number)
         assert request is not None
         request.refuse(why)
         del self._asked[number]
 
     def send_unreliable(self, epoch: str, body: bytes, to: Any) -> None:
-        """See `failover.Host.send_unreliable`."""
+        """Send an unreliable message as the host. Raises NotHost if the epoch has ended."""
         self._find(epoch, None)[0].send_unreliable(body, to)
 
     def _find(self, epoch: str, number: int | None) -> tuple[failover.Host, failover.Request | None]:
-        """What a game that hosts speaks of. What it says of an earlier tenure is refused."""
+        """Return the host handle and the pending request `number`, if given. Raises NotHost for an outdated
+        epoch.
+        """
         if self.host is None or epoch != epoch_text(self.host.epoch):
             raise failover.NotHost("this tenure is over; nothing happened")
         if number is not None and number not in self._asked:
@@ -109,7 +118,7 @@ class Hosting:
     async def _ask(self, number: int) -> None:
         request = self._asked.get(number)
         if request is None or self.host is None or self._game is None:
-            return  # the next game is asked
+            return  # `resend_pending` sends the request when a game connects
         try:
             _, body = parts_untrusted(request.body[1:])
         except failover.MalformedBytes:

@@ -1,7 +1,7 @@
-"""JSON as games send it and get it: strictly read, and equal values written as equal texts.
+"""Strict JSON parsing and canonical JSON encoding for the values that games exchange.
 
-Languages differ in how they write numbers: some send 1.0 where others send 1. Here a whole number is one, however
-it was written: all games of a cluster read the same.
+Some languages write 1.0 where others write 1. Whole numbers are therefore normalized to integers, so that all
+games in a cluster read the same value and equal values have equal encodings.
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ from typing import Any, NoReturn
 from failover import MalformedBytes
 
 EXACT_MAX = 2**53
-"""Above it a floating-point number may stand for several whole ones."""
+"""Floats above this value cannot represent every integer, so they are not converted to integers."""
 
 
 def read_untrusted(text: bytes) -> Any:
-    """The value of a text. MalformedBytes: it is no JSON, or has half of a surrogate pair in it."""
+    """Parse JSON. Raises MalformedBytes if it is invalid, or contains a non-finite number or a lone surrogate."""
     try:
         value = json.loads(text, parse_float=_number, parse_constant=_refuse)
         if b"\\ud" in text or b"\\uD" in text:
@@ -27,7 +27,7 @@ def read_untrusted(text: bytes) -> Any:
 
 
 def written(value: Any) -> bytes:
-    """In UTF-8, on one line."""
+    """Encode `value` as compact JSON with sorted keys, in UTF-8 and on one line."""
     return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"), sort_keys=True).encode()
 
 

@@ -1,7 +1,7 @@
-"""The replicated state behind a sidecar: that of a service, and commands of a game whose rules it does not know.
+"""The sidecar's state machine: a service's state, plus a log of game commands that the sidecar does not interpret.
 
-Each member keeps what its own game last gave as a snapshot, and the commands after it. So members hold different
-parts of the same history, and that is what they compare: a hash over all commands from the first one on.
+Each member keeps the latest snapshot from its own game and the commands after it. Members may therefore hold
+different suffixes of the same history, so their digests use a hash chain over all commands since the beginning.
 """
 
 from __future__ import annotations
@@ -18,11 +18,13 @@ from failover.machines.coding import Reader, number, sized
 from failover.service.state import ServiceMachine, ServicePicture, framed, frames
 
 COMMAND, DIGEST = 20, 21
-"""First bytes of commands, beside those of `failover.service.state`; stored in logs: none changes its meaning."""
+"""Command kinds (first bytes) in addition to those of `failover.service.state`. They are stored in logs, so a
+number must never change its meaning.
+"""
 TAG_SIZE_MAX = 16
 BODY_SIZE_MAX = 65_000
 ENTRY_COST = 100
-"""Each command counts this many bytes beside its own."""
+"""Bytes of overhead that each command adds to `GameLog.size`."""
 
 _FORMAT = b"failover sidecar 1\n"
 _HASH_SIZE = 16
@@ -30,67 +32,67 @@ _HASH_SIZE = 16
 
 @dataclass(frozen=True, slots=True)
 class GameCommand:
-    """One command of the game, as all members have it."""
+    """One committed game command, identical on all members."""
 
     index: int
-    """Its place in the log."""
+    """The command's index in the Raft log."""
     time_us: int
     sender: bytes
-    """The member whose request it is; empty for the host's own."""
+    """ID of the member that requested the command, or empty if the host proposed it on its own."""
     tag: bytes
-    """By which the game that asked for it knows it again."""
+    """Lets the game that sent the command match it to its request."""
     body: bytes
-    """JSON."""
+    """The game's payload, encoded as JSON."""
 
     def encode(self) -> bytes:
-        """As it is kept."""
+        """Serialize the command as a record for `GameLog`."""
         return b"".join(
             (number(self.index), number(self.time_us), sized(self.sender, 1), sized(self.tag, 1), self.body)
         )
 
     @classmethod
     def decode(cls, record: bytes) -> GameCommand:
-        """What `encode` wrote."""
+        """Parse a record that `encode` produced."""
         reader = Reader(record)
         index, time_us = reader.number_untrusted(), reader.number_untrusted()
         return cls(index, time_us, reader.sized_untrusted(255, 1), reader.sized_untrusted(255, 1), reader.rest())
 
 
 def command(tag: bytes, body: bytes) -> bytes:
-    """What a member asks for, so that every game gets this body."""
+    """Encode a state machine command that delivers `body` to every game."""
     return number(COMMAND, 1) + sized(tag, 1) + body
 
 
 def parts_untrusted(asked: bytes) -> tuple[bytes, bytes]:
-    """The tag and the body of a `command`, without its first byte. MalformedBytes: it is none."""
+    """Parse a `command`, without its first byte, into (tag, body). Raises MalformedBytes if it is invalid."""
     reader = Reader(asked)
     return reader.sized_untrusted(TAG_SIZE_MAX, 1), reader.rest()
 
 
 class GameLog:
-    """The game's last snapshot, and the commands after it."""
+    """The game's latest snapshot and the commands that follow it."""
 
     def __init__(self) -> None:
         self.first = 0
-        """How many commands there were before those in `records`."""
+        """Number of commands that precede `records`, all of which are covered by the game's snapshot."""
         self.records: list[bytes] = []
         self.size = 0
-        """Bytes of `records`, with `ENTRY_COST` for each."""
+        """Total size of `records` in bytes, plus `ENTRY_COST` for each."""
         self.state: tuple[bytes, ...] = ()
-        """What the game gave, in pieces; none = it begins in its first state."""
+        """The parts of the game's latest snapshot. If empty, the game starts from its initial state."""
         self.state_index = 0
-        """After which entry of the log."""
+        """Log index of the last command that the game's snapshot includes."""
         self.restores = 0
-        """How often all of this was replaced by what another member sent."""
+        """Number of times that `restore` has replaced this log. A change means that the game must restore too."""
         self._chain = bytes(_HASH_SIZE)
 
     @property
     def end(self) -> int:
-        """How many commands there were from the first one on."""
+        """Total number of commands since the beginning, including compacted ones."""
         return self.first + len(self.records)
 
     def apply(self, asked: bytes, context: failover.Context) -> bytes:
-        """Keep a command for the game."""
+        """Append a command for the game to apply, and return the reply."""
         try:
             tag, body = parts_untrusted(asked)
         except failover.MalformedBytes:
@@ -105,19 +107,19 @@ class GameLog:
         self._chain = hashlib.blake2b(self._chain + record, digest_size=_HASH_SIZE).digest()
 
     def compact(self, upto: int, index: int, state: tuple[bytes, ...]) -> None:
-        """The game gave its state after the first `upto` commands, the last of which is at `index`."""
+        """Replace the first `upto` commands with the game's snapshot. The last of them has log index `index`."""
         dropped = self.records[: upto - self.first]
         self.size -= sum(map(len, dropped)) + ENTRY_COST * len(dropped)
         del self.records[: len(dropped)]
         self.first, self.state, self.state_index = upto, state, index
 
     def snapshot(self) -> Iterator[bytes]:
-        """Yield the game's snapshot and the commands after it, as they are now."""
+        """Serialize the game's snapshot and the later commands, as of this call, as a sequence of chunks."""
         head = self._chain + number(self.first) + number(self.state_index)
         return in_pieces(_parts(head, self.state, tuple(self.records)))
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """Take over what `snapshot` wrote."""
+        """Replace the log with the output of `snapshot`."""
         source = Chunks(chunks, b"")
         chain = source.take(_HASH_SIZE)
         self.first, self.state_index = source.number(), source.number()
@@ -130,7 +132,7 @@ class GameLog:
         self.restores += 1
 
     def digest(self) -> bytes:
-        """Of all commands from the first one on."""
+        """Return the hash chain over all commands since the beginning, which compaction does not change."""
         return self._chain
 
 
@@ -143,15 +145,18 @@ def _parts(head: bytes, state: tuple[bytes, ...], records: tuple[bytes, ...]) ->
 
 
 class Comparison:
-    """What the games say of their own states at the newest index at which they were asked. Of no consequence for
-    the state, and so in no snapshot: who comes late has less to compare."""
+    """Collects the state digests that the games report for the latest log index, to detect divergence.
+
+    The digests do not affect the replicated state, so snapshots omit them. A member that joins late just has fewer
+    to compare.
+    """
 
     def __init__(self) -> None:
         self.index = 0
         self._digests: dict[failover.MemberId, bytes] = {}
 
     def apply(self, asked: bytes, context: failover.Context) -> bytes:
-        """A game said: after the entry at this index my state has this digest."""
+        """Record a game's digest for a log index. A report for a newer index discards the older reports."""
         index, digest = int.from_bytes(asked[:8], "big"), asked[8:]
         if index > self.index:
             self.index, self._digests = index, {}
@@ -161,7 +166,7 @@ class Comparison:
 
     @property
     def differing(self) -> tuple[failover.MemberId, ...]:
-        """Who has another state than most; of two that are alone with theirs, the later one."""
+        """The members whose digest differs from the most common one. In a tie, the digest reported first wins."""
         if len(set(self._digests.values())) < 2:
             return ()
         usual = Counter(self._digests.values()).most_common(1)[0][0]
@@ -169,7 +174,9 @@ class Comparison:
 
 
 class SidecarMachine:
-    """The `failover.StateMachine` of `failover sidecar`. Its picture is that of a service, for HTTP."""
+    """The `failover.StateMachine` of `failover sidecar`. Its view is a `ServiceView`, so the HTTP API works with
+    it.
+    """
 
     def __init__(self) -> None:
         self.game = GameLog()
@@ -177,7 +184,7 @@ class SidecarMachine:
         self._service = ServiceMachine()
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
-        """Have the part that it belongs to carry out a command."""
+        """Apply a command to the game log, the digest comparison or the service, depending on its first byte."""
         if command[0] == COMMAND:
             return self.game.apply(command[1:], context)
         if command[0] == DIGEST:
@@ -185,20 +192,23 @@ class SidecarMachine:
         return self._service.apply(command, context)
 
     def view(self) -> ServicePicture:
-        """Return the picture of keys and values; it also wakes whoever waits for commands."""
+        """Return the service's view. Creating it also wakes the tasks that are waiting for game commands."""
         return self._service.view()
 
     def snapshot(self) -> Iterator[bytes]:
-        """Yield both parts, each piece behind its size."""
+        """Serialize the service's state and the game log as a sequence of chunks."""
         return framed(_FORMAT, [self._service.snapshot(), self.game.snapshot()])
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """Take over what `snapshot` wrote. MalformedBytes: it did not write this, and this machine is useless."""
+        """Replace the state with the output of `snapshot`.
+
+        Raises MalformedBytes if the data is invalid. The state machine must not be used after that.
+        """
         source = Chunks(chunks, _FORMAT)
         self._service.restore(frames(source))
         self.game.restore(frames(source))
         source.end()
 
     def digest(self) -> bytes:
-        """Return 32 bytes of both."""
+        """Return a 32-byte digest of the service's state and the game log."""
         return hashlib.blake2b(self._service.digest() + self.game.digest(), digest_size=32).digest()

@@ -1,6 +1,7 @@
-"""All that a game may say: a method for each type of message, which takes its fields and returns the answer.
+"""Handlers for the messages that a game sends once the member is open.
 
-What is not `async` is carried out in the order in which it came.
+Each method's name is a message type, its parameters are the message's fields, and its return value is the
+response. These names are the wire protocol and must not change. Synchronous handlers run in arrival order.
 """
 
 from __future__ import annotations
@@ -23,48 +24,58 @@ from failover.sidecar.session import Session
 
 
 class Messages:
-    """Of one game, while the member is open."""
+    """The message handlers for one connected game, valid while the member is open."""
 
     def __init__(self, session: Session, game: Game, follower: Follower, hosting: Hosting) -> None:
         self._member = session.member
         self._session, self._game, self._follower, self._hosting = session, game, follower, hosting
 
-    # --- the state ---
+    # --- replicated state ---
 
     async def request(self, id: int, body: Any) -> object:  # noqa: A002 - as the game calls it
-        """Ask the host to have every game apply this. The answer is its `command`."""
+        """Submit a command for every game to apply. The resulting `command` message serves as the response."""
         await self._member.request(command(self._game.tag(id), _written(body, BODY_SIZE_MAX)))
         return ANSWERED
 
     def snapshot(self, index: int, part: str, more: bool = False) -> None:
-        """A piece of the game's state, as it was when `snapshot` came with this index."""
+        """Accept one part of the snapshot that the sidecar requested at `index`. `more` is false for the last
+        part.
+        """
         self._follower.snapshot_part(index, part, more=more)
 
     async def digest(self, index: int, digest: str) -> None:
-        """What stands for the game's whole state after the command at this index: equal states, equal texts."""
+        """Report a digest of the game's state after the command at `index`. Equal states must have equal
+        digests.
+        """
         short = hashlib.blake2b(json_text.written(digest), digest_size=16).digest()
         await self._member.request(number(DIGEST, 1) + number(index) + short)
 
     async def write(self, write: Object, expect: Object | None = None) -> bool:
-        """Give keys new values, null deletes; only if all keys of `expect` have these values, null is none."""
+        """Atomically set the keys in `write` if all keys in `expect` have the given values, and return whether
+        they did.
+
+        A null value deletes the key in `write`, and requires the key to be absent in `expect`.
+        """
         return await self._session.dictionary.transact(_values(expect or {}), _values(write))
 
-    # --- what only the game of the host may do ---
+    # --- host only ---
 
     def propose(self, epoch: str, body: Any, request: int | None = None, id: int | None = None) -> object:  # noqa: A002
-        """Have every game apply this, in answer to a request or not."""
+        """Propose a command for every game to apply, optionally in response to the pending request `request`."""
         tag = b"" if id is None else self._game.tag(id)
         self._hosting.propose(epoch, _written(body, BODY_SIZE_MAX), request, tag)
         return ANSWERED
 
     def refuse(self, epoch: str, request: int, why: str = "") -> None:
-        """Refuse a request; nothing of it happens."""
+        """Refuse a pending request, so that it is never applied."""
         self._hosting.refuse(epoch, request, why)
 
-    # --- what is not worth a promise ---
+    # --- unreliable messages ---
 
     def send(self, body: Any, to: str = "all", epoch: str | None = None) -> None:
-        """Send to "all" others, to the "host" or to one member; with `epoch`, as the host."""
+        """Send an unreliable message to "all" others, the "host" or a member ID. With `epoch`, send it as the
+        host.
+        """
         text = json_text.written(body)
         receiver: Any = to if to in ("all", "host") else _member(to)
         if epoch is None:
@@ -72,54 +83,58 @@ class Messages:
         else:
             self._hosting.send_unreliable(epoch, text, receiver)
 
-    # --- members ---
+    # --- membership ---
 
     async def invite(self, uses: int = 1, expires_s: float = 86_400.0) -> str:
-        """Return a ticket."""
+        """Create a ticket with which another player can join, and return it."""
         return await self._member.invite(uses=uses, expires_s=expires_s)
 
     async def short_code(self, uses: int = 1, valid_s: float = 600.0, listed: str = "") -> str:
-        """Return a short code for the same LAN; with `listed`, a title under which `games` finds it."""
+        """Create a short code for joining on this LAN. If `listed` is set, `games` shows the game under that
+        title.
+        """
         return await self._member.short_code(uses=uses, valid_s=valid_s, listed=listed)
 
     def relist(self, title: str) -> None:
-        """Change that title."""
+        """Change the title under which the game is listed on the LAN."""
         self._member.relist(title)
 
     def close_short_code(self) -> None:
-        """Nobody can join by it any more."""
+        """Invalidate the short code, so that no more players can join with it."""
         self._member.close_short_code()
 
     def admit(self, member: str) -> None:
-        """Let in who asked by `join_requested`."""
+        """Approve the join request that a `join_requested` event reported."""
         self._member.admit(_member(member))
 
     def reject(self, member: str, why: str = "") -> None:
-        """Do not."""
+        """Reject the join request that a `join_requested` event reported."""
         self._member.refuse(_member(member), why)
 
     async def remove(self, member: str) -> None:
-        """End a membership for good."""
+        """Remove a member from the cluster permanently."""
         await self._member.remove(_member(member))
 
     async def leave(self) -> None:
-        """End this one for good."""
+        """Leave the cluster permanently."""
         await self._member.leave()
 
     async def hand_over(self, to: str | None = None) -> None:
-        """Have another member host."""
+        """Transfer the host role to another member, or to the member `to` if given."""
         await self._member.hand_over(_member(to) if to else None)
 
     def loss(self) -> Mapping[str, Any]:
-        """Return what going on alone would give up."""
+        """Report what `continue_alone` might lose."""
         return _loss(self._member.loss())
 
     async def continue_alone(self, accept_loss: bool = False) -> Mapping[str, Any]:
-        """Go on without the others; return what was given up."""
+        """Force this member to continue without the others after quorum loss, and report what may have been
+        lost.
+        """
         return _loss(await self._member.continue_alone(accept_loss=accept_loss))
 
     def status(self) -> Any:
-        """Return all that the member knows of itself and of the others."""
+        """Return `Member.status()` as JSON."""
         return plain(self._member.status())
 
 

@@ -1,4 +1,4 @@
-"""The member of a sidecar while it is open, as the other modules see it."""
+"""The state that the sidecar's modules share while a member is open, and the conversion of events to messages."""
 
 from __future__ import annotations
 
@@ -22,36 +22,36 @@ EVENTS_MAX = 256
 
 @dataclass
 class Session:
-    """From the opening of the member to its end."""
+    """An open member and its associated state. A session lasts until the member stops."""
 
     member: failover.Member
     machine: SidecarMachine
     nursery: trio.Nursery
-    """Ends with the member."""
+    """Runs tasks that are cancelled when the member stops."""
     dictionary: Dictionary[str, bytes] = field(init=False)
     events: deque[Object] = field(default_factory=lambda: deque(maxlen=EVENTS_MAX))
-    """What happened and was not told yet; of more, the newest."""
+    """Events that have not been sent to the game yet. When the queue is full, the oldest is dropped."""
 
     wake: Callable[[], None] = lambda: None
-    """Called when there is something in `events`."""
+    """Called after an event has been added to `events`."""
 
     def __post_init__(self) -> None:
-        """Keys and values have a handle of their own."""
+        """Create the handle for the replicated dictionary."""
         self.dictionary = dictionary_of(self.member)
 
     def tell(self, message: Object) -> None:
-        """Have a game told, if there is one."""
+        """Queue an event message for the connected game."""
         self.events.append(message)
         self.wake()
 
 
 def epoch_text(epoch: failover.Epoch) -> str:
-    """A tenure as games know it; they only compare it, and hand it back."""
+    """Encode an epoch as an opaque string, which games only compare and send back."""
     return f"{epoch.generation.hex()}/{epoch.term}"
 
 
 def event_message(event: failover.Event) -> dict[str, Any]:
-    """An event of the library as a message: `HostChanged` is `host_changed`, with the same fields."""
+    """Convert a library event to a message with the same fields. `HostChanged` gets the type `host_changed`."""
     name = "".join(f"_{letter.lower()}" if letter.isupper() else letter for letter in type(event).__name__)
     message: dict[str, Any] = {"type": name.lstrip("_")}
     for each in dataclasses.fields(event):

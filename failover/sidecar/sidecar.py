@@ -1,4 +1,4 @@
-"""`failover sidecar`: a member for a game of any language, which reaches it on this machine alone."""
+"""`failover sidecar`: runs a member on behalf of a game in any language, which connects over loopback."""
 
 from __future__ import annotations
 
@@ -32,19 +32,19 @@ from failover.sidecar.session import Session, event_message
 log = logging.getLogger("failover")
 
 LAST_WORDS_S = 1.0
-"""To a game, from a sidecar that must end."""
+"""Seconds allowed for delivering a final message to the game before the sidecar exits."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SidecarOptions:
-    """What `failover sidecar` was started with."""
+    """The command-line options of `failover sidecar`."""
 
     token: str
-    """What a game must show."""
+    """The token that a game must present in its `hello` message."""
     port: int = 0
-    """Of TCP; 0 = any free one."""
+    """The TCP port that games connect to, or 0 for any free port."""
     storage: Path | None = None
-    """None = in memory: nothing survives this process."""
+    """Path of the storage file, or None to keep the state in memory only."""
     ticket: str | None = None
     found: bool = False
     name: str = "player"
@@ -55,12 +55,12 @@ class SidecarOptions:
 
     @property
     def say_what_to_open(self) -> bool:
-        """Else the game says it."""
+        """Whether the options identify a cluster to open at startup. If not, the game must send `open`."""
         return self.found or self.ticket is not None or (self.storage is not None and self.storage.exists())
 
 
 class Sidecar:
-    """One process: one member, and one game at a time."""
+    """A sidecar process, which runs one member and serves one game at a time."""
 
     def __init__(self, options: SidecarOptions) -> None:
         self._options = options
@@ -70,25 +70,25 @@ class Sidecar:
         self._entrance = Entrance(options.token, self._game_came, self._game_went)
         self._session: Session | None = None
         self._is_open = False
-        """Whether a member was opened, or is being opened."""
+        """Whether a member has been opened or is being opened."""
         self._settled = trio.Event()
-        """Set once the member is open that the sidecar was started for, if it was for one."""
+        """Set once opening the member at startup has succeeded, failed or been skipped."""
         self._failure: failover.FailoverError | None = None
-        """Why that could not be."""
+        """The error that prevented opening the member at startup, if any."""
         self._was_told = trio.Event()
-        """Set when a game has heard so."""
+        """Set once `_failure` has been reported to a game."""
         self._following = trio.CancelScope()
-        """What a game is told; ends with the game."""
+        """Covers the task that streams state to the game. Cancelled when the game disconnects."""
         self._nursery: trio.Nursery
 
     async def run(self, ready: Callable[[int], None]) -> None:
-        """Live until the game ends, or the member does.
+        """Run until the game exits or the member stops.
 
         Args:
-            ready: called with the TCP port when a game may connect.
+            ready: Called with the TCP port once games can connect.
 
         Raises:
-            FailoverError: it cannot go on; the words say why.
+            FailoverError: The member failed and the sidecar cannot continue.
         """
         listeners = await listen("127.0.0.1", self._options.port)
         async with open_hidden_nursery() as self._nursery:
@@ -102,13 +102,15 @@ class Sidecar:
             self._nursery.cancel_scope.cancel()
 
     async def _open_as_told(self) -> None:
-        """By the options. Its game hears why it cannot be, before the end."""
+        """Open the member if the options identify a cluster. On failure, report the error to the game before
+        raising.
+        """
         options = self._options
         try:
             if options.say_what_to_open:
                 await self.open(options.ticket, options.name, found=options.found)
         except failover.StorageMissing:
-            pass  # what an earlier try has left: the game says what to open
+            pass  # the file is left over from a failed attempt, so wait for the game's `open`
         except failover.FailoverError as error:
             self._failure = error
             self._settled.set()
@@ -119,7 +121,7 @@ class Sidecar:
         self._settled.set()
 
     async def open(self, ticket: str | None, name: str, *, found: bool) -> None:
-        """Open the member. Raises as `open_member`; then it may be tried again."""
+        """Open the member. Raises the same exceptions as `open_member`, and may be retried after a failure."""
         if self._is_open:
             raise failover.UsageError("a member is open already; start another sidecar for another game")
         self._is_open = True
@@ -130,7 +132,7 @@ class Sidecar:
             raise
 
     def end(self) -> None:
-        """Hand over, and end the process."""
+        """Shut the sidecar down, handing over first if its member is the host."""
         self._watch.end("its game says so")
 
     # --- the member ---
@@ -143,7 +145,7 @@ class Sidecar:
         found: bool,
         task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED,
     ) -> None:
-        """Be a member; again, where the others went on without it and it gives its own history up."""
+        """Run the member, and reopen it to rejoin whenever a forced recovery elsewhere supersedes its history."""
         with open_log() as logs:
             while True:
                 machine = SidecarMachine()
@@ -170,7 +172,9 @@ class Sidecar:
         self._watch.end("its membership has ended")
 
     async def _serve(self, session: Session, logs: LogStream, task_status: trio.TaskStatus[None]) -> None:
-        """Return when the member has left its cluster; raises what else ended it."""
+        """Forward the member's events to the game until it leaves the cluster. Raises any error that stops the
+        member.
+        """
         served = Served(session.member, logs, self.end)
         self._entrance.site = Site(served, Guard("0.0.0.0", self._options.token))  # noqa: S104 - all need the token
         self._session = session
@@ -210,7 +214,7 @@ class Sidecar:
         self._watch.game_went()
 
     async def _attach(self) -> None:
-        """Where there are a member and a game, bring them together."""
+        """Start streaming state to the game, if a member is open and a game is connected."""
         session, game = self._session, self._entrance.game
         if session is not None and game is not None:
             follower = Follower(session, game)
@@ -227,13 +231,13 @@ class Sidecar:
 
 
 class Lobby:
-    """What a game may say before a member is open, and after."""
+    """Handlers for the messages that a game may send whether or not a member is open."""
 
     def __init__(self, sidecar: Sidecar) -> None:
         self._sidecar = sidecar
 
     async def open(self, ticket: str | None = None, found: bool = False, name: str = "player") -> None:
-        """Join by a ticket or a short code, or found a cluster."""
+        """Join a cluster with a ticket or a short code, or create a new cluster if `found` is true."""
         await self._sidecar.open(ticket, name, found=found)
 
     async def games(self, within_s: float = 1.0) -> Any:
@@ -242,9 +246,9 @@ class Lobby:
         return [{"title": each.title, "code": each.code, "address": each.address} for each in found]
 
     def pong(self) -> None:
-        """The answer to `ping`."""
+        """Record the game's reply to a `ping`."""
         self._sidecar.hosting.is_alive()
 
     def close(self) -> None:
-        """Hand over and end."""
+        """Shut the sidecar down, handing over first if its member is the host."""
         self._sidecar.end()
