@@ -15,8 +15,8 @@ _KINDS: dict[str, tuple[tuple[type, ...], str]] = {
     "Object": ((dict,), "an object"),
     "bool": ((bool,), "true or false"),
     "float": ((int, float), "a number"),
-    "int": ((int,), "a whole number"),
-    "str": ((str,), "a text"),
+    "int": ((int,), "an integer"),
+    "str": ((str,), "a string"),
 }
 """For each parameter annotation, the Python types that a message field may have, and their name in errors."""
 
@@ -63,23 +63,24 @@ def read_untrusted(calls: Mapping[str, Call], message: Any) -> tuple[Call, dict[
     kind = message.get("type") if isinstance(message, dict) else None
     call = calls.get(kind) if isinstance(kind, str) else None
     if call is None:
-        raise failover.UsageError(f"a message is an object, and its type one of {', '.join(calls)}")
+        raise failover.UsageError(f"a message must be an object whose type is one of {', '.join(calls)}")
     if "id" in message and not is_id(message["id"]):
-        raise failover.UsageError(f"an id is a whole number from 0 to {ID_MAX}")
+        raise failover.UsageError(f'field "id" must be an integer from 0 to {ID_MAX}')
     fields = {name: value for name, value in message.items() if name != "type"}
     if "id" not in call.parameters:
         fields.pop("id", None)
     if missing := call.needed - fields.keys():
-        raise failover.UsageError(f"{kind} needs {' and '.join(sorted(missing))}")
+        raise failover.UsageError(f"the {kind} message is missing required fields: {', '.join(sorted(missing))}")
     for name, value in fields.items():
         if name not in call.parameters:
             raise failover.UsageError(
-                f"{kind} has no {name!r:.40}, but {', '.join(call.parameters) or 'no fields'}"
+                f"the {kind} message has no field {name!r:.40}; it accepts "
+                f"{', '.join(call.parameters) or 'no fields'}"
             )
         annotation = call.parameters[name]
         types, words = _KINDS[annotation.removesuffix(" | None")]
         if value is None and annotation.endswith(" | None"):
             continue
         if not isinstance(value, types) or (isinstance(value, bool) and int in types):
-            raise failover.UsageError(f"{name} of {kind} is {words}")
+            raise failover.UsageError(f'field "{name}" of the {kind} message must be {words}')
     return call, fields

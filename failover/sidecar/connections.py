@@ -50,7 +50,7 @@ class _Lines:
             self.whole.extend(line for line in lines if line.strip())
         self._rest += rest
         if len(self._rest) > LINE_SIZE_MAX or any(len(line) > LINE_SIZE_MAX for line in lines):
-            raise MalformedBytes(f"a message has at most {LINE_SIZE_MAX} bytes")
+            raise MalformedBytes(f"a message must be at most {LINE_SIZE_MAX} bytes")
 
 
 class TcpConnection:
@@ -87,7 +87,7 @@ def upgraded(request: Request) -> tuple[WSConnection, bytes]:
         socket.initiate_upgrade_connection(list(request.headers.items()), request.path)
         return socket, socket.send(AcceptConnection())
     except (ProtocolError, h11.ProtocolError, ValueError):
-        raise Refusal(426, "this is for WebSocket", ("upgrade", "websocket")) from None
+        raise Refusal(426, "this path requires a WebSocket connection", ("upgrade", "websocket")) from None
 
 
 class WebSocketConnection:
@@ -106,14 +106,14 @@ class WebSocketConnection:
                 self._ws.receive_data(bytes(data) or None)
                 events = list(self._ws.events())
             except ProtocolError as error:
-                raise MalformedBytes(f"this is no WebSocket: {error}") from None
+                raise MalformedBytes(f"WebSocket protocol error: {error}") from None
             for event in events:
                 match event:
                     case TextMessage():
                         end = "\n" if event.message_finished else ""
                         self._lines.feed_untrusted((event.data + end).encode("utf-8", "replace"))
                     case Message():
-                        raise MalformedBytes("a message is text, not binary")
+                        raise MalformedBytes("WebSocket messages must be text, not binary")
                     case Ping():
                         await self._stream.send_all(self._ws.send(event.response()))
                     case CloseConnection():

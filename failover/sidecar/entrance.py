@@ -80,7 +80,7 @@ class Entrance:
         except (trio.BrokenResourceError, trio.ClosedResourceError):
             pass  # the client disconnected
         except Exception:  # a failure on one connection must not stop the member
-            log.exception("a connection failed")
+            log.exception("unexpected error on a sidecar connection")
 
     async def _respond(self, request: Request) -> Answer | Stream | Takeover:
         if request.path == PATH:
@@ -90,7 +90,7 @@ class Entrance:
                 return refusal.answer
             return Takeover(answer, lambda stream: self._meet(stream, WebSocketConnection(stream, socket)))
         if self.site is None:
-            return Refusal(503, "no member is open yet", AGAIN).answer
+            return Refusal(503, "the sidecar has not opened a member yet", AGAIN).answer
         return await self.site.respond(request)
 
     async def _meet(self, stream: trio.abc.Stream, connection: Connection) -> None:
@@ -117,11 +117,11 @@ class Entrance:
         Raises Refused if the token is wrong or another game is still connected.
         """
         if not hmac.compare_digest(token.encode("utf-8", "replace"), self._token.encode()):
-            raise failover.Refused("this is not the token")
+            raise failover.Refused("invalid token")
         connected.deadline = math.inf
         while self.game is not None:
             if await self._is_there(self.game):
-                raise failover.Refused("a game is connected already; a sidecar is for one at a time")
+                raise failover.Refused("another game is already connected; a sidecar serves one at a time")
         self.game, self._leave = game, connected
         await self._came(game, decides)
 
@@ -150,7 +150,8 @@ class _Greeting:
         """Authenticate the game. If the command line specifies a cluster, respond only once the member is open."""
         if protocol != PROTOCOL:
             raise failover.Refused(
-                f"this sidecar speaks protocol {PROTOCOL}, not {protocol}: update one of the two"
+                f"this sidecar uses protocol version {PROTOCOL}, but the client uses {protocol}; update "
+                "the older one"
             )
         await self._entrance.greet(self._game, token, self._patience, decides=decides)
         return {"protocol": PROTOCOL}

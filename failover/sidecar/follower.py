@@ -156,11 +156,11 @@ class Follower:
     def snapshot_part(self, index: int, part: str, *, more: bool) -> None:
         """Accept one part of the requested snapshot, and compact the game's log after the last part."""
         if self._asked is None or self._asked[1] != index:
-            raise failover.UsageError(f"no snapshot at index {index} was asked for")
+            raise failover.UsageError(f"no snapshot was requested at index {index}")
         self._parts.append(part.encode())
         if sum(map(len, self._parts)) > STATE_SIZE_MAX:
             self._asked = None
-            raise failover.UsageError(f"a snapshot has at most {STATE_SIZE_MAX} bytes")
+            raise failover.UsageError(f"a snapshot must be at most {STATE_SIZE_MAX} bytes")
         if not more:
             self._log.compact(*self._asked, tuple(self._parts))
             self._asked = None

@@ -70,7 +70,9 @@ class Game:
                         await self._answer(message, call.function(**fields))
                         continue
                     if self._under_way >= UNDER_WAY_MAX:
-                        raise failover.UsageError(f"{UNDER_WAY_MAX} messages wait for their answers, the most")
+                        raise failover.UsageError(
+                            f"the limit of {UNDER_WAY_MAX} messages awaiting a response has been reached"
+                        )
                 except failover.FailoverError as error:
                     await self.refuse(message, error)
                     continue

@@ -45,7 +45,7 @@ class GameWatch:
 
     def end(self, why: str) -> None:
         """Log the reason and request shutdown."""
-        log.info("ends: %s", why)
+        log.info("shutting down: %s", why)
         self.ending.set()
 
     @property
@@ -73,7 +73,7 @@ class GameWatch:
             with trio.move_on_after(self._patience_s):
                 await changed.wait()
                 continue
-            self.end("its game has gone")
+            self.end("no game is connected")
             return
 
     async def watch_starter(self) -> None:

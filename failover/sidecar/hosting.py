@@ -64,7 +64,9 @@ class Hosting:
                     if request.body[0] != COMMAND:
                         await request.propose()
                     elif log.size >= LOG_SIZE_MAX:
-                        request.refuse("there is no room for more commands: the host's game gives no snapshot")
+                        request.refuse(
+                            "the command log is full, because the host's game has not provided a snapshot"
+                        )
                     elif self._decides:
                         self._last += 1
                         self._asked[self._last] = request
@@ -110,9 +112,9 @@ class Hosting:
         epoch.
         """
         if self.host is None or epoch != epoch_text(self.host.epoch):
-            raise failover.NotHost("this tenure is over; nothing happened")
+            raise failover.NotHost("this member is not the host in the given epoch; the message had no effect")
         if number is not None and number not in self._asked:
-            raise failover.UsageError(f"request {number} was answered before, or never asked")
+            raise failover.UsageError(f"request {number} is unknown or has already been decided")
         return self.host, None if number is None else self._asked[number]
 
     async def _ask(self, number: int) -> None:
@@ -122,7 +124,7 @@ class Hosting:
         try:
             _, body = parts_untrusted(request.body[1:])
         except failover.MalformedBytes:
-            request.refuse("this is no command")
+            request.refuse("malformed command")
             return
         await self._game.tell(
             {

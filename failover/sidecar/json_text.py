@@ -23,7 +23,7 @@ def read_untrusted(text: bytes) -> Any:
             written(value)
         return value
     except (ValueError, RecursionError) as error:
-        raise MalformedBytes(f"this is no JSON: {error}") from None
+        raise MalformedBytes(f"invalid JSON: {error}") from None
 
 
 def written(value: Any) -> bytes:
@@ -36,9 +36,9 @@ def _number(text: str) -> float:
     if abs(value) <= EXACT_MAX and value.is_integer():
         return int(value)
     if value in (float("inf"), float("-inf")):
-        raise ValueError(f"{text[:20]} is too large")
+        raise ValueError(f"the number {text[:20]} is too large")
     return value
 
 
 def _refuse(text: str) -> NoReturn:
-    raise ValueError(f"{text} is no number")
+    raise ValueError(f"{text} is not a valid JSON number")

@@ -32,7 +32,7 @@ class Messages:
 
     # --- replicated state ---
 
-    async def request(self, id: int, body: Any) -> object:  # noqa: A002 - as the game calls it
+    async def request(self, id: int, body: Any) -> object:  # noqa: A002 - the field's name in the protocol
         """Submit a command for every game to apply. The resulting `command` message serves as the response."""
         await self._member.request(command(self._game.tag(id), _written(body, BODY_SIZE_MAX)))
         return ANSWERED
@@ -141,7 +141,7 @@ class Messages:
 def _written(value: Any, size_max: int) -> bytes:
     text = json_text.written(value)
     if len(text) > size_max:
-        raise failover.UsageError(f"this has {len(text)} bytes as JSON; at most {size_max} are allowed")
+        raise failover.UsageError(f"the body must be at most {size_max} bytes as JSON, got {len(text)}")
     return text
 
 
@@ -153,7 +153,9 @@ def _member(text: str) -> failover.MemberId:
     try:
         return failover.MemberId(bytes.fromhex(text))
     except ValueError:
-        raise failover.UsageError(f"{text!r:.70} is no member: take the id from `members`") from None
+        raise failover.UsageError(
+            f"invalid member ID {text!r:.70}; use an ID from the `members` message"
+        ) from None
 
 
 def _loss(loss: failover.Loss) -> Mapping[str, Any]:

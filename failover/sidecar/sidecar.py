@@ -123,7 +123,7 @@ class Sidecar:
     async def open(self, ticket: str | None, name: str, *, found: bool) -> None:
         """Open the member. Raises the same exceptions as `open_member`, and may be retried after a failure."""
         if self._is_open:
-            raise failover.UsageError("a member is open already; start another sidecar for another game")
+            raise failover.UsageError("a member is already open; start another sidecar for another game")
         self._is_open = True
         try:
             await self._nursery.start(partial(self._live, ticket, name, found=found))
@@ -133,7 +133,7 @@ class Sidecar:
 
     def end(self) -> None:
         """Shut the sidecar down, handing over first if its member is the host."""
-        self._watch.end("its game says so")
+        self._watch.end("the game requested it")
 
     # --- the member ---
 
@@ -169,14 +169,14 @@ class Sidecar:
                 except failover.Superseded as error:
                     log.warning("%s", error)
                     task_status = trio.TASK_STATUS_IGNORED
-        self._watch.end("its membership has ended")
+        self._watch.end("the member is no longer in the cluster")
 
     async def _serve(self, session: Session, logs: LogStream, task_status: trio.TaskStatus[None]) -> None:
         """Forward the member's events to the game until it leaves the cluster. Raises any error that stops the
         member.
         """
         served = Served(session.member, logs, self.end)
-        self._entrance.site = Site(served, Guard("0.0.0.0", self._options.token))  # noqa: S104 - all need the token
+        self._entrance.site = Site(served, Guard("0.0.0.0", self._options.token))  # noqa: S104 - always require the token
         self._session = session
         session.nursery.start_soon(return_overdue, served)
         try:
