@@ -42,7 +42,7 @@ class MembershipAt:
 class LogReader(Protocol):
     """The part of `Log` that the policy and code outside this package may use."""
 
-    # ruff: noqa: D102  # documented in `Log`
+    # These members are documented in `Log`.
     @property
     def base_index(self) -> LogIndex: ...
     @property
