@@ -1,4 +1,4 @@
-"""`python -m demo_game` is `demo-game`."""
+"""Entry point for `python -m demo_game`, which is equivalent to the `demo-game` command."""
 
 from demo_game.cli import main
 

@@ -1,1 +1,1 @@
-"""The rules, the map, the dice and the bots. Pure."""
+"""The game rules, map generation, dice rolls and bots. All of it is deterministic and does no I/O."""

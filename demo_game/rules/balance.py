@@ -1,6 +1,6 @@
-"""Many games between bots: how much is each seat worth, and each skill? For `demo-game sim`.
+"""Simulates bot games to measure the win rate of each seat and skill level, for `demo-game sim`.
 
-Seeds count up from a start, so that a result can be repeated by whoever doubts it.
+Seeds are numbered consecutively from a given start, so every result is reproducible.
 """
 
 from __future__ import annotations
@@ -17,32 +17,32 @@ from demo_game.rules.rules import EndTurn, Move, Position
 
 @dataclass(frozen=True, slots=True)
 class Tally:
-    """What many games came to."""
+    """Aggregate results of a batch of simulated games."""
 
     games: int
     by_seat: tuple[int, ...]
-    """Games won by each seat, the first to move first."""
+    """Number of games won by each seat, in turn order."""
     by_skill: dict[Skill, int]
     turns: int
-    """Turns played in all games."""
+    """Total number of turns across all games."""
     attacks: int
     by_rounds: int
-    """Games that the last round ended."""
+    """Number of games that ended by reaching the round limit."""
 
     def share(self, seat: int) -> float:
-        """Return a seat's wins as a part of its fair share: 1.0 is fair, 1.6 the most we accept."""
+        """Return a seat's wins relative to an even split: 1.0 is fair, and 1.6 is the most we accept."""
         return self.by_seat[seat] * len(self.by_seat) / self.games
 
 
 def seed_number(number: int) -> bytes:
-    """Return the seed of a simulated game."""
+    """Return the seed for the simulated game with this number."""
     return hashlib.sha256(b"hexhold sim %d" % number).digest()
 
 
 def newcomer(position: Position) -> Move:
-    """Attack where one has more dice than the neighbour, the largest difference first; else end the turn.
+    """Choose the attack with the largest dice advantage, or end the turn if no attack has an advantage.
 
-    It stands for a person's first game: that much everybody sees on the map.
+    This models a first-time player, who only compares the dice counts shown on the map.
     """
     best, most = None, 0
     for attack in rules.attacks(position):
@@ -53,7 +53,10 @@ def newcomer(position: Position) -> Move:
 
 
 def finish(position: Position, skills: Sequence[Skill | None]) -> Iterator[tuple[Position, rules.Battle | None]]:
-    """Play a game to its end, one skill a seat, None for a newcomer; yield what each move led to."""
+    """Play a game to the end and yield the position and battle after each move.
+
+    `skills` gives the bot level for each seat; None selects the `newcomer` strategy.
+    """
     while position.outcome is None:
         skill = skills[position.seat]
         position, battle = rules.play(position, newcomer(position) if skill is None else decide(position, skill))
@@ -70,16 +73,16 @@ def measure(
     rounds: int = rules.ROUNDS_DEFAULT,
     with_newcomer: bool = False,
 ) -> Tally:
-    """Play `games` games; the skills move round the table, so that no seat always has the same one.
+    """Simulate games and tally the results. Skill levels rotate through the seats from one game to the next.
 
     Args:
-        games: how many; thousands for percentages that hold.
-        size: the map.
-        skills: one for each seat, 2 to 8.
-        first: number of the first seed.
-        extra: c of the seat compensation; None takes the one in the rules.
-        rounds: the last round.
-        with_newcomer: whether a newcomer has the first seat, in place of the skill there, as a person alone does.
+        games: Number of games. Reliable percentages take thousands.
+        size: The map to play on.
+        skills: One bot level per seat, for 2 to 8 seats.
+        first: Number of the first seed.
+        extra: Extra starting dice per step in the turn order. None uses `rules.compensation`.
+        rounds: The round limit.
+        with_newcomer: Give the first seat to the `newcomer` strategy, like the human in a solo game.
     """
     players = len(skills)
     by_seat, by_skill = [0] * players, dict.fromkeys(sorted(set(skills)), 0)

@@ -1,7 +1,7 @@
-"""Three bots: pure functions of the position, a few hundred additions a decision.
+"""The three bot levels. Each is a pure function of the position and costs a few hundred additions per move.
 
-A newcomer beats the first and loses to the third: see `demo-game sim --newcomer`.
-Chances are in parts of 10,000, in integers, since a float may differ between machines.
+A first-time player beats the easy bot and loses to the hard one; see `demo-game sim --newcomer`. Probabilities are
+integers out of 10,000, because floating-point results can differ between computers.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from demo_game.rules.rules import DICE_MAX, Attack, EndTurn, Move, Position
 
 CERTAIN = 10_000
 EASY_ATTACKS_MAX = 3
-"""In one turn of the easy bot; with four, it beats newcomers as often as they it."""
+"""Attacks per turn for the easy bot. With four, it would win half of its games against first-time players."""
 
 
 class Skill(IntEnum):
-    """How well a bot plays."""
+    """A bot's difficulty level."""
 
     EASY = 1
     MEDIUM = 2
@@ -26,7 +26,7 @@ class Skill(IntEnum):
 
 
 def decide(position: Position, skill: Skill) -> Move:
-    """Return the move that a bot of this skill makes for the seat on turn."""
+    """Return the move that a bot of this skill level makes for the current seat."""
     if skill is Skill.EASY:
         return _easy(position)
     if skill is Skill.MEDIUM:
@@ -36,8 +36,11 @@ def decide(position: Position, skill: Skill) -> Move:
 
 @lru_cache(maxsize=1)
 def _chances() -> tuple[tuple[int, ...], ...]:
-    """Return the chance, in parts of 10,000, that a dice roll strictly more than d dice: `[a][d]`, 0 to 8 each."""
-    ways = [[1]]  # ways[n][s]: in how many ways n dice show the sum s
+    """Return a table whose `[a][d]` is the probability (out of 10,000) that `a` dice roll higher than `d` dice.
+
+    Both indexes run from 0 to 8.
+    """
+    ways = [[1]]  # ways[n][s] is the number of ways to roll the sum s with n dice
     for count in range(1, DICE_MAX + 1):
         before = ways[-1]
         ways.append(
@@ -53,17 +56,20 @@ def _chances() -> tuple[tuple[int, ...], ...]:
 
 
 def chance(attack: int, defence: int) -> int:
-    """Return the chance to win with this many dice against that many, in parts of 10,000."""
+    """Return the probability (out of 10,000) that the attacking dice roll higher than the defending dice."""
     return _chances()[attack][defence]
 
 
 def _easy(position: Position) -> Move:
-    """Make the likeliest attack, if it beats 45 %, and at most three in a turn."""
+    """Choose the attack with the best odds if they exceed 45%, up to three attacks per turn."""
     return EndTurn() if position.attacks >= EASY_ATTACKS_MAX else _greedy(position, floor=4_500, full_bonus=0)
 
 
 def _greedy(position: Position, floor: int, full_bonus: int) -> Move:
-    """Make the likeliest attack above `floor`; a full stack gains nothing by waiting, so it may dare more."""
+    """Choose the attack with the best odds above `floor`, or end the turn.
+
+    A full stack gets `full_bonus` added to its odds, because it cannot grow by waiting.
+    """
     best, best_score = None, floor
     for attack in rules.attacks(position):
         own, foe = position.dice[attack.source], position.dice[attack.target]
@@ -74,7 +80,7 @@ def _greedy(position: Position, floor: int, full_bonus: int) -> Move:
 
 
 def _hard(position: Position) -> Move:
-    """Make the attack with the best expected worth: what it adds to the income, less what it lays open."""
+    """Choose the attack with the best expected value: the income gained, minus the risk of a counterattack."""
     best, best_worth = None, 0
     view = _View(position)
     for attack in rules.attacks(position):
@@ -85,7 +91,7 @@ def _hard(position: Position) -> Move:
 
 
 class _View:
-    """One position as the hard bot sees it: regions labelled once, so that each attack is judged in few steps."""
+    """The hard bot's analysis of a position. Regions are labeled once, so that scoring each attack is cheap."""
 
     def __init__(self, position: Position) -> None:
         self.position = position
@@ -100,7 +106,7 @@ class _View:
         self.income = [rules.income(position, seat) for seat in range(position.players)]
 
     def worth(self, attack: Attack) -> int:
-        """Return the expected worth of an attack, in hundredths of a die per turn times 10,000."""
+        """Return an attack's expected value, in hundredths of a die per turn, scaled by 10,000."""
         position, seat = self.position, self.position.seat
         own, foe_dice = position.dice[attack.source], position.dice[attack.target]
         odds = chance(own, foe_dice)
@@ -114,14 +120,14 @@ class _View:
         if position.owners.count(foe) == 1:
             gain += 120
         if own == DICE_MAX:
-            gain += 60  # a full stack earns nothing by waiting
+            gain += 60  # a full stack cannot grow by waiting
         won = gain - self.exposure(attack.target, own - 1, {attack.source})
         lost = -12 * (own - 1)
         left_open = self.exposure(attack.source, 1, {attack.target}) - self.exposure(attack.source, own, set())
         return odds * won + (CERTAIN - odds) * lost - CERTAIN * max(0, left_open) // 2
 
     def exposure(self, territory: int, dice: int, without: set[int]) -> int:
-        """Return how likely the strongest foe beside a territory would take it, weighed by what it holds."""
+        """Return the risk of losing a territory to its strongest enemy neighbor, weighted by the dice at stake."""
         position = self.position
         foes = [
             position.dice[t]

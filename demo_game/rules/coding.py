@@ -1,13 +1,15 @@
-"""Frozen dataclasses to bytes and back, strictly: for commands, replies and snapshots.
+"""Strict binary serialization of frozen dataclasses, used for commands, replies and snapshots.
 
-A class's annotations are its format, field after field, big-endian: `U8` to `U64`, `bool`, `bytes` and `str`
-with two bytes of length, `tuple[X, ...]` with two bytes of count, `X | None` with one byte before it, enums in one
-byte, dataclasses in place. A value has exactly one coding, so equal states have equal bytes and equal digests.
+A class's annotations define its format. Fields are written in order, big-endian: `U8` to `U64`; `bool`; `bytes`
+and `str` with a two-byte length; `tuple[X, ...]` with a two-byte count; `X | None` with a one-byte presence flag;
+enums as one byte; and nested dataclasses inline. The encoding is canonical, so equal states have equal bytes and
+equal digests.
 
-A class that got fields after people had stored it says how many, in `LATER`; they stand last. While all of them
-have their defaults the bytes are those of before; else one byte, 255, stands in front of all fields.
+To extend a class that is already stored in files, append fields with defaults and set the class attribute `LATER`
+to their number. While all of those fields have their defaults, the encoding is unchanged. Otherwise it starts with
+the marker byte 255 and includes every field.
 
-Reading raises `Malformed` for anything that `encode` would not have written, and nothing else.
+Decoding raises `Malformed`, and no other exception, for any input that `encode` could not have produced.
 """
 
 from __future__ import annotations
@@ -34,22 +36,22 @@ _Coder = tuple[_Write, _Read]
 
 _COUNT = struct.Struct(">H")
 _WITH_LATER = 0xFF
-"""No class that has later fields begins with this byte by itself."""
+"""Marks an encoding that includes the `LATER` fields. The short encoding of such a class never starts with it."""
 
 
 class Malformed(ValueError):
-    """These bytes are not what `encode` writes for the type asked for."""
+    """The bytes are not a valid encoding of the requested type."""
 
 
 class _Bytes:
-    """Bytes with a reading place."""
+    """A byte string with a read cursor."""
 
     def __init__(self, data: bytes) -> None:
         self.data = data
         self.place = 0
 
     def take(self, size: int) -> bytes:
-        """Return the next `size` bytes."""
+        """Consume and return the next `size` bytes."""
         taken = self.data[self.place : self.place + size]
         if len(taken) < size:
             raise Malformed("cut off")
@@ -58,17 +60,17 @@ class _Bytes:
 
 
 def encode(value: object) -> bytes:
-    """Return the one coding of a frozen dataclass."""
+    """Return the canonical encoding of a frozen dataclass."""
     out = bytearray()
     _coder_of(type(value))[0](value, out)
     return bytes(out)
 
 
 def decode_untrusted(kind: type[T], data: bytes) -> T:
-    """Read a value of this dataclass.
+    """Decode an instance of the dataclass `kind`.
 
     Raises:
-        Malformed: if `encode` could not have written these bytes.
+        Malformed: If `encode` could not have produced these bytes.
     """
     source = _Bytes(data)
     value: T = _coder_of(kind)[1](source)
@@ -78,12 +80,12 @@ def decode_untrusted(kind: type[T], data: bytes) -> T:
 
 
 def _coder_of(kind: Any) -> _Coder:
-    return _coder(kind)  # through Any: mypy does not believe that classes can be hashed
+    return _coder(kind)  # passed as Any because mypy does not treat classes as hashable
 
 
 @cache
 def _coder(kind: Any) -> _Coder:
-    """Return how a type is written and read; worked out once for each type."""
+    """Return the (write, read) function pair for a type. The result is cached."""
     if typing.get_origin(kind) is Annotated:
         return _number(struct.Struct(">" + kind.__metadata__[0]))
     if typing.get_origin(kind) is tuple:

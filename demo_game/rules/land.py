@@ -1,8 +1,10 @@
-"""The map: territories grown from the seed on a hex grid, in integers only.
+"""Map generation: grows territories on a hex grid from the seed, using integer arithmetic only.
 
-An island is connected by construction: a territory starts beside the land that is there and grows cell by cell.
-Where a map has several, bridges join them, and an attack goes over a bridge as over any border.
-Hexes have a point at the top; odd rows stand half a cell to the right. A cell is `row * width + column`.
+Each island is connected by construction, because a new territory starts next to existing land and grows cell by
+cell. On maps with several islands, bridges connect them and count as ordinary borders for attacks.
+
+Hexes are pointy-topped, and odd rows are shifted half a cell to the right. A cell's index is `row * width +
+column`.
 """
 
 from __future__ import annotations
@@ -20,7 +22,7 @@ SEA: Final = -1
 
 @dataclass(frozen=True, slots=True)
 class Size:
-    """One of the maps to choose from: how large it is, and by its name what shape it has."""
+    """A selectable map type: its grid size and number of territories. The name determines its shape."""
 
     name: str
     width: U8
@@ -35,12 +37,14 @@ RING: Final = Size("ring", 30, 21, 32)
 CONTINENTS: Final = Size("continents", 30, 21, 36)
 ISLANDS: Final = Size("islands", 30, 21, 32)
 SIZES: Final = (SMALL, STANDARD, LARGE, RING, CONTINENTS, ISLANDS)
-"""A table names its map by its place in here: append, never reorder."""
+"""All map types. The game state refers to a map by its index here, so append only and never reorder."""
 
 _CELLS_MIN, _CELLS_MAX = 6, 13
-"""A territory stops growing at a size drawn from 9 to the largest; one stuck below the smallest is given up."""
+"""Territory size limits, in cells. Each territory grows to a random size from 9 to the maximum, and is discarded
+if it gets stuck below the minimum.
+"""
 _OVAL, _LAKE = 112, 26
-"""How far from the middle land may be, and how far the ring's must be; see `_off_centre`."""
+"""Maximum distance of land from the map's center, and the minimum on the ring map, in `_off_centre` units."""
 _MIDDLES: Final[dict[str, tuple[tuple[tuple[int, int], ...], ...]]] = {
     "continents": (((25, 50), (75, 50)), ((25, 36), (75, 64)), ((25, 64), (75, 36))),
     "islands": (
@@ -48,44 +52,44 @@ _MIDDLES: Final[dict[str, tuple[tuple[tuple[int, int], ...], ...]]] = {
         ((18, 28), (26, 74), (50, 22), (58, 80), (82, 50)),
     ),
 }
-"""Where the islands of a map lie, in per cent of its width and height: one of these is drawn."""
+"""Island center positions for each map type, in percent of width and height. One layout is picked at random."""
 _CHANNEL = 15
-"""How wide the sea between two islands is, in eighths of a hex."""
+"""Width of the sea between two islands, in eighths of a hex."""
 _BRIDGES_MAX = {"continents": 3, "islands": 1}
-"""Between two islands."""
+"""Maximum number of bridges between any two islands, by map type."""
 _WAYS = ((0, -1), (0, 1), (-1, -1), (-1, 0), (1, -1), (1, 0))
-"""The six neighbours of a cell in an even row: rows down, columns to the right."""
+"""The (row, column) offsets of the six neighbors of a cell in an even row."""
 
 
 @dataclass(frozen=True, slots=True)
 class Land:
-    """A finished map."""
+    """A generated map: its territories, their adjacency and its bridges."""
 
     size: Size
     cells: tuple[int, ...]
-    """The territory of each cell of the grid; `SEA` where there is none."""
+    """The territory that each grid cell belongs to, or `SEA` for water."""
     neighbours: tuple[tuple[int, ...], ...]
-    """For each territory, those that share an edge or a bridge with it, in rising order."""
+    """For each territory, the territories that share a border or a bridge with it, in ascending order."""
     centres: tuple[int, ...]
-    """For each territory the cell that lies deepest in it: where its dice are shown."""
+    """For each territory, its innermost cell, where its dice are drawn."""
     bridges: tuple[tuple[int, ...], ...] = ()
-    """The cells of each bridge in a straight line, the first and the last on land."""
+    """For each bridge, its cells in a straight line. The first and last cells are on land."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Island:
-    """Where land may grow."""
+    """An area of the grid in which territories may grow."""
 
     open_cells: set[int]
     middle: tuple[int, int]
-    """In half columns and half rows, as `_off_centre` takes it."""
+    """The island's center in half columns and half rows, the units that `_off_centre` expects."""
     start: int
-    """The cell where its first territory begins."""
+    """The cell from which the island's first territory grows."""
     territories: int
 
 
 def adjacent(size: Size, cell: int) -> Iterator[int]:
-    """Yield the up to six cells that share an edge with this one."""
+    """Yield the cells (at most six) that share an edge with `cell`."""
     for way in range(len(_WAYS)):
         other = _ahead(size, cell, way)
         if other != SEA:
@@ -93,7 +97,7 @@ def adjacent(size: Size, cell: int) -> Iterator[int]:
 
 
 def _ahead(size: Size, cell: int, way: int) -> int:
-    """Return the next cell in one of the six ways; `SEA` at the edge of the grid."""
+    """Return the neighboring cell in one of the six directions, or `SEA` beyond the edge of the grid."""
     row, column = divmod(cell, size.width)
     down, right = _WAYS[way]
     right += row % 2 if down else 0
@@ -103,7 +107,7 @@ def _ahead(size: Size, cell: int, way: int) -> int:
 
 @lru_cache(maxsize=64)
 def grow(seed: bytes, size: Size) -> Land:
-    """Grow the map that belongs to a seed; the same seed gives the same map, here and everywhere."""
+    """Generate the map for a seed. The same seed gives the same map on every computer."""
     draws = Draws(seed, "land")
     while True:
         cells = _attempt(draws, size)
@@ -113,7 +117,7 @@ def grow(seed: bytes, size: Size) -> Land:
 
 
 def _attempt(draws: Draws, size: Size) -> list[int] | None:
-    """Try to grow all territories; None if an island filled up before. Most first attempts succeed."""
+    """Try to grow all territories. Return None if an island runs out of room; most first attempts succeed."""
     around = [tuple(adjacent(size, cell)) for cell in range(size.width * size.height)]
     cells = [SEA] * len(around)
     territory = 0
@@ -129,7 +133,7 @@ def _attempt(draws: Draws, size: Size) -> list[int] | None:
             grown = _territory(draws, around, open_cells, start)
             open_cells.difference_update(grown)
             if len(grown) < _CELLS_MIN:
-                continue  # too small to carry its dice on a screen: these few cells stay a lake
+                continue  # too small to display its dice, so these cells become a lake
             for cell in grown:
                 cells[cell] = territory
                 shore.extend(around[cell])
@@ -138,7 +142,7 @@ def _attempt(draws: Draws, size: Size) -> list[int] | None:
 
 
 def _islands(draws: Draws, size: Size) -> list[_Island]:
-    """Return where land may be. Only maps with a shape of their own draw for it."""
+    """Return the areas in which land may grow. The plain oval maps consume no random numbers here."""
     inside = [cell for cell in range(size.width * size.height) if _off_centre(size, cell) <= _OVAL]
     middle, centre = (size.width - 1, size.height - 1), size.height // 2 * size.width + size.width // 2
     if size.name == "ring":
@@ -165,14 +169,14 @@ def _islands(draws: Draws, size: Size) -> list[_Island]:
 
 
 def _nearest(size: Size, cell: int, middles: list[tuple[int, int]]) -> int:
-    """Return the island that a cell belongs to; -1 in the channel between two."""
+    """Return the index of the island that a cell belongs to, or -1 if the cell is in a channel between islands."""
     x, y = _spot(*reversed(divmod(cell, size.width)))
     spots = [_spot(column, row) for column, row in middles]
     squares = [(x - a) ** 2 + (y - b) ** 2 for a, b in spots]
     nearest = squares.index(min(squares))
     for other, square in enumerate(squares):
-        # How far a cell is from the line halfway between two middles: the difference of the squares of its
-        # distances, over twice the distance of the middles. Squared, so that no root is taken.
+        # A cell's distance from the perpendicular bisector of two island centers is the difference of its squared
+        # distances to them, divided by twice the distance between them. Compare squares to avoid a square root.
         apart = sum((p - q) ** 2 for p, q in zip(spots[nearest], spots[other], strict=True))
         if other != nearest and (square - squares[nearest]) ** 2 < _CHANNEL**2 * apart:
             return -1
@@ -180,12 +184,12 @@ def _nearest(size: Size, cell: int, middles: list[tuple[int, int]]) -> int:
 
 
 def _spot(column: int, row: int) -> tuple[int, int]:
-    """Return where a cell's middle is, in eighths of the way to the next in its row (7 / 8 is a row's height)."""
+    """Return the coordinates of a cell's center, in eighths of a hex width. Rows are 7 units apart."""
     return 8 * column + 4 * (row % 2), 7 * row
 
 
 def _shares(count: int, rooms: list[int]) -> list[int]:
-    """Share territories out among islands by their room; what is left over goes to the largest remainders."""
+    """Divide `count` territories among the islands in proportion to their areas (largest remainder method)."""
     whole = sum(rooms)
     shares = [count * room // whole for room in rooms]
     by_rest = sorted(range(len(rooms)), key=lambda place: -(count * rooms[place] % whole))
@@ -195,24 +199,24 @@ def _shares(count: int, rooms: list[int]) -> list[int]:
 
 
 def _territory(draws: Draws, around: list[tuple[int, ...]], open_cells: set[int], start: int) -> list[int]:
-    """Grow one territory from `start` over open cells; it prefers cells that touch it twice, to stay compact."""
+    """Grow one territory from `start` over free cells, preferring cells that keep its shape compact."""
     wanted = 9 + draws.below(_CELLS_MAX - 8)
     grown = [start]
     while len(grown) < wanted:
         edge = [cell for own in grown for cell in around[own] if cell in open_cells and cell not in grown]
         if not edge:
             break
-        # A cell stands in `edge` once for each own cell it touches, so compact shapes are likelier already;
-        # the best of two draws makes them likelier still.
+        # A cell appears in `edge` once for each cell of the territory that it touches, which already favors
+        # compact shapes. Taking the better of two random picks strengthens that bias.
         picks = [edge[draws.below(len(edge))] for _ in range(2)]
         grown.append(max(picks, key=edge.count))
     return grown
 
 
 def _off_centre(size: Size, cell: int, middle: tuple[int, int] | None = None) -> int:
-    """Return how far a cell lies from the middle: 0 to about 100 on the rim, squared and per cent.
+    """Return a cell's squared distance from the center, scaled so that the edge of the map is about 100.
 
-    Land keeps to an oval of them; land in all corners would look like a box.
+    Limiting this value confines land to an oval. Land that reached the corners would look like a box.
     """
     row, column = divmod(cell, size.width)
     x, y = middle or (size.width - 1, size.height - 1)
@@ -222,7 +226,10 @@ def _off_centre(size: Size, cell: int, middle: tuple[int, int] | None = None) ->
 
 
 def _survey(size: Size, cells: list[int]) -> Land | None:
-    """Work out which territories touch, and where the dice of each go; None if the shape did not come out."""
+    """Build the `Land` from the grown cells: compute adjacency, bridges and where each territory's dice go.
+
+    Returns None if the map is not connected, or if a ring map does not enclose its lake.
+    """
     if size.name == "ring" and not _has_lake(size, cells):
         return None
     borders: list[set[int]] = [set() for _ in range(size.territories)]
@@ -243,10 +250,10 @@ def _survey(size: Size, cells: list[int]) -> Land | None:
 
 
 def _has_lake(size: Size, cells: list[int]) -> bool:
-    """Tell whether the land goes all round the middle of the map."""
+    """Return True if land completely encloses the center of the map."""
     water = [size.height // 2 * size.width + size.width // 2]
     seen = set(water)
-    for cell in water:  # grows while it is read: a queue
+    for cell in water:  # breadth-first search: the list grows during iteration
         near = list(adjacent(size, cell))
         if len(near) < len(_WAYS):
             return False
@@ -257,7 +264,7 @@ def _has_lake(size: Size, cells: list[int]) -> bool:
 
 
 def _reached(borders: list[set[int]], start: int) -> set[int]:
-    """Return the territories that can be reached from one."""
+    """Return the territories that are reachable from `start`, including `start`."""
     found, todo = {start}, [start]
     while todo:
         fresh = borders[todo.pop()] - found
@@ -267,7 +274,7 @@ def _reached(borders: list[set[int]], start: int) -> set[int]:
 
 
 def _bridges(size: Size, cells: list[int], borders: list[set[int]]) -> list[tuple[int, ...]]:
-    """Join each two islands that lie near each other, by few bridges far apart."""
+    """Return a few widely spaced bridges for each pair of islands that are close to each other."""
     island = [min(_reached(borders, territory)) for territory in range(size.territories)]
     found: dict[tuple[int, int], list[tuple[int, ...]]] = {}
     for start, here in enumerate(cells):
@@ -284,7 +291,7 @@ def _bridges(size: Size, cells: list[int], borders: list[set[int]]) -> list[tupl
 
 
 def _over_water(size: Size, cells: list[int], start: int, way: int) -> tuple[int, ...]:
-    """Return the cells of a straight line over one or two of water to the next land; empty if there is none."""
+    """Return the cells of a straight bridge from `start` across one or two water cells, or () if none fits."""
     line = [start]
     while len(line) < 4:
         line.append(_ahead(size, line[-1], way))
@@ -296,7 +303,10 @@ def _over_water(size: Size, cells: list[int], start: int, way: int) -> tuple[int
 
 
 def _centre(size: Size, cells: list[int], territory: int) -> int:
-    """Return the cell with the most own cells within two steps; the first of equals, in order of cells."""
+    """Return the territory's innermost cell: the one with the most cells of the same territory within two steps.
+
+    Ties go to the lowest cell index.
+    """
 
     def depth(cell: int) -> int:
         near = [other for other in adjacent(size, cell) if cells[other] == territory]

@@ -1,11 +1,12 @@
-"""Dice that nobody can reroll.
+"""Deterministic dice rolls that cannot be rerolled.
 
-A draw has a key, (purpose, turn, k, j), and its value is a hash of the seed and that key. There is no generator
-with a place in a sequence: a command that is repeated, refused or reordered cannot shift the dice of a later one,
-and a new host that computes a draw again computes the same.
+Each random value is a hash of the seed and a key, (purpose, turn, k, j). Because there is no stateful generator, a
+command that is retried, refused or reordered cannot shift later rolls, and a new host computes the same rolls as
+the old one.
 
-The seed is made of nonces that the players commit to (by their hash) before anybody shows one, so nobody picks it.
-What this does not do: a modified client holds the seed and can foresee dice. It cannot change them.
+The seed comes from a commit-reveal scheme: every player commits to the hash of a nonce before any nonce is
+revealed, so no player can choose the seed. Every member holds the seed, so a modified client can predict rolls,
+but it cannot change them.
 """
 
 from __future__ import annotations
@@ -19,11 +20,11 @@ NONCE_HASH_SIZE = 32
 SEAL_SIZE = 4
 
 _FAIR_BYTES = 252
-"""Bytes from here up are rejected: 252 is the largest multiple of 6 that a byte holds."""
+"""Bytes at or above this value are rejected to avoid modulo bias: it is the largest multiple of 6 below 256."""
 
 
 def draw(seed: bytes, purpose: str, turn: int, k: int, j: int = 0) -> bytes:
-    """Return the 32 bytes that belong to this key; the same for everybody who holds the seed."""
+    """Return 32 pseudorandom bytes determined by the seed and the key (purpose, turn, k, j)."""
     key = b"%s\0%d\0%d\0%d" % (purpose.encode(), turn, k, j)
     return hashlib.sha256(seed + key).digest()
 
@@ -39,12 +40,12 @@ def roll(seed: bytes, purpose: str, turn: int, k: int, count: int) -> bytes:
 
 
 def below(limit: int, seed: bytes, purpose: str, turn: int, k: int) -> int:
-    """Return a number from 0 to `limit` - 1. The bias of 256 bits modulo a small limit is under 2^-240."""
+    """Return a pseudorandom integer in `range(limit)`. The modulo bias is below 2^-240 for small limits."""
     return int.from_bytes(draw(seed, purpose, turn, k), "big") % limit
 
 
 def shuffled(items: list[int], seed: bytes, purpose: str) -> list[int]:
-    """Return the items in an order that the seed decides (Fisher and Yates)."""
+    """Return the items in an order determined by the seed (Fisher-Yates shuffle)."""
     order = list(items)
     for last in range(len(order) - 1, 0, -1):
         other = below(last + 1, seed, purpose, 0, last)
@@ -53,32 +54,34 @@ def shuffled(items: list[int], seed: bytes, purpose: str) -> list[int]:
 
 
 def seal(seed: bytes, turn: int, attack: int) -> bytes:
-    """Return 4 bytes that fix the next attack's dice without showing them.
+    """Return the seal: a 4-byte fingerprint of the next attack's roll that does not reveal the dice.
 
-    Shown before and after a change of host: equal means that nobody rerolled.
+    The game displays the seal before and after a host migration. Equal seals show that the dice were not rerolled.
     """
     return hashlib.sha256(b"hexhold seal" + draw(seed, "attack", turn, attack)).digest()[:SEAL_SIZE]
 
 
 def nonce_hash(nonce: bytes, member: bytes, number: int) -> bytes:
-    """Return the commitment to a nonce; it names its seat, so that no other seat can repeat it as its own."""
+    """Return the commitment to a nonce. The hash includes the seat, so another seat cannot copy the commitment."""
     return hashlib.sha256(b"hexhold nonce" + member + bytes([number]) + nonce).digest()
 
 
 def seed_of(nonces: list[bytes], game: int) -> bytes:
-    """Return the seed of the table's game number `game` (from 1) out of the nonces shown, in order of seats."""
+    """Derive the seed for game number `game` (counted from 1) from the revealed nonces, given in seat order."""
     return hashlib.sha256(b"hexhold seed" + game.to_bytes(4, "big") + b"".join(nonces)).digest()
 
 
 @dataclass(slots=True)
 class Draws:
-    """Draws for one purpose, counted: for maps and deals, which are made in one go from nothing but the seed."""
+    """A sequential random number generator, for the map and the deal, which are computed from the seed in one
+    pass.
+    """
 
     seed: bytes
     purpose: str
     count: int = 0
 
     def below(self, limit: int) -> int:
-        """Return the next number from 0 to `limit` - 1."""
+        """Return the next pseudorandom integer in `range(limit)`."""
         self.count += 1
         return below(limit, self.seed, self.purpose, 0, self.count)

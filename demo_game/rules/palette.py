@@ -1,7 +1,7 @@
-"""Colours and glyphs of the eight seats, for every kind of screen.
+"""Interface colors and the colors and glyphs of the eight seats, shared by the window and the terminal.
 
-The colours keep their distance under the three common kinds of colour blindness; in grey some are alike, so a
-glyph goes with every colour, and is never left out.
+The seat colors stay distinguishable under the three common kinds of color blindness. Some look alike in grayscale,
+so a seat's color is always shown together with its glyph.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ SEATS: Final[tuple[Colour, ...]] = (
     (222, 226, 232),
 )
 GLYPHS: Final = "●▲■◆★✚⬟○"
-"""Circle, triangle, square, diamond, star, cross, pentagon, ring."""
+"""One glyph per seat: circle, triangle, square, diamond, star, cross, pentagon and ring."""
 
 BACKGROUND: Final[Colour] = (13, 17, 23)
 CARD: Final[Colour] = (22, 27, 39)
@@ -29,23 +29,23 @@ ROW: Final[Colour] = (33, 39, 54)
 RAISED: Final[Colour] = (48, 56, 76)
 TEXT: Final[Colour] = (230, 234, 240)
 QUIET: Final[Colour] = (146, 156, 172)
-"""Readable on a card: a contrast of 6 to 1."""
+"""Color of secondary text. Its contrast ratio against `CARD` is 6:1."""
 AMBER: Final[Colour] = (240, 190, 80)
 GREEN: Final[Colour] = (90, 210, 140)
 RED: Final[Colour] = (240, 90, 80)
 LEAF: Final[Colour] = (28, 110, 78)
-"""What one is meant to press. White letters on it have a contrast of 4.5 to 1, also while it is looked at."""
+"""Background of primary buttons. White text on it has a contrast ratio of 4.5:1, even when highlighted."""
 FAULT: Final[Colour] = (96, 34, 34)
-"""What says that something went wrong; with letters of `TEXT`."""
+"""Background of error messages, for use with the `TEXT` color."""
 WHITE: Final[Colour] = (255, 255, 255)
 
 
 def shaded(colour: Colour, percent: int) -> Colour:
-    """Return a colour made darker: 100 leaves it as it is, 0 is black."""
+    """Return a darkened color: 100 percent leaves it unchanged, and 0 gives black."""
     red, green, blue = (part * percent // 100 for part in colour)
     return red, green, blue
 
 
 def code(colour: Colour) -> str:
-    """Return a colour as `#rrggbb`."""
+    """Format a color as `#rrggbb`."""
     return "#{:02x}{:02x}{:02x}".format(*colour)

@@ -1,6 +1,6 @@
-"""Who is sure to win, and who can hardly win any more: so that long ends are cut short, and nobody is told a lie.
+"""Detects when a player is certain to win or has almost no chance left, so that long endgames can be cut short.
 
-Both limits were measured with bots; docs/explanation/hexhold.md has the numbers.
+Both thresholds were measured with bot games; see docs/explanation/hexhold.md for the numbers.
 """
 
 from __future__ import annotations
@@ -9,13 +9,13 @@ from demo_game.rules import rules
 from demo_game.rules.rules import Position
 
 _ROUND_MIN = 3
-"""Before it, everybody has had few turns, and much can change."""
+"""The first round in which a position can count as hopeless. Before that, too much can still change."""
 
 
 def certain_winner(position: Position) -> int:
-    """Return the seat that nobody can stop any more; -1 if there is none.
+    """Return the seat that is certain to win, or -1 if there is none.
 
-    It has seven tenths of the territories and four fifths of the dice.
+    A win counts as certain once a seat holds 70% of the territories and 80% of the dice.
     """
     seat = rules.ranking(position)[0]
     dice = sum(d for d, owner in zip(position.dice, position.owners, strict=True) if owner == seat)
@@ -25,6 +25,6 @@ def certain_winner(position: Position) -> int:
 
 
 def is_hopeless(position: Position, seat: int) -> bool:
-    """Tell whether a seat has hardly any chance: a tenth of the territories or less, from the third round on."""
+    """Return True if a surviving seat holds at most 10% of the territories in round 3 or later."""
     land = position.owners.count(seat)
     return position.round >= _ROUND_MIN and 0 < 10 * land <= position.size.territories

@@ -1,8 +1,11 @@
-"""The rules of Hexhold: position, moves, outcome, text notation. Pure: no clock, no network, no chance but `luck`.
+"""The rules of Hexhold: positions, moves, outcomes and text notation.
 
-A position is a value; a move makes the next one. The rules in one breath: roll all dice of a territory against
-all dice of a foreign neighbour, the strictly greater sum wins; end the turn and get as many dice as your largest
-connected region has territories; the last one on the map wins, or the largest after the last round.
+Positions are immutable, and a move returns a new one. Nothing here reads a clock or uses the network, and all
+randomness comes from `luck`.
+
+An attack rolls all dice of one territory against all dice of an adjacent enemy territory, and the attacker needs
+the strictly higher sum. At the end of a turn, the player gets one die for each territory in their largest
+connected region. The last player on the map wins, or the player with the most territories after the final round.
 """
 
 from __future__ import annotations
@@ -39,16 +42,19 @@ _COMPENSATION: Final[dict[tuple[str, int], int]] = {
     ("islands", 3): 1,
     ("large", 4): 1,
 }
-"""Extra dice per seat: moving first is a large advantage. Measured with `demo-game sim`; see docs/explanation."""
+"""Extra starting dice per step in the turn order, by map and player count, to offset the first-move advantage.
+
+The values were measured with `demo-game sim`; see docs/explanation/hexhold.md.
+"""
 
 
 class IllegalMove(ValueError):
-    """The move is not allowed in this position; the text says why, in words for the player."""
+    """The move is not allowed in this position. The message explains why and is shown to the player."""
 
 
 @dataclass(frozen=True, slots=True)
 class Attack:
-    """Attack `target` from `source`, both territories."""
+    """A move that attacks the territory `target` from the territory `source`."""
 
     source: U8
     target: U8
@@ -56,7 +62,7 @@ class Attack:
 
 @dataclass(frozen=True, slots=True)
 class EndTurn:
-    """Take the dice due and pass."""
+    """A move that collects the player's reinforcements and passes the turn."""
 
 
 Move = Attack | EndTurn
@@ -64,73 +70,75 @@ Move = Attack | EndTurn
 
 @dataclass(frozen=True, slots=True)
 class Battle:
-    """One attack and how it ended."""
+    """The result of one attack, including both sides' rolls."""
 
     seat: U8
     foe: U8
     source: U8
     target: U8
     attack: bytes
-    """The attacker's dice, one byte of 1 to 6 each."""
+    """The attacker's roll: one byte from 1 to 6 per die."""
     defence: bytes
     captured: bool
 
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """How a game ended."""
+    """The winner of a game and the reason it ended."""
 
     winner: U8
     reason: str
-    """`conquest` (all others are out), `rounds` (the last round is over) or `surrender` (the others gave up)."""
+    """`conquest` (all other players are eliminated), `rounds` (round limit) or `surrender` (the others gave
+    up).
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class Position:
-    """Everything about a game between two moves.
+    """The complete state of a game between two moves.
 
-    Invariants: every territory has an owner in `range(players)` and 1 to 8 dice; the seat on turn owns something;
-    `0 <= stock <= 32`; `1 <= round <= rounds`.
+    Invariants: every territory has an owner in `range(players)` and 1 to 8 dice; the current seat owns at least
+    one territory; `0 <= stock <= 32`; `1 <= round <= rounds`.
     """
 
     seed: bytes
     size: Size
     players: U8
     rounds: U8
-    """The last round."""
+    """The round limit: the game ends after this round."""
     owners: bytes
     """The seat that owns each territory."""
     dice: bytes
-    """The dice on each territory."""
+    """The number of dice on each territory."""
     stock: bytes
-    """Dice that found no place, for each seat."""
+    """Each seat's reserve: reinforcement dice that did not fit on its territories."""
     turn: U16 = 0
-    """Turns played so far: a part of every draw's key."""
+    """Number of turns played so far. Part of the key of every dice roll."""
     round: U8 = 1
     seat: U8 = 0
-    """Whose turn it is."""
+    """The seat whose turn it is."""
     attacks: U16 = 0
-    """Attacks made in this turn: the other part."""
+    """Number of attacks made in the current turn. Part of the key of every attack roll."""
     outcome: Outcome | None = None
 
     @property
     def land(self) -> Land:
-        """The map; a function of the seed."""
+        """The map, which is generated from the seed."""
         return grow(self.seed, self.size)
 
     @property
     def seal(self) -> bytes:
-        """Four bytes that fix the next attack's dice without showing them."""
+        """A 4-byte fingerprint of the next attack's roll that does not reveal the dice."""
         return luck.seal(self.seed, self.turn, self.attacks)
 
 
 def compensation(size: Size, players: int) -> int:
-    """Return c: seat k (from 0) starts with c * k extra dice."""
+    """Return the first-move compensation c: seat k (counted from 0) starts with c * k extra dice."""
     return _COMPENSATION.get((size.name, players), 0)
 
 
 def seating(seed: bytes, players: int) -> list[int]:
-    """Return who moves first, second, ...: the numbers 0 to `players` - 1 in the order that the seed decides."""
+    """Return the turn order: a permutation of `range(players)` determined by the seed."""
     return luck.shuffled(list(range(players)), seed, "seating")
 
 
@@ -141,14 +149,14 @@ def deal(
     rounds: int = ROUNDS_DEFAULT,
     extra: int | None = None,
 ) -> Position:
-    """Deal territories and dice.
+    """Distribute territories and dice, and return the starting position.
 
     Args:
-        seed: 32 bytes, from `luck.seed_of`.
-        players: 2 to 8 seats.
-        size: the map, one of `SIZES`.
-        rounds: the last round, 1 to 99.
-        extra: c, to measure it; None takes the one that was measured.
+        seed: 32 bytes from `luck.seed_of`.
+        players: Number of seats, from 2 to 8.
+        size: The map type, one of `SIZES`.
+        rounds: The round limit, from 1 to 99.
+        extra: Overrides `compensation`, for balance measurements. None uses the standard value.
     """
     assert PLAYERS_MIN <= players <= PLAYERS_MAX and 1 <= rounds <= ROUNDS_MAX, "checked by the caller"
     extra = compensation(size, players) if extra is None else extra
@@ -169,7 +177,10 @@ def deal(
 
 
 def objection(position: Position, move: Move) -> str | None:
-    """Return why a move is not allowed, in words for the player; None if it is."""
+    """Return the reason why a move is illegal, worded for the player, or None if the move is legal.
+
+    These strings become replies of the state machine, so they must be identical in every version.
+    """
     if position.outcome is not None:
         return "the game is over"
     if isinstance(move, EndTurn):
@@ -189,7 +200,7 @@ def objection(position: Position, move: Move) -> str | None:
 
 
 def attacks(position: Position) -> Iterator[Attack]:
-    """Yield every attack that is allowed, in order of source and target."""
+    """Yield every legal attack, ordered by source and then by target."""
     if position.outcome is not None:
         return
     neighbours, owners, dice, seat = position.land.neighbours, position.owners, position.dice, position.seat
@@ -201,10 +212,10 @@ def attacks(position: Position) -> Iterator[Attack]:
 
 
 def play(position: Position, move: Move) -> tuple[Position, Battle | None]:
-    """Make a move; return the next position and, for an attack, the battle.
+    """Apply a move. Return the new position and the battle, which is None unless the move is an attack.
 
     Raises:
-        IllegalMove: with the reason; the position stands as it was.
+        IllegalMove: If the move is not allowed in this position.
     """
     if reason := objection(position, move):
         raise IllegalMove(reason)
@@ -214,7 +225,7 @@ def play(position: Position, move: Move) -> tuple[Position, Battle | None]:
 
 
 def _attack(position: Position, move: Attack) -> tuple[Position, Battle]:
-    """Roll both sides; move all dice but one in, or lose all but one."""
+    """Resolve an attack. All attacking dice but one move into the target on a win, and are lost otherwise."""
     key = (position.turn, position.attacks)
     attack = luck.roll(position.seed, "attack", *key, position.dice[move.source])
     defence = luck.roll(position.seed, "defence", *key, position.dice[move.target])
@@ -235,7 +246,7 @@ def _attack(position: Position, move: Attack) -> tuple[Position, Battle]:
 
 
 def _end_turn(position: Position) -> Position:
-    """Place the dice due, then pass to the next seat that owns something; past the last seat a round is over."""
+    """Place reinforcements and pass the turn to the next surviving seat. Wrapping around starts a new round."""
     dice, stock = reinforced(position)
     seat, round_ = position.seat, position.round
     while True:
@@ -251,7 +262,10 @@ def _end_turn(position: Position) -> Position:
 
 
 def reinforced(position: Position) -> tuple[bytes, bytes]:
-    """Return dice and stock after the seat on turn placed what is due, one by one on own territories below 8."""
+    """Return the dice and reserves after the current seat has placed its reinforcements.
+
+    The dice go one at a time to random territories of that seat that have fewer than 8.
+    """
     seat = position.seat
     dice, stock = bytearray(position.dice), bytearray(position.stock)
     stock[seat] = min(STOCK_MAX, stock[seat] + income(position, seat))
@@ -268,12 +282,12 @@ def reinforced(position: Position) -> tuple[bytes, bytes]:
 
 
 def income(position: Position, seat: int) -> int:
-    """Return the size of a seat's largest connected region: the dice that the end of its turn brings."""
+    """Return the number of dice a seat earns per turn, which is the size of its largest connected region."""
     return max((len(region) for region in regions(position, seat)), default=0)
 
 
 def regions(position: Position, seat: int) -> list[list[int]]:
-    """Return a seat's connected regions; each is flooded from its first territory."""
+    """Return a seat's connected regions as lists of territories, found by flood fill."""
     neighbours = position.land.neighbours
     left = {territory for territory, owner in enumerate(position.owners) if owner == seat}
     found = []
@@ -282,7 +296,7 @@ def regions(position: Position, seat: int) -> list[list[int]]:
             continue
         left.discard(start)
         region = [start]
-        for territory in region:  # grows while it is read: a queue
+        for territory in region:  # breadth-first search: the list grows during iteration
             for other in neighbours[territory]:
                 if other in left:
                     left.discard(other)
@@ -292,7 +306,7 @@ def regions(position: Position, seat: int) -> list[list[int]]:
 
 
 def ranking(position: Position) -> list[int]:
-    """Return the seats from first to last: most territories, then most dice, then the later seat."""
+    """Return the seats from best to worst: by territories, then by dice, with ties going to the later seat."""
 
     def worth(seat: int) -> tuple[int, int, int]:
         dice = sum(d for d, owner in zip(position.dice, position.owners, strict=True) if owner == seat)
@@ -312,19 +326,19 @@ _POSITION = re.compile(
 
 
 def territory_name(territory: int) -> str:
-    """Return a territory's name: A1 to A8, B1 to B8, ..."""
+    """Return a territory's display name: A1 to A8, then B1 to B8, and so on."""
     return f"{chr(ord('A') + territory // 8)}{territory % 8 + 1}"
 
 
 def move_text(move: Move) -> str:
-    """Write a move: `B3xC1` is an attack, `end` ends the turn."""
+    """Format a move in text notation: `B3xC1` for an attack, or `end` to end the turn."""
     if isinstance(move, EndTurn):
         return "end"
     return f"{territory_name(move.source)}x{territory_name(move.target)}"
 
 
 def move_of(text: str) -> Move:
-    """Read a move that `move_text` wrote; ValueError for anything else."""
+    """Parse a move in the notation of `move_text`. Raises ValueError if the text is not a move."""
     if text == "end":
         return EndTurn()
     match = re.fullmatch(r"([A-H])([1-8])x([A-H])([1-8])", text)
@@ -336,7 +350,7 @@ def move_of(text: str) -> Move:
 
 
 def position_text(position: Position) -> str:
-    """Write a position in one line: size, seed, last round, owner and dice of each territory, stock, turn, ..."""
+    """Format a position as one line: map, seed, round limit, territories, reserves, turn and outcome."""
     land = "".join(f"{chr(97 + o)}{d}" for o, d in zip(position.owners, position.dice, strict=True))
     stock = ",".join(map(str, position.stock))
     where = f"{position.turn}.{position.attacks} {position.round} {chr(97 + position.seat)}"
@@ -346,7 +360,9 @@ def position_text(position: Position) -> str:
 
 
 def position_of(text: str) -> Position:
-    """Read a position that `position_text` wrote; ValueError for anything that is not one."""
+    """Parse a position in the notation of `position_text`. Raises ValueError if the text is not a valid
+    position.
+    """
     match = _POSITION.fullmatch(text)
     if match is None:
         raise ValueError("this line is no position of Hexhold")
@@ -375,7 +391,7 @@ def position_of(text: str) -> Position:
 
 
 def check(position: Position) -> None:
-    """Raise ValueError if a position breaks an invariant: for positions from outside, and for tests."""
+    """Raise ValueError if a position violates an invariant. Used for untrusted positions and in tests."""
     players = position.players
     fair = (
         PLAYERS_MIN <= players <= PLAYERS_MAX,
