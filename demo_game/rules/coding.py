@@ -92,7 +92,7 @@ def _coder(kind: Any) -> _Coder:
         return _many(_coder(typing.get_args(kind)[0]))
     if typing.get_origin(kind) in (typing.Union, types.UnionType):
         inner, nothing = typing.get_args(kind)
-        assert nothing is type(None), "the only union that has a format is X | None"
+        assert nothing is type(None), "only unions of the form X | None can be encoded"
         return _optional(_coder(inner))
     if kind is bytes:
         return _write_bytes, _read_bytes
@@ -140,7 +140,7 @@ def _optional(inner: _Coder) -> _Coder:
 
 
 def _fields(kind: type[Any]) -> _Coder:
-    assert is_dataclass(kind), f"{kind} has no format"
+    assert is_dataclass(kind), f"cannot encode {kind}: expected a dataclass or a supported field type"
     hints = typing.get_type_hints(kind, include_extras=True)
     layout = [(field.name, _coder(hints[field.name])) for field in fields(kind)]
     later = {field.name: field.default for field in fields(kind)[len(layout) - getattr(kind, "LATER", 0) :]}
@@ -161,7 +161,7 @@ def _fields(kind: type[Any]) -> _Coder:
         source.place += is_long
         value = kind(*[coder[1](source) for _, coder in (layout if is_long else first)])
         if is_long and not has_later(value):
-            raise Malformed("longer than it is written")
+            raise Malformed("extension marker is set, but all extension fields have their defaults")
         return value
 
     return write, read

@@ -158,7 +158,9 @@ def deal(
         rounds: The round limit, from 1 to 99.
         extra: Overrides `compensation`, for balance measurements. None uses the standard value.
     """
-    assert PLAYERS_MIN <= players <= PLAYERS_MAX and 1 <= rounds <= ROUNDS_MAX, "checked by the caller"
+    assert PLAYERS_MIN <= players <= PLAYERS_MAX and 1 <= rounds <= ROUNDS_MAX, (
+        "the caller must validate players and rounds"
+    )
     extra = compensation(size, players) if extra is None else extra
     order = luck.shuffled(list(range(size.territories)), seed, "deal")
     leftovers = size.territories % players
@@ -343,7 +345,7 @@ def move_of(text: str) -> Move:
         return EndTurn()
     match = re.fullmatch(r"([A-H])([1-8])x([A-H])([1-8])", text)
     if match is None:
-        raise ValueError(f"{text[:20]!r} is no move; write B3xC1 or end")
+        raise ValueError(f"invalid move {text[:20]!r}: expected an attack such as B3xC1, or 'end'")
     rows, places = match.group(1, 3), match.group(2, 4)
     source, target = (8 * (ord(r) - ord("A")) + int(p) - 1 for r, p in zip(rows, places, strict=True))
     return Attack(source, target)
@@ -365,11 +367,11 @@ def position_of(text: str) -> Position:
     """
     match = _POSITION.fullmatch(text)
     if match is None:
-        raise ValueError("this line is no position of Hexhold")
+        raise ValueError("the line is not a position in Hexhold notation")
     land, stock = match["land"], bytes(map(int, match["stock"].split(",")))
     size = next((s for s in SIZES if s.name == match["size"]), None)
     if size is None or len(land) != 2 * size.territories:
-        raise ValueError("the territories do not fit the size of the map")
+        raise ValueError("the map type is unknown or does not match the number of territories")
     owners = bytes(ord(letter) - 97 for letter in land[::2])
     winner = match["winner"]
     position = Position(
@@ -405,4 +407,4 @@ def check(position: Position) -> None:
         position.outcome is None or position.outcome.winner < players,
     )
     if not all(fair):
-        raise ValueError("this position cannot come about in a game")
+        raise ValueError("the position cannot occur in a real game")
