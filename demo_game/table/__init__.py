@@ -1,1 +1,1 @@
-"""The replicated table: lobby and game as one value, and the state machine that failover keeps."""
+"""The table (the lobby and game state as one immutable value) and the state machine that replicates it."""

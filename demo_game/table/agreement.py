@@ -1,7 +1,7 @@
-"""Do all copies of the table agree? Members tell each other the digest of their table at the same entries.
+"""Shows players that all replicas agree, by exchanging state digests taken at the same log indexes.
 
-The library compares digests too, and says when they differ (`StateDiverged`); this is for people, who want to see
-that they are equal: `9c1e77a0 on 3 of 3`. Sent as unreliable messages: what is lost is sent again in a second.
+The library runs its own digest check and emits `StateDiverged` on a mismatch. This module only feeds the display,
+for example `9c1e77a0 on 3 of 3`. Digests are sent as unreliable messages once a second, so a lost one is harmless.
 """
 
 from __future__ import annotations
@@ -12,47 +12,50 @@ from collections import deque
 from demo_game.table.machine import DIGEST_EVERY, Applied, Observer, digest_of
 
 KIND = b"d"
-"""First byte of these messages, so that other unreliable messages can be told apart."""
+"""First byte of a digest message, which distinguishes it from other unreliable messages."""
 KEPT = 16
-"""Own digests that are remembered; a member that is further behind is not counted until it has caught up."""
+"""Number of local digests to keep. A member that lags further behind is not counted until it catches up."""
 SHOWN = 4
-"""Bytes of a digest that people are shown."""
+"""Number of digest bytes that are displayed."""
 TELL_S = 1.0
 FRESH_S = 4.0
-"""A member that said nothing for this long is not counted."""
+"""A member is left out of the count if its latest digest message is older than this many seconds."""
 _BODY = struct.Struct(">cQ16s")
 
 
 class Agreement(Observer):
-    """What this member and the others said. Times are of any one clock."""
+    """Collects the local and remote state digests and counts how many match.
+
+    All `now` arguments must come from the same clock.
+    """
 
     def __init__(self) -> None:
         self._own: deque[tuple[int, bytes]] = deque(maxlen=KEPT)
         self._others: dict[bytes, tuple[float, int, bytes]] = {}
 
     def applied(self, entry: Applied) -> None:
-        """Take a digest every few entries."""
+        """Record the state digest after every `DIGEST_EVERY`-th log entry."""
         if entry.context.index % DIGEST_EVERY == 0:
             self.note(entry.context.index, digest_of(entry.after))
 
     def note(self, index: int, digest: bytes) -> None:
-        """Take this member's digest at an entry. May be called in another thread than the rest."""
+        """Record the local digest at a log index. May be called from a different thread than the other methods."""
         self._own.append((index, digest))
 
     def telling(self) -> bytes | None:
-        """Return what to tell the others; None before there is anything."""
+        """Return the message that announces the latest local digest, or None if there is no digest yet."""
         return _BODY.pack(KIND, *self._own[-1]) if self._own else None
 
     def heard_untrusted(self, member: bytes, body: bytes, now: float) -> None:
-        """Take what another member said; any other unreliable message is ignored."""
+        """Record a digest message from another member. Other kinds of unreliable messages are ignored."""
         if len(body) == _BODY.size and body[:1] == KIND:
             _, index, digest = _BODY.unpack(body)
             self._others[member] = (now, index, digest)
 
     def shown(self, now: float) -> tuple[str, int, int]:
-        """Return the newest digest that can be compared (8 hex digits), on how many members it is so, of how many.
+        """Return the latest comparable digest (8 hex digits), how many members agree, and how many were compared.
 
-        ("", 0, 0) before there is one. This member counts too.
+        Both counts include this member. Returns ("", 0, 0) until the first digest is taken.
         """
         own = dict(tuple(self._own))
         if not own:
@@ -65,6 +68,6 @@ class Agreement(Observer):
         return own[index][:SHOWN].hex(), agree, 1 + len(compared)
 
     def words(self, now: float) -> str:
-        """Return that as people read it."""
+        """Format the result for display, as in `9c1e77a0 on 3 of 3`, or return "" if there is no digest yet."""
         digest, agree, count = self.shown(now)
         return f"{digest} on {agree} of {count}" if digest else ""

@@ -1,10 +1,10 @@
-"""What can be asked of the table, and what it answers: one frozen class for each, coded by `coding`.
+"""The commands and replies of the game's state machine, as frozen dataclasses serialized by `coding`.
 
-An order is a command with the seat that gives it and a serial number. The state ignores the serial: it makes the
-bytes of every order of a player different, so that a test can count how often each took effect.
+An `Order` wraps a command with the sending seat and a serial number. The state machine ignores the serial number.
+It only makes each order's bytes unique, so that tests can count how often an order took effect.
 
-`turn` and `step` in a move say for which moment it was decided: the turn's number over all games at this table,
-and the attacks made in it. A move that comes late, or twice, is refused and cannot become another by accident.
+Each move carries the `turn` (counted across all games at this table) and `step` (attacks so far in that turn) that
+it was chosen for. A late or duplicated move is therefore refused instead of being applied to a different position.
 """
 
 from __future__ import annotations
@@ -19,54 +19,54 @@ from demo_game.rules.rules import Battle
 
 
 class Option(IntEnum):
-    """What can be set in the lobby."""
+    """A game setting that players can change in the lobby."""
 
     PLAYERS = 1
-    """Seats at the table, 2 to 8."""
+    """Number of seats at the table, from 2 to 8."""
     MAP = 2
-    """Its place in `land.SIZES`."""
+    """The map type, as an index into `land.SIZES`."""
     TURN = 3
-    """Seconds for a turn, 10 to 600; 0 = no clock."""
+    """Turn time limit in seconds, from 10 to 600, or 0 for no limit."""
     ROUNDS = 4
-    """The last round, 1 to 99."""
+    """The round limit, from 1 to 99."""
 
 
 @dataclass(frozen=True, slots=True)
 class Join:
-    """Take a seat, or come back to one's own."""
+    """Command to take a free seat, or to return to the sender's existing seat."""
 
     name: str
 
 
 @dataclass(frozen=True, slots=True)
 class Leave:
-    """Give the seat up: to nobody in the lobby, to a bot in a game."""
+    """Command to give up the sender's seat. The seat is freed in the lobby and passes to a bot during a game."""
 
 
 @dataclass(frozen=True, slots=True)
 class Ready:
-    """Be ready, committed to a nonce by its hash; an empty hash takes it back."""
+    """Command to mark the sender as ready and commit to a nonce by its hash. An empty hash means not ready."""
 
     nonce_hash: bytes
 
 
 @dataclass(frozen=True, slots=True)
 class Reveal:
-    """Show the nonce."""
+    """Command that reveals the nonce that the sender committed to with `Ready`."""
 
     nonce: bytes
 
 
 @dataclass(frozen=True, slots=True)
 class Kick:
-    """Take the seat of this colour away from its player. For `Table.keeper` alone."""
+    """Command to remove the player with this color from their seat. Only `Table.moderator` may send it."""
 
     colour: U8
 
 
 @dataclass(frozen=True, slots=True)
 class SetOption:
-    """Change an option in the lobby."""
+    """Command to change a game setting in the lobby."""
 
     option: Option
     value: U16
@@ -74,26 +74,26 @@ class SetOption:
 
 @dataclass(frozen=True, slots=True)
 class AddBot:
-    """Put a bot on an open seat."""
+    """Command to put a bot in an open seat."""
 
     skill: Skill
 
 
 @dataclass(frozen=True, slots=True)
 class RemoveBot:
-    """Send the bot of this colour away."""
+    """Command to remove the bot with this color."""
 
     colour: U8
 
 
 @dataclass(frozen=True, slots=True)
 class Start:
-    """Begin the game: nonces first."""
+    """Command to start the game. The players then reveal their nonces, and the map is dealt."""
 
 
 @dataclass(frozen=True, slots=True)
 class Attack:
-    """Attack."""
+    """Command to attack the territory `target` from the territory `source`."""
 
     turn: U32
     step: U16
@@ -103,7 +103,7 @@ class Attack:
 
 @dataclass(frozen=True, slots=True)
 class EndTurn:
-    """End the turn."""
+    """Command to end the current turn."""
 
     turn: U32
     step: U16
@@ -111,7 +111,9 @@ class EndTurn:
 
 @dataclass(frozen=True, slots=True)
 class Timeout:
-    """The host says that the clock ran out. `epoch` is the clock's, so that an old host's timeout does nothing."""
+    """Host command: the turn timer expired. `epoch` must match the timer's, so a former host's timeout is
+    refused.
+    """
 
     turn: U32
     epoch: U32
@@ -119,7 +121,7 @@ class Timeout:
 
 @dataclass(frozen=True, slots=True)
 class Tick:
-    """The host commits the time used of this turn, in ms."""
+    """Host command that commits the time used so far in this turn, in milliseconds."""
 
     turn: U32
     epoch: U32
@@ -128,45 +130,45 @@ class Tick:
 
 @dataclass(frozen=True, slots=True)
 class Away:
-    """The host says that a member cannot be reached."""
+    """Host command that marks a member as disconnected."""
 
     member: bytes
 
 
 @dataclass(frozen=True, slots=True)
 class Back:
-    """The host says that a member is there again; or its own player says so, with an empty member."""
+    """Command that marks a member as reconnected. The host names the member; a player leaves `member` empty."""
 
     member: bytes
 
 
 @dataclass(frozen=True, slots=True)
 class Chat:
-    """Say something."""
+    """Command to post a chat message."""
 
     text: str
 
 
 @dataclass(frozen=True, slots=True)
 class Surrender:
-    """Let a bot play one's seat to the end."""
+    """Command to let a bot play the sender's seat for the rest of the game."""
 
 
 @dataclass(frozen=True, slots=True)
 class Rematch:
-    """Back to the lobby after a game."""
+    """Command to return to the lobby after a game."""
 
 
 @dataclass(frozen=True, slots=True)
 class HostChanged:
-    """The first command of every tenure: which member hosts now."""
+    """Host command that records which member is the host. Every new host sends it first."""
 
     member: bytes
 
 
 @dataclass(frozen=True, slots=True)
 class GiveUp:
-    """The host says that the bots give up, in place of the move of one: nobody can stop the winner any more."""
+    """Host command, sent instead of a bot's move: the bots concede because one player is certain to win."""
 
     turn: U32
     step: U16
@@ -196,23 +198,25 @@ Command = (
 )
 
 VERSION: Final = 2
-"""Of the rules; see `failover.StateMachine`. Version 1 has two maps, bots that never give up, and no
-`Table.opened_by`."""
+"""Version of the rules; see `failover.StateMachine`.
+
+Version 1 has only two maps, bots that never concede, and no `Table.opened_by`.
+"""
 
 
 def since(command: Command) -> int:
-    """Return the version of the rules that a command came with: older programs refuse it."""
+    """Return the rules version that introduced a command. Older versions refuse the command."""
     is_new_map = isinstance(command, SetOption) and command.option is Option.MAP and command.value > 1
     return 2 if is_new_map or isinstance(command, GiveUp) else 1
 
 
 _KINDS: tuple[type[Command], ...] = Command.__args__
-"""A command's first byte is its place in here: append, never reorder."""
+"""All command types. A command's first byte is its index here, so append only and never reorder."""
 
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """A command and who gives it: the `number`-th seat of the member that sends it."""
+    """A command together with the seat that issues it: seat `number` of the sending member."""
 
     command: Command
     number: int = 0
@@ -230,33 +234,37 @@ _HEAD_SIZE = 10
 
 
 def encode_order(order: Order) -> bytes:
-    """Return an order's bytes: kind, number, serial, and the command's own fields."""
+    """Encode an order as its command type, seat number and serial number, followed by the command's fields."""
     head = _Head(_KINDS.index(type(order.command)), order.number, order.serial)
     return encode(head) + encode(order.command)
 
 
 def decode_order_untrusted(data: bytes) -> Order:
-    """Read an order; `Malformed` for any other bytes."""
+    """Decode an order. Raises Malformed if the bytes are not a valid order."""
     head = decode_untrusted(_Head, data[:_HEAD_SIZE])
     if head.kind >= len(_KINDS):
         raise Malformed("no such command")
     return Order(decode_untrusted(_KINDS[head.kind], data[_HEAD_SIZE:]), head.number, head.serial)
 
 
-# --- answers ------------------------------------------------------------
+# --- replies ------------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True)
 class Accepted:
-    """It happened."""
+    """Reply to a command that took effect."""
 
     battle: Battle | None = None
-    """The dice of an attack, for the one who made it."""
+    """The rolls and result if the command was an attack, otherwise None."""
 
 
 @dataclass(frozen=True, slots=True)
 class Refused:
-    """It did not happen, and this is why, in words for the player."""
+    """Reply to a command that was rejected and changed nothing. `reason` is shown to the player.
+
+    The library keeps replies in its replicated state to deduplicate retries, so a reason must be identical in
+    every version.
+    """
 
     reason: str
 
@@ -265,12 +273,12 @@ Reply = Accepted | Refused
 
 
 def encode_reply(reply: Reply) -> bytes:
-    """Return a reply's bytes: 1 = accepted, 0 = refused, then its fields."""
+    """Encode a reply as one byte (1 for accepted, 0 for refused), followed by its fields."""
     return bytes([isinstance(reply, Accepted)]) + encode(reply)
 
 
 def decode_reply_untrusted(data: bytes) -> Reply:
-    """Read a reply; `Malformed` for any other bytes."""
+    """Decode a reply. Raises Malformed if the bytes are not a valid reply."""
     if data[:1] == b"\x01":
         return decode_untrusted(Accepted, data[1:])
     if data[:1] == b"\x00":

@@ -1,7 +1,7 @@
-"""What commands do around a game: seats, options, the nonces that make the seed, chat, rematch.
+"""Handlers for the commands other than moves: seats, options, seed nonces, chat and rematches.
 
-The lobby is replicated like the game, so it survives its host. Whoever has a seat may set options and start; to
-take somebody's seat away is for who opened the table, or the host while that one is gone.
+The lobby is replicated like the game, so it survives a host migration. Any seated player may change options and
+start the game. Only the player who created the table may kick others, or the host while that player is absent.
 """
 
 from __future__ import annotations
@@ -34,13 +34,13 @@ from demo_game.table.table import (
 )
 
 CHAT_LINE_MS = 2_000
-"""What a line costs: one every 2 s in the long run."""
+"""Sustained chat rate limit: each seat may send one message per this many milliseconds."""
 CHAT_BURST_MS = 8_000
-"""How far ahead of that a seat may be: five lines at once."""
+"""How far a seat may run ahead of the sustained chat rate. This allows a burst of five messages."""
 
 
 def seated(table: Table, sender: bytes, number: int) -> int:
-    """Return the sender's place at the table."""
+    """Return the index of the sender's seat. Raises Refusal if the sender has no seat."""
     place = table.seat_of(sender, number)
     if place < 0:
         raise Refusal("take a seat first")
@@ -48,13 +48,13 @@ def seated(table: Table, sender: bytes, number: int) -> int:
 
 
 def in_lobby(table: Table) -> None:
-    """Raise `Refusal` while a game is being dealt, played or looked at."""
+    """Raise `Refusal` unless the table is in the lobby phase."""
     if table.phase is not Phase.LOBBY:
         raise Refusal("that can only be done in the lobby")
 
 
 def join(table: Table, command: Join, sender: bytes, number: int, now_ms: int) -> Table:
-    """Take a seat, or come back to one's own: then only the absence ends."""
+    """Seat the sender. If the sender already has a seat, only mark its player as present again."""
     place = table.seat_of(sender, number)
     if place >= 0:
         seat = table.seats[place]
@@ -75,7 +75,7 @@ def _free_colour(table: Table) -> int:
 
 
 def _unlike_others(table: Table, name: str) -> str:
-    """Return the name, with a number if another seat has the same."""
+    """Return a unique name, appending a number if another seat already uses `name`."""
     taken = [seat.name for seat in table.seats]
     count = 1
     unlike = name
@@ -86,12 +86,12 @@ def _unlike_others(table: Table, name: str) -> str:
 
 
 def leave(table: Table, place: int, now_ms: int) -> Table:
-    """Give up a seat: it is free in the lobby, and a bot's in a game."""
+    """Give up a seat. The seat is freed in the lobby and passes to a bot during a game."""
     return _vacated(table, place, Standing.LEFT, f"{table.seats[place].name} leaves the table.", now_ms)
 
 
 def kick(table: Table, command: Kick, now_ms: int) -> Table:
-    """Take a person's seat away."""
+    """Remove a human player from their seat."""
     place = table.colour_place(command.colour)
     if place < 0 or not table.seats[place].is_person:
         raise Refusal("nobody sits there")
@@ -100,7 +100,7 @@ def kick(table: Table, command: Kick, now_ms: int) -> Table:
 
 
 def surrender(table: Table, place: int, now_ms: int) -> Table:
-    """Let a bot play a seat to the end of the game."""
+    """Hand a seat to a bot for the rest of the game."""
     if table.phase is not Phase.PLAY:
         raise Refusal("no game is running")
     text = f"{table.seats[place].name} surrenders: a bot plays on."
@@ -122,7 +122,7 @@ def _without(table: Table, place: int) -> Table:
 
 
 def set_option(table: Table, command: SetOption) -> Table:
-    """Change an option. Players who were ready are asked again, since they were ready for something else."""
+    """Change an option and clear every player's ready state, since they agreed to different settings."""
     in_lobby(table)
     return replace(table, options=_changed(table, command), seats=tuple(_unready(s) for s in table.seats))
 
@@ -146,7 +146,7 @@ def _unready(seat: Seat) -> Seat:
 
 
 def add_bot(table: Table, command: AddBot) -> Table:
-    """Put a bot on an open seat."""
+    """Put a bot in an open seat."""
     in_lobby(table)
     colour = _free_colour(table)
     seat = Seat(b"", 0, _unlike_others(table, f"bot {BOT_NAMES[colour]}"), colour, Skill(command.skill).value)
@@ -154,7 +154,7 @@ def add_bot(table: Table, command: AddBot) -> Table:
 
 
 def remove_bot(table: Table, command: RemoveBot) -> Table:
-    """Send a bot away."""
+    """Remove a bot from its seat."""
     in_lobby(table)
     place = table.colour_place(command.colour)
     if place < 0 or table.seats[place].is_person:
@@ -163,7 +163,7 @@ def remove_bot(table: Table, command: RemoveBot) -> Table:
 
 
 def ready(table: Table, command: Ready, place: int) -> Table:
-    """Commit to a nonce, or take it back."""
+    """Mark a seat as ready by storing its nonce hash, or as not ready if the hash is empty."""
     in_lobby(table)
     if len(command.nonce_hash) not in (0, luck.NONCE_HASH_SIZE):
         raise Refusal("that is no hash of a nonce")
@@ -171,7 +171,10 @@ def ready(table: Table, command: Ready, place: int) -> Table:
 
 
 def start(table: Table, now_ms: int) -> Table:
-    """Ask for the nonces. Absent players are not waited for: a bot plays for them until they come back."""
+    """Begin the phase in which players reveal their nonces.
+
+    Disconnected players need not be ready: a bot plays for them until they reconnect.
+    """
     in_lobby(table)
     if len(table.seats) < PLAYERS_MIN:
         raise Refusal("a game needs two seats taken: wait for a player, or add a bot")
@@ -184,7 +187,7 @@ def start(table: Table, now_ms: int) -> Table:
 
 
 def reveal(table: Table, command: Reveal, place: int, now_ms: int) -> Table:
-    """Show a nonce; the last one shown deals the game."""
+    """Record a revealed nonce, and deal the game if it was the last one outstanding."""
     if table.phase is not Phase.REVEAL:
         raise Refusal("no nonces are asked for now")
     seat = table.seats[place]
@@ -197,7 +200,7 @@ def reveal(table: Table, command: Reveal, place: int, now_ms: int) -> Table:
 
 
 def _owed(table: Table) -> list[Seat]:
-    """Return the seats whose nonces are still to come."""
+    """Return the seats that committed to a nonce but have not revealed it yet."""
     return [s for s in table.seats if s.nonce_hash and not s.nonce and s.standing is Standing.PLAYING]
 
 
@@ -206,10 +209,10 @@ def _deal_if_revealed(table: Table, now_ms: int) -> Table:
 
 
 def deal(table: Table, now_ms: int) -> Table:
-    """Make the seed from the nonces shown, seat the players and deal. Those who showed none are left out, and
-    named.
+    """Derive the seed from the revealed nonces, shuffle the turn order and deal the game.
 
-    With no nonce at all there would be no luck in the seed: then everybody is asked to get ready again.
+    Players who did not reveal a nonce are left out of the seed and named in the chat. If no nonce was revealed,
+    the seed would be predictable, so the table returns to the lobby instead.
     """
     silent = ", ".join(seat.name for seat in _owed(table))
     if silent:
@@ -232,13 +235,13 @@ def _at_first_move(seat: Seat) -> Seat:
 
 
 def _stayed(table: Table) -> tuple[Seat, ...]:
-    """Return the seats as a lobby has them: players who left are gone, nobody is ready."""
+    """Return the seats reset for the lobby: players who left are removed, and no player is ready."""
     stay = [seat for seat in table.seats if seat.standing is not Standing.LEFT]
     return tuple(replace(_unready(seat), standing=Standing.PLAYING, missed=0, acted=False) for seat in stay)
 
 
 def rematch(table: Table, now_ms: int) -> Table:
-    """Go back to the lobby after a game."""
+    """Return to the lobby after a game."""
     if table.phase is not Phase.OVER:
         raise Refusal("the game is not over")
     table = replace(table, phase=Phase.LOBBY, seats=_stayed(table), position=None, battle=None, history=())
@@ -246,7 +249,7 @@ def rematch(table: Table, now_ms: int) -> Table:
 
 
 def chat(table: Table, command: Chat, place: int, now_ms: int) -> Table:
-    """Say something, at most five lines at once and one every 2 s."""
+    """Post a chat message. Each seat is limited to a burst of five messages and then one every 2 seconds."""
     text = clean(command.text, CHAT_LENGTH_MAX)
     if not text:
         raise Refusal("there is nothing to say in that")

@@ -1,6 +1,6 @@
-"""The state machine that failover replicates: bytes in, bytes out, one immutable table in between.
+"""The state machine that failover replicates. It applies encoded commands to an immutable `Table`.
 
-Any bytes are welcome: what is no command, or not allowed now, gets a refusal as its reply, and changes nothing.
+Any input is safe: a malformed or illegal command gets a refusal as its reply and changes nothing.
 """
 
 from __future__ import annotations
@@ -49,18 +49,21 @@ if TYPE_CHECKING:
     import failover
 
 HostCommand = HostChanged | Timeout | Tick | Away | GiveUp
-"""Commands that only the host may give. It also moves for bots, and says who is back."""
+"""Commands that only the host may issue. The host also issues bot moves and `Back` for reconnected members."""
 
 _CHUNK_SIZE = 4_096
 
 
 DIGEST_EVERY = 8
-"""A digest costs as much as coding the whole table, so few entries get one: the same on all members."""
+"""Interval between digests, in log entries. A digest encodes the whole table, so only some entries get one.
+
+The entries are chosen by index, so all members pick the same ones.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Applied:
-    """One entry of the log, right after it was applied."""
+    """A log entry that was just applied, with its reply and the table before and after."""
 
     command: bytes
     context: failover.Context
@@ -70,19 +73,22 @@ class Applied:
 
 
 class Observer:
-    """Is told what a machine applies, in the thread that applies it, before the reply goes out."""
+    """Receives callbacks from the state machine, on the thread that applies entries and before the reply is
+    sent.
+    """
 
     def applied(self, entry: Applied) -> None:
-        """An entry was applied."""
+        """Handle a log entry that was just applied."""
 
     def restored(self, table: Table) -> None:
-        """This table came in place of the one before."""
+        """Handle a snapshot restore that replaced the state with `table`."""
 
 
 class Hexhold:
-    """The table as a `failover.StateMachine`.
+    """The game's `failover.StateMachine`, whose state is a `Table`.
 
-    Version 2 of the rules knows more commands, and notes in the table who opened it; no replay has that entry.
+    Version 2 of the rules adds commands and records which member created the table. That happens in the first
+    `HostChanged` entry, which is never part of a replay.
     """
 
     version = VERSION
@@ -93,7 +99,7 @@ class Hexhold:
         self._observers = observers
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
-        """Carry out one order; the reply is `Accepted` or `Refused`, coded."""
+        """Apply one encoded order and return the encoded `Accepted` or `Refused` reply."""
         before = self._table
         now_ms = whole_ms(context.time)
         self._table, reply = carry_out_untrusted(before, command, context.sender, now_ms, context.version)
@@ -105,21 +111,22 @@ class Hexhold:
         return entry.reply
 
     def migrate(self, version: int) -> None:
-        """Go on with the same table: newer rules know more commands."""
+        """Do nothing: newer rules only add commands, so the table needs no migration."""
 
     def view(self) -> Table:
-        """Return the table: immutable, so the state is its own picture."""
+        """Return the current table. It is immutable, so no copy is needed."""
         return self._table
 
     def snapshot(self) -> Iterator[bytes]:
-        """Yield the table's coding, about 5 KB."""
+        """Return the encoded table, about 5 KB, in chunks."""
         table = self._table
         return _pieces(table)
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """Take over a table that `snapshot` wrote. Raises Malformed for one that no game leads to.
+        """Replace the state with a snapshot. Raises Malformed if the snapshot is not a valid game state.
 
-        It may come from a stranger's host, and hold a name that moves a terminal's cursor.
+        The snapshot may come from an untrusted host and could contain, for example, a name with terminal escape
+        codes.
         """
         table = decode_untrusted(Table, b"".join(chunks))
         if reason := objection(table):
@@ -129,7 +136,7 @@ class Hexhold:
             observer.restored(self._table)
 
     def digest(self) -> bytes:
-        """Return 16 bytes of the hash of the table's coding; people are shown the first four."""
+        """Return a 16-byte hash of the encoded table. The interface displays the first four bytes."""
         return digest_of(self._table)
 
 
@@ -140,21 +147,22 @@ def _pieces(table: Table) -> Iterator[bytes]:
 
 
 def digest_of(table: Table) -> bytes:
-    """Return the digest of a table: equal for equal tables."""
+    """Return a 16-byte hash of the table. Equal tables have equal digests."""
     return hashlib.sha256(encode(table)).digest()[:16]
 
 
 def whole_ms(time: float) -> int:
-    """Return cluster seconds in ms: times of the state are whole, and this is the border that no float passes."""
+    """Convert cluster time from seconds to whole milliseconds, so that no float enters the state."""
     return int(time * 1_000)
 
 
 def carry_out_untrusted(
     table: Table, body: bytes, sender: bytes | None, now_ms: int, version: int = VERSION
 ) -> tuple[Table, Reply]:
-    """Return the table after an order's bytes, and the answer; bytes that are no order are refused.
+    """Decode and apply an order, and return the new table and the reply.
 
-    So is what the rules of an older version do not know: a member with that program refuses it, too.
+    Malformed bytes are refused. So are commands newer than `version`, because a member that runs that older
+    version would refuse them too.
     """
     try:
         order = decode_order_untrusted(body)
@@ -166,13 +174,13 @@ def carry_out_untrusted(
 
 
 def carry_out(table: Table, order: Order, sender: bytes | None, now_ms: int) -> tuple[Table, Reply]:
-    """Return the table after an order, and the answer.
+    """Apply an order, and return the new table and the reply.
 
     Args:
-        table: before it.
-        order: from outside; nothing about it is trusted.
-        sender: the authenticated member; None for the host's own.
-        now_ms: cluster time in milliseconds.
+        table: The state before the order.
+        order: The order, which is untrusted input.
+        sender: The authenticated member that sent the order, or None if the host issued it.
+        now_ms: Cluster time in milliseconds.
     """
     try:
         if isinstance(order.command, Attack | EndTurn):
@@ -214,7 +222,7 @@ def _by_host(table: Table, command: HostCommand | Back, now_ms: int) -> Table:
 
 
 def _by_player(table: Table, order: Order, sender: bytes, now_ms: int) -> Table:
-    """Carry out what a person asks for; all but joining needs a seat, and any of it ends an absence."""
+    """Apply a player's command. Every command but `Join` requires a seat, and each marks the player as present."""
     command = order.command
     if isinstance(command, Join):
         return lobby_commands.join(table, command, sender, order.number, now_ms)
@@ -240,7 +248,7 @@ def _by_player(table: Table, order: Order, sender: bytes, now_ms: int) -> Table:
 
 
 def _for_the_table(table: Table, command: object, now_ms: int) -> Table:
-    """Carry out what concerns everybody."""
+    """Apply a player's command that affects the whole table rather than the player's own seat."""
     match command:
         case SetOption():
             return lobby_commands.set_option(table, command)

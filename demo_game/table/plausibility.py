@@ -1,7 +1,7 @@
-"""Can a table that came from outside be one of a game? For files and snapshots that anybody may have written.
+"""Validates tables that come from untrusted snapshots and replay files.
 
-The rules trust the table they are given; on one that was made up they might run into anything, and a name in it
-might hold what moves a terminal's cursor. Everything that `machine` leads to passes.
+The rules trust the table they are given, so a forged table could make them fail in arbitrary ways, and its names
+could contain terminal escape codes. Every table that the state machine can produce passes these checks.
 """
 
 from __future__ import annotations
@@ -13,13 +13,13 @@ from demo_game.rules.rules import DICE_MAX, PLAYERS_MAX, PLAYERS_MIN, ROUNDS_MAX
 from demo_game.table.table import LINES_MAX, NAME_LENGTH_MAX, Phase, Seat, Table, has_controls
 
 _LINE_LENGTH_MAX = 1_000
-"""The longest line of a game names all eight players."""
+"""Maximum length of a chat or event line. The longest real one lists all eight players' names."""
 _MEMBER_SIZE_MAX = 32
 _FACES = range(1, 7)
 
 
 def objection(table: Table) -> str | None:
-    """Return what shows that no game leads to this table; None if nothing was found."""
+    """Return a description of the first problem that makes a table invalid, or None if it passes all checks."""
     options, position = table.options, table.position
     if not (
         PLAYERS_MIN <= options.players <= PLAYERS_MAX
@@ -47,7 +47,7 @@ def objection(table: Table) -> str | None:
 
 def _is_seat(seat: Seat) -> bool:
     return (
-        0 < len(seat.name) <= NAME_LENGTH_MAX + 2  # with the number that a name taken already gets
+        0 < len(seat.name) <= NAME_LENGTH_MAX + 2  # allows for the number appended to a duplicate name
         and not has_controls(seat.name)
         and len(seat.member) <= _MEMBER_SIZE_MAX
         and seat.colour < PLAYERS_MAX
@@ -56,7 +56,10 @@ def _is_seat(seat: Seat) -> bool:
 
 
 def _objection_to_game(table: Table, position: Position) -> str | None:
-    """Look at what there is only in a game. The size comes first: the map is grown from it."""
+    """Validate the parts of a table that exist only during a game.
+
+    The map type is checked first, because the map is generated from it.
+    """
     if position.size not in SIZES:
         return "a map of no known size"
     if position.players != len(table.seats) or position.players < PLAYERS_MIN:

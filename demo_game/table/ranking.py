@@ -1,4 +1,4 @@
-"""Who came first, second, ... in a game that is over: also among those who lost all their land."""
+"""The final ranking of a finished game, including the eliminated players."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from demo_game.table.table import Table
 
 
 def ranked(table: Table) -> list[int]:
-    """Return the seats from first to last. Of two without land, who had some for longer comes first."""
+    """Return the seats from first to last place. Eliminated players rank by how long they survived."""
     assert table.position is not None
     by_rules = rules.ranking(table.position)
 

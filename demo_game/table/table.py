@@ -1,8 +1,8 @@
-"""The table: lobby and game as one immutable value, which every member holds a copy of.
+"""The table: the lobby and game state as one immutable value, replicated on every member.
 
-A change makes a new table, so a picture for the screen, a snapshot and the state are the same object. All times
-are whole milliseconds of cluster time, which stands still while there is no host. Nothing here reads a clock,
-draws a number, or depends on the order of a set.
+Every change creates a new table, so the same object serves as the state, the view for the interface and the source
+of a snapshot. All times are whole milliseconds of cluster time, which pauses while there is no host. Nothing here
+reads a clock, generates random numbers or depends on set ordering.
 """
 
 from __future__ import annotations
@@ -24,28 +24,28 @@ CHAT_LENGTH_MAX = 200
 REVEAL_MS = 2_000
 TURN_S = 45
 AWAY_MS = 30_000
-"""An absent player on turn is waited for this long; then a bot plays the rest of the turn."""
+"""How long the game waits for a disconnected player on their turn before a bot finishes the turn."""
 MISSED_MAX = 2
-"""This many turns missed in a row, and a bot plays at once."""
+"""After a player misses this many turns in a row, a bot plays their turns without waiting."""
 BOT_NAMES: Final = ("Alpha", "Bravo", "Charlie", "Delta", "Echo", "Foxtrot", "Golf", "Hotel")
 
 
 class Refusal(Exception):
-    """A command is not allowed now; the text is the reason, for the player. Nothing changed."""
+    """A command is not allowed in the current state. The message becomes the `Refused` reply's reason."""
 
 
 class Phase(IntEnum):
-    """What happens at the table."""
+    """The stage that a table is in, from the lobby to the end of a game."""
 
     LOBBY = 0
     REVEAL = 1
-    """All are ready; the nonces are being shown."""
+    """All players are ready and are revealing the nonces that form the seed."""
     PLAY = 2
     OVER = 3
 
 
 class Standing(IntEnum):
-    """Whether the person of a seat still plays it."""
+    """Whether a seat's human player is still playing, has surrendered or has left."""
 
     PLAYING = 0
     SURRENDERED = 1
@@ -53,7 +53,7 @@ class Standing(IntEnum):
 
 
 class LineKind(IntEnum):
-    """What a line of the chat is."""
+    """The kind of a chat line: a player's message, a game event or a host announcement."""
 
     CHAT = 0
     STORY = 1
@@ -62,135 +62,137 @@ class LineKind(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class Seat:
-    """A place at the table and who sits there. In a game the seats stand in the order of moves."""
+    """A seat at the table and its player or bot. During a game, `Table.seats` is in turn order."""
 
     member: bytes
-    """The machine it is played from; empty for a bot."""
+    """ID of the member that plays this seat, or empty for a bot."""
     number: U8
-    """Which of that machine's seats."""
+    """Distinguishes several seats played by the same member."""
     name: str
     colour: U8
-    """0 to 7: colour and glyph; stays with the seat."""
+    """Index (0 to 7) of the seat's color and glyph. It does not change when the seats are reordered."""
     skill: U8 = 0
-    """Of a bot (`Skill`); 0 for a person."""
+    """The bot's `Skill` value, or 0 for a human player."""
     nonce_hash: bytes = b""
-    """Empty: not ready."""
+    """The player's commitment to a nonce, or empty if the player is not ready."""
     nonce: bytes = b""
     standing: Standing = Standing.PLAYING
     away_ms: U64 = 0
-    """When its machine went out of reach; 0 = it is there."""
+    """Cluster time at which the player's member disconnected, or 0 while it is connected."""
     missed: U8 = 0
-    """Turns in a row without any input."""
+    """Number of consecutive turns in which the player gave no input."""
     acted: bool = False
-    """Whether there was input in this turn."""
+    """Whether the player has given any input during this turn."""
     chat_ms: U64 = 0
-    """The chat's rate limit: the time up to which this seat's lines are paid for."""
+    """Chat rate limiter state: the cluster time until which this seat's allowance is used up."""
     dice_thrown: U32 = 0
     pips: U32 = 0
-    """The sum of all faces thrown: 3.5 per die is neither luck nor bad luck."""
+    """The sum of all dice that this seat has rolled. An average of 3.5 per die is neutral luck."""
 
     @property
     def is_person(self) -> bool:
-        """Whether a person sits here, present or not."""
+        """Whether the seat belongs to a human player, connected or not."""
         return self.skill == 0
 
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """What the lobby agrees on."""
+    """The game settings chosen in the lobby."""
 
     players: U8 = PLAYERS_MAX
     map: U8 = 1
     turn_s: U16 = TURN_S
-    """Seconds for a turn; 0 = no clock."""
+    """Turn time limit in seconds, or 0 for no limit."""
     rounds: U8 = rules.ROUNDS_DEFAULT
 
     @property
     def size(self) -> Size:
-        """The size of the map."""
+        """The selected map type."""
         return SIZES[self.map]
 
 
 @dataclass(frozen=True, slots=True)
 class Clock:
-    """The turn's clock as committed; what ran since `mark_ms` is lost if the host is."""
+    """The committed state of the turn timer. Time elapsed since `mark_ms` is discarded on a host migration."""
 
     epoch: U32 = 0
-    """Counts the hosts; a timeout of an older one does nothing."""
+    """Incremented for each new host, so that a timeout from a former host is refused."""
     used_ms: U32 = 0
-    """Time used of this turn, at `mark_ms`."""
+    """Time used in the current turn as of `mark_ms`."""
     mark_ms: U64 = 0
     started_ms: U64 = 0
-    """When the turn began."""
+    """Cluster time at which the current turn began."""
     moved_ms: U64 = 0
-    """When the last move was made: the pace of bots counts from it."""
+    """Cluster time of the last move. A bot's delay before its next move counts from here."""
     refunds: U8 = 0
-    """How often a change of host gave time back in this turn."""
+    """Number of times that a host migration has given the player extra time during this turn."""
 
 
 @dataclass(frozen=True, slots=True)
 class Line:
-    """A line of the chat."""
+    """One line in the chat: a player's message or an announcement from the game."""
 
     time_ms: U64
     kind: LineKind
     colour: U8
-    """Who says it; 255 = the table."""
+    """Color index of the seat that sent the message, or 255 for an announcement."""
     text: str
 
     @property
     def shown(self) -> str:
-        """Its words for people.
+        """The line as it is displayed to players.
 
-        At a change of host the text says that the old one left, which no machine knows at that moment: it may just
-        have been late. So that is left out; who is out of reach shows at the seat. Old replays need the text.
+        `text` is part of the replicated state and of replay digests, so its wording can never change.
+        Announcements are reworded here instead. The stored claim that the previous host left is dropped, because
+        that host may only have been slow; disconnected players are marked at their seats.
         """
         return self.text.partition(" left. ")[2] or self.text if self.kind is LineKind.HOST else self.text
 
 
 @dataclass(frozen=True, slots=True)
 class Table:
-    """Everything that is replicated."""
+    """The complete replicated state: seats, options, the current game and the chat."""
 
     phase: Phase = Phase.LOBBY
     game: U16 = 0
-    """Games dealt at this table."""
+    """Number of games started at this table."""
     options: Options = Options()
     seats: tuple[Seat, ...] = ()
     position: Position | None = None
     clock: Clock = Clock()
     battle: Battle | None = None
-    """The last one."""
+    """The most recent battle of the current game."""
     history: tuple[bytes, ...] = ()
-    """Territories of each seat at the beginning of each round."""
+    """Each seat's territory count at the start of each round."""
     lines: tuple[Line, ...] = ()
     host: bytes = b""
-    """The member that hosts; empty before the first."""
+    """ID of the current host, or empty until the first host announces itself."""
     hosts: U32 = 0
-    """Tenures so far."""
+    """Number of times that a member has become the host."""
     opened_by: bytes = b""
-    """The member that opened the table; empty at those of the first version of the rules."""
+    """ID of the member that created the table, or empty for tables created under version 1 of the rules."""
     LATER: ClassVar = 1
 
     @property
     def turn(self) -> int:
-        """The turn's number over all games at this table: what moves and timeouts name."""
+        """A turn number that is unique across games at this table. Moves and timeouts refer to it."""
         return self.game << 16 | (self.position.turn if self.position else 0)
 
     @property
     def step(self) -> int:
-        """The attacks made in this turn."""
+        """The number of attacks made in the current turn."""
         return self.position.attacks if self.position else 0
 
     @property
     def on_turn(self) -> Seat | None:
-        """The seat on turn, while a game runs."""
+        """The seat whose turn it is, or None if no game is in progress."""
         return self.seats[self.position.seat] if self.position and self.phase is Phase.PLAY else None
 
     @property
     def keeper(self) -> bytes:
-        """The member whose player may take others' seats away: who opened the table, or, while that one is gone or
-        has no seat, the host."""
+        """The member that may kick players: the table's creator, or the host if the creator is absent or
+        unseated.
+        """
         place = self.seat_of(self.opened_by, 0)
         seat = self.seats[place] if place >= 0 else None
         is_here = seat is not None and seat.standing is Standing.PLAYING and not seat.away_ms
@@ -198,49 +200,51 @@ class Table:
 
     @property
     def limit_ms(self) -> int | None:
-        """How long the clock runs in this phase; None = there is no clock."""
+        """The time limit of the current turn or reveal phase in milliseconds, or None if there is no limit."""
         if self.phase is Phase.REVEAL:
             return REVEAL_MS
         return self.options.turn_s * 1_000 or None if self.phase is Phase.PLAY else None
 
     @property
     def is_alone(self) -> bool:
-        """Whether one person plays against bots: nobody waits for that one."""
+        """Whether exactly one human is playing, so that no other player is kept waiting."""
         return sum(seat.is_person and seat.standing is Standing.PLAYING for seat in self.seats) == 1
 
     @property
     def running_ms(self) -> int | None:
-        """How long the host lets the clock run. Alone there is none, unless another time than usual was chosen."""
+        """The time limit that the host enforces, or None. A solo game has none unless a non-default limit is
+        set.
+        """
         is_usual = self.phase is Phase.PLAY and self.options.turn_s == TURN_S
         return None if is_usual and self.is_alone else self.limit_ms
 
     @property
     def seal(self) -> bytes:
-        """The seal of the next attack's dice; empty before the first game."""
+        """A fingerprint of the next attack's roll (see `luck.seal`), or empty if no game has been dealt."""
         return self.position.seal if self.position else b""
 
     def seat_of(self, member: bytes | None, number: int) -> int:
-        """Return the place of a member's seat; -1 if it has none."""
+        """Return the index of a member's seat, or -1 if the member has no seat with this number."""
         for place, seat in enumerate(self.seats):
             if seat.is_person and seat.member == member and seat.number == number:
                 return place
         return -1
 
     def colour_place(self, colour: int) -> int:
-        """Return the place of the seat with this colour; -1 if nobody has it."""
+        """Return the index of the seat with this color, or -1 if the color is unused."""
         return next((place for place, seat in enumerate(self.seats) if seat.colour == colour), -1)
 
     def name_of(self, member: bytes) -> str:
-        """Return what to call a member: the name of its first seat."""
+        """Return a member's display name: the name on its first seat, or its shortened ID if it has no seat."""
         return next((s.name for s in self.seats if s.is_person and s.member == member), member.hex()[:8])
 
     def used_ms(self, now_ms: int) -> int:
-        """Return the time used of this turn, what is not committed yet included."""
+        """Return the time used in the current turn, including time that is not committed yet."""
         return self.clock.used_ms + max(0, now_ms - self.clock.mark_ms)
 
 
 def playing(table: Table) -> list[int]:
-    """Return the places of people who still have land and play it themselves, present or not."""
+    """Return the seat indexes of the humans still in the game, whether or not they are connected."""
     owners = table.position.owners if table.position is not None else b""
     return [
         place
@@ -250,7 +254,9 @@ def playing(table: Table) -> list[int]:
 
 
 def bots_give_up(table: Table) -> bool:
-    """Tell whether the bot on turn may give up for all: somebody is sure to win, and no other person plays on."""
+    """Return True if the bots may concede: a bot is to move, one seat is certain to win, and no other human
+    remains.
+    """
     if table.position is None or table.phase is not Phase.PLAY or stand_in(table) is None:
         return False
     winner = prospects.certain_winner(table.position)
@@ -258,10 +264,11 @@ def bots_give_up(table: Table) -> bool:
 
 
 def stand_in(table: Table) -> tuple[Skill, int] | None:
-    """Return which bot may play the seat on turn, and from what time on (ms); None if only a person may.
+    """Return the skill of the bot that may play the current seat and the cluster time (ms) from which it may.
 
-    A bot's own seat, one surrendered or left, and one that missed two turns: at once. An absent player's: 30 s
-    after the turn began or the player went, whichever was later.
+    Returns None if only the human player may move. A bot plays immediately if the seat is its own, or if the
+    player has surrendered, left or missed two turns. For a disconnected player, the bot waits 30 seconds from the
+    start of the turn or from the disconnect, whichever is later.
     """
     seat = table.on_turn
     if seat is None:
@@ -276,45 +283,45 @@ def stand_in(table: Table) -> tuple[Skill, int] | None:
 
 
 def with_seat(table: Table, place: int, seat: Seat) -> Table:
-    """Return the table with another seat at this place."""
+    """Return a copy of the table with the seat at index `place` replaced."""
     return replace(table, seats=(*table.seats[:place], seat, *table.seats[place + 1 :]))
 
 
 def with_input(table: Table, place: int) -> Table:
-    """Return the table after a person at this place did anything: present, and back from any bot."""
+    """Return the table after input from a seat's player, who is marked present and takes over from any bot."""
     seat = table.seats[place]
     return with_seat(table, place, replace(seat, away_ms=0, missed=0, acted=True))
 
 
 def with_line(table: Table, now_ms: int, text: str, kind: LineKind = LineKind.STORY, colour: int = 255) -> Table:
-    """Return the table with one line more in its chat; the oldest goes."""
+    """Return the table with a line appended to the chat, dropping the oldest line beyond `LINES_MAX`."""
     return replace(table, lines=(*table.lines, Line(now_ms, kind, colour, text))[-LINES_MAX:])
 
 
 def clean(text: str, length_max: int) -> str:
-    """Return text without control and invisible characters, cut to a length in characters.
+    """Remove control and invisible characters, collapse spaces and truncate to `length_max` characters.
 
-    The ranges are written out, since the tables of `unicodedata` differ between versions of Python.
+    The character ranges are hard-coded because the `unicodedata` tables differ between Python versions.
     """
     kept = "".join(character for character in text if not _is_control(ord(character)))
     return " ".join(word for word in kept.split(" ") if word)[:length_max].rstrip(" ")
 
 
 def first_of(names: Sequence[str]) -> str:
-    """Return one name, and how many more there are: a line has room for no more."""
+    """Abbreviate a list of names to fit on one line, as in "Ada and 2 more"."""
     return names[0] + (f" and {len(names) - 1} more" if len(names) > 1 else "")
 
 
 def has_controls(text: str) -> bool:
-    """Tell whether a text holds characters that `clean` takes out: such as would move a terminal's cursor."""
+    """Return True if the string contains characters that `clean` removes, such as terminal escape codes."""
     return any(_is_control(ord(character)) for character in text)
 
 
 _CONTROLS: Final = (
-    (0x00, 0x1F),  # C0: line breaks, escapes
-    (0x7F, 0x9F),  # delete and C1
+    (0x00, 0x1F),  # C0 controls, including line breaks and escape
+    (0x7F, 0x9F),  # DEL and the C1 controls
     (0xAD, 0xAD),  # soft hyphen
-    (0x061C, 0x061C),  # direction marks here and below: they turn the rest of a line round
+    (0x061C, 0x061C),  # this and later ranges include bidi controls, which can reverse the rest of a line
     (0x200B, 0x200F),
     (0x2028, 0x202E),
     (0x2060, 0x206F),

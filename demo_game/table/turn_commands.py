@@ -1,9 +1,9 @@
-"""What commands do while a game runs: moves, the turn clock, absent players, a new host.
+"""Handlers for the commands of a running game: moves, the turn timer, disconnects and host migration.
 
-The clock across a change of host. Nothing runs without a host. Attacks and the host's 5-second ticks commit the
-time used, so the committed clock is at most 5 s old, and what was not committed is the player's gain. A new host's
-first command gives the player on turn at least 10 s, three times a turn at most, and counts the clock's epoch up,
-so that a timeout of the old host, late in the log, does nothing.
+The turn timer pauses while there is no host. Attacks and the host's 5-second ticks commit the time used, so the
+committed timer is at most 5 seconds behind, and the player gets the uncommitted time back after a migration. A new
+host's first command leaves the current player at least 10 seconds, at most three times per turn. It also
+increments the timer's epoch, so that a late timeout from the old host is refused.
 """
 
 from __future__ import annotations
@@ -38,13 +38,13 @@ _WON = {
 
 
 def move(table: Table, command: Attack | EndTurn, place: int | None, now_ms: int) -> tuple[Table, Battle | None]:
-    """Carry out a move.
+    """Apply a move, and return the new table and the battle, if any.
 
     Args:
-        table: before it.
-        command: the move, with the turn and step it was decided for.
-        place: the seat that sends it; None for the host, which plays for bots and for absent players.
-        now_ms: cluster time.
+        table: The state before the move.
+        command: The move, with the turn and step that it was chosen for.
+        place: Index of the sender's seat, or None if the host moves for a bot or an absent player.
+        now_ms: Cluster time in milliseconds.
     """
     if table.phase is not Phase.PLAY or table.position is None:
         raise Refusal("no game is running")
@@ -65,7 +65,7 @@ def move(table: Table, command: Attack | EndTurn, place: int | None, now_ms: int
 
 
 def _made(table: Table, made: rules.Move, now_ms: int) -> tuple[Table, Battle | None]:
-    """Make a move by the rules; commit the time used."""
+    """Apply a move through the rules, and update the turn timer and the dice statistics."""
     assert table.position is not None
     try:
         position, battle = rules.play(table.position, made)
@@ -86,7 +86,7 @@ def _made(table: Table, made: rules.Move, now_ms: int) -> tuple[Table, Battle | 
 
 
 def _passed(table: Table, place: int | None, now_ms: int) -> Table:
-    """End the turn. `place` is the person who did; None for a bot or the clock."""
+    """End the turn. `place` is the seat of the human who ended it, or None for a bot or a timeout."""
     assert table.position is not None
     before = table.position
     if place is not None:
@@ -108,7 +108,7 @@ def _holdings(position: Position) -> bytes:
 
 
 def _ended(table: Table, now_ms: int) -> Table:
-    """Close the game if it has an outcome."""
+    """Move the table to the game-over phase and announce the winner if the position has an outcome."""
     if table.position is None or table.position.outcome is None or table.phase is Phase.OVER:
         return table
     outcome = table.position.outcome
@@ -118,7 +118,7 @@ def _ended(table: Table, now_ms: int) -> Table:
 
 
 def give_up(table: Table, command: GiveUp, now_ms: int) -> Table:
-    """End a game that only bots still play against a sure winner."""
+    """End the game by surrender when only bots remain against a player who is certain to win."""
     if (command.turn, command.step) != (table.turn, table.step):
         raise Refusal("this move comes too late")
     bot = stand_in(table)
@@ -129,7 +129,7 @@ def give_up(table: Table, command: GiveUp, now_ms: int) -> Table:
 
 
 def begin(table: Table, position: Position, now_ms: int) -> Table:
-    """Return the table at the first move of a game just dealt."""
+    """Return the table at the start of a newly dealt game."""
     clock = Clock(table.clock.epoch, 0, now_ms, now_ms, now_ms)
     return replace(
         table,
@@ -143,7 +143,7 @@ def begin(table: Table, position: Position, now_ms: int) -> Table:
 
 
 def check_time_out(table: Table, command: Timeout, now_ms: int) -> None:
-    """Raise `Refusal` unless the clock of this very turn and host has run out. The host says so; we look."""
+    """Raise `Refusal` unless the timeout matches the current turn and host, and the time has really run out."""
     limit_ms = table.limit_ms
     if limit_ms is None or (command.turn, command.epoch) != (table.turn, table.clock.epoch):
         raise Refusal("another turn, or another host's clock")
@@ -152,12 +152,12 @@ def check_time_out(table: Table, command: Timeout, now_ms: int) -> None:
 
 
 def time_out(table: Table, now_ms: int) -> Table:
-    """End the turn because its time is over."""
+    """End the current turn because its time limit has expired."""
     return _passed(table, None, now_ms)
 
 
 def tick(table: Table, command: Tick, now_ms: int) -> Table:
-    """Commit the time used."""
+    """Commit the time used so far in the current turn."""
     if table.phase is not Phase.PLAY or (command.turn, command.epoch) != (table.turn, table.clock.epoch):
         raise Refusal("another turn, or another host's clock")
     used_ms = max(table.clock.used_ms, min(command.used_ms, _used(table, now_ms)))
@@ -165,12 +165,12 @@ def tick(table: Table, command: Tick, now_ms: int) -> Table:
 
 
 def _used(table: Table, now_ms: int) -> int:
-    """Return the time used, in the range that a clock holds: a table without a clock may wait for days."""
+    """Return the time used in this turn, clamped to 32 bits, because an untimed turn can last indefinitely."""
     return min(table.used_ms(now_ms), 0xFFFF_FFFF)
 
 
 def away(table: Table, command: Away, now_ms: int) -> Table:
-    """Note that a member is out of reach, with all its seats."""
+    """Mark all seats of a member as disconnected."""
     places = [p for p, s in enumerate(table.seats) if s.is_person and s.member == command.member and not s.away_ms]
     if not places:
         raise Refusal("nobody here is played from that machine, or it is away already")
@@ -180,8 +180,10 @@ def away(table: Table, command: Away, now_ms: int) -> Table:
 
 
 def back(table: Table, command: Back, sender: bytes | None) -> Table:
-    """Note that a member is there again. If its player says so, not the host, the seat is taken back from a
-    bot."""
+    """Mark a member's seats as reconnected.
+
+    If the player sent the command rather than the host, the player also takes the seat back from a bot.
+    """
     member = command.member if sender is None else sender
     places = [p for p, s in enumerate(table.seats) if s.is_person and s.member == member]
     if sender is None:
@@ -195,10 +197,10 @@ def back(table: Table, command: Back, sender: bytes | None) -> Table:
 
 
 def host_changed(table: Table, command: HostChanged, now_ms: int) -> Table:
-    """Begin a tenure: a new epoch of the clock, and time back for the player on turn."""
+    """Record a new host, start a new timer epoch and give the current player extra time if needed."""
     old, new = table.host, command.member
     if len(new) > MEMBER_SIZE_MAX:
-        raise Refusal("that is no member")  # the state stays small, whatever a host says
+        raise Refusal("that is no member")  # keeps the state bounded even if the host misbehaves
     clock = replace(table.clock, epoch=table.clock.epoch + 1, mark_ms=now_ms, moved_ms=now_ms)
     limit_ms = table.limit_ms
     if table.phase is Phase.REVEAL:
