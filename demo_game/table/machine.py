@@ -130,7 +130,7 @@ class Hexhold:
         """
         table = decode_untrusted(Table, b"".join(chunks))
         if reason := objection(table):
-            raise Malformed(f"this is no table of a game: {reason}")
+            raise Malformed(f"invalid game state in snapshot: {reason}")
         self._table = table
         for observer in self._observers:
             observer.restored(self._table)

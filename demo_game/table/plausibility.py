@@ -27,21 +27,25 @@ def objection(table: Table) -> str | None:
         and 1 <= options.rounds <= ROUNDS_MAX
         and (options.turn_s == 0 or 10 <= options.turn_s <= 600)
     ):
-        return "an option out of its range"
+        return "a game option is out of range"
     if len(table.seats) > PLAYERS_MAX or not all(map(_is_seat, table.seats)):
-        return "a seat that nobody can have"
+        return "a seat is invalid, or there are too many seats"
     if len({seat.colour for seat in table.seats}) != len(table.seats):
-        return "a colour on two seats"
+        return "two seats have the same color"
     if len(table.opened_by) > _MEMBER_SIZE_MAX:
-        return "opened by no member"
+        return "the member ID of the table's creator is too long"
     if len(table.lines) > LINES_MAX or any(
         len(line.text) > _LINE_LENGTH_MAX or has_controls(line.text) for line in table.lines
     ):
-        return "a line that nobody can have written"
+        return "the chat is too long or contains an invalid line"
     if (position is not None) != (table.phase in (Phase.PLAY, Phase.OVER)):
-        return "a position without a game, or a game without one"
+        return "the position is missing during a game, or present outside one"
     if position is None:
-        return None if table.battle is None and not table.history else "a battle without a game"
+        return (
+            None
+            if table.battle is None and not table.history
+            else "a battle or round history is present outside a game"
+        )
     return _objection_to_game(table, position)
 
 
@@ -61,19 +65,19 @@ def _objection_to_game(table: Table, position: Position) -> str | None:
     The map type is checked first, because the map is generated from it.
     """
     if position.size not in SIZES:
-        return "a map of no known size"
+        return "the map type is unknown"
     if position.players != len(table.seats) or position.players < PLAYERS_MIN:
-        return "a position of other players"
+        return "the position has the wrong number of players"
     try:
         rules.check(position)
     except ValueError as error:
         return str(error)
     if (table.phase is Phase.OVER) != (position.outcome is not None):
-        return "an outcome in mid-game, or an end without one"
+        return "the game's outcome does not match its phase"
     if len(table.history) > ROUNDS_MAX + 2 or any(len(each) != position.players for each in table.history):
-        return "a history of other players"
+        return "the round history is too long or has the wrong number of players"
     if table.battle is not None and not _is_battle(table.battle, position):
-        return "a battle that cannot have been"
+        return "the last battle is invalid"
     return None
 
 
