@@ -1,6 +1,6 @@
-"""The command line of the game: `demo-game`.
+"""The `demo-game` command line.
 
-Every option has a useful default, and every error is one line that says what to do; the exit status is then not 0.
+Every option has a useful default. Errors are reported as one line that suggests a fix, with a nonzero exit status.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ _COMMANDS: Final = {
     "verify": "files",
     "sim": "sim",
 }
-"""Each command's module; it is imported when the command is called, so that the window is there at once."""
+"""Maps each command to its module. Modules are imported on demand, so that the window opens quickly."""
 
 
 class _Commands(click.Group):
-    """A group that turns what goes wrong into one line and a status."""
+    """A command group that loads commands lazily and reports expected errors in one line, without a traceback."""
 
     def main(self, *args: Any, **options: Any) -> Any:
         """Run the command, unless this process is the watchdog of a frozen build."""
@@ -54,7 +54,7 @@ class _Commands(click.Group):
             raise _in_one_line(error) from None
 
     def parse_args(self, context: click.Context, args: list[str]) -> list[str]:
-        """Take options without a command for those of `menu`: the group itself has none but --help."""
+        """Default to the `menu` command when no command is given. The group's only option of its own is --help."""
         is_bare = not args or (args[0].startswith("-") and args[0] not in context.help_option_names)
         if is_bare and not context.resilient_parsing:  # true while a shell asks for completions
             args = ["menu", *args]
@@ -66,7 +66,7 @@ class _Commands(click.Group):
         except click.UsageError as error:
             raise _in_one_line(error) from None
         except BrokenPipeError:
-            raise  # whoever read our lines has read enough
+            raise  # the reader closed the pipe; click handles this quietly
         except OSError as error:
             raise click.ClickException(_one_line(error)) from None
         except Exception as error:
@@ -77,7 +77,7 @@ class _Commands(click.Group):
 
 
 def _known(error: Exception) -> Exception | None:
-    """Return the error that people can do something about, if this is one or holds one."""
+    """Return the error to report to the user, unwrapping exception groups, or None if the error is unexpected."""
     from failover import FailoverError  # noqa: PLC0415 - whoever raised it has imported it by now
 
     if isinstance(error, ExceptionGroup):
@@ -91,7 +91,7 @@ class _WrongCall(click.ClickException):
 
 
 def _in_one_line(error: click.UsageError) -> click.ClickException:
-    """Return the same error without the two lines of usage above it."""
+    """Convert a usage error to a one-line error without click's usage header."""
     where = error.ctx.command_path if error.ctx is not None else "demo-game"
     return _WrongCall(f"{error.format_message().rstrip('.')}. See {where} --help")
 
@@ -112,12 +112,12 @@ def _one_line(error: BaseException) -> str:
     context_settings={"help_option_names": ["-h", "--help"], "show_default": True},
 )
 def main() -> None:
-    """Hexhold: a hex dice war for 2 to 8 players that outlives its host.
+    """Hexhold: a game of dice and conquest for 2 to 8 players that outlives its host.
 
-    To play, type demo-game: a window opens, and all else is in its menu.
+    Run demo-game without a command to open the main menu.
 
-    Options without a command are those of `menu`, such as demo-game --name Ada --size 960x540.
+    Options given without a command apply to `menu`, for example: demo-game --name Ada --size 960x540
     """
     for stream in (sys.stdout, sys.stderr):
-        if isinstance(stream, io.TextIOWrapper):  # a pipe may have an old code page, without the letters of a name
+        if isinstance(stream, io.TextIOWrapper):  # a pipe may use a legacy code page that cannot encode every name
             stream.reconfigure(errors="replace")

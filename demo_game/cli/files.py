@@ -1,4 +1,4 @@
-"""The commands about replay files: `demo-game verify` and `demo-game replay`."""
+"""The commands for replay files: `demo-game verify` and `demo-game replay`."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ _FILE = click.Path(path_type=Path)
 @click.command(short_help="Check saved games: were moves or dice changed?")
 @click.argument("files", metavar="FILE...", nargs=-1, required=True, type=_FILE)
 def verify(files: tuple[Path, ...]) -> None:
-    """Play the games in replay FILEs again, and say whether all in them is in order.
+    """Re-run the game in each replay FILE and check that the file is intact.
 
-    One file shows that no part of it was changed by itself. Whoever changes a file and computes all of it again
-    makes another game: give the files of several players, and they are compared, too.
+    Checking a single file detects corruption and simple edits, but not a forgery with recomputed checksums. To
+    detect that, pass several players' files of the same game; they are also compared with each other.
     """
     complaints: list[str] = []
     right: list[tuple[Path, Replay]] = []
@@ -84,7 +84,11 @@ def _print(path: Path, replay: Replay, finding: Finding) -> None:
     help=f"How many times as fast as a step every {showing.STEP_S:g} s.",
 )
 def replay(file: Path, headless: bool, speed: float) -> None:
-    """Show the game in a replay FILE: in a window; without a screen as boards, or line by line."""
+    """Watch the game in a replay FILE.
+
+    The replay opens in a window, or plays in the terminal if there is no display. If the output is redirected, a
+    transcript is printed instead.
+    """
     try:
         game = load_untrusted(file)
     except BadReplay as error:
@@ -96,7 +100,7 @@ def replay(file: Path, headless: bool, speed: float) -> None:
 
 
 def _show(game: Replay, file: Path, speed: float, *, headless: bool) -> None:
-    """Choose how to show it. A window comes first here, where there is a display."""
+    """Play the replay in a window if possible, otherwise as a terminal animation or a transcript."""
     if not headless and start.there_is_a_display() and sys.stdout.isatty():
         template = Opening("Player", new_data_folder())
         start.show(start.Looks(), start.First(replay=file), lambda: (template, ()), None)

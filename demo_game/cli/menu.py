@@ -1,4 +1,4 @@
-"""The command `demo-game menu`. What a table needs is imported when it goes to one: the window comes first."""
+"""The `demo-game menu` command. Session code is imported only when a game starts, so the window opens quickly."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 @cli_options.who
 @cli_options.looks
 def menu(**options: Any) -> None:
-    """Open the window with its menu: play alone, host, join, go on. The word `menu` may be left out."""
+    """Open the main menu, where you can play solo, host, join or resume a game. This is the default command."""
     if not start.there_is_a_display():
         raise click.UsageError("there is no display to open a window on: demo-game solo plays in this terminal")
     if options["headless"] or options["terminal"] or options["data"] is not None:
@@ -31,7 +31,7 @@ def menu(**options: Any) -> None:
 
 
 def _table(options: dict[str, Any]) -> tuple[Opening, tuple[Command, ...]]:
-    """Return how to come to a table, in a folder of its own."""
+    """Return the session settings for a game started from the menu, with a new data folder and no lobby setup."""
     from demo_game.cli import table as cli_table  # noqa: PLC0415 - see above
 
     return cli_table.opening_of(options, cli_table.journal_of(options["report"])), ()

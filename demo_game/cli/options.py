@@ -1,4 +1,4 @@
-"""What the commands of `demo-game` are told: options that several of them take, and how a ticket is found."""
+"""Options shared by several `demo-game` commands, and the logic for reading a ticket."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _MAPS_TOLD = ", ".join(size.name for size in SIZES)
 
 
 def _together(*options: Callable[[Function], Function]) -> Callable[[Function], Function]:
-    """Return one decorator out of several options, in the order of the help."""
+    """Combine several option decorators into one, keeping their order in the help text."""
 
     def decorate(function: Function) -> Function:
         for option in reversed(options):
@@ -40,10 +40,10 @@ def _together(*options: Callable[[Function], Function]) -> Callable[[Function], 
 
 
 def _short_name(context: click.Context, param: click.Parameter, name: str) -> str:
-    """Return the name as it is at the table, and say so if that is not all of it."""
+    """Truncate a player name to the length limit, and print a notice if it was shortened."""
     if len(name) <= NAME_LENGTH_MAX:
         return name
-    if len(name) > 2 * NAME_LENGTH_MAX:  # no name, but something pasted by mistake
+    if len(name) > 2 * NAME_LENGTH_MAX:  # probably pasted by mistake
         raise click.ClickException(f"a name has at most {NAME_LENGTH_MAX} letters, and this one {len(name)}")
     short = clean(name, NAME_LENGTH_MAX)
     click.echo(f"A name has at most {NAME_LENGTH_MAX} letters, so yours is: {short}", err=True)
@@ -72,7 +72,7 @@ where = _together(
     ),
     click.option("--log", "log_file", type=click.Path(path_type=Path), help="Write a log to this file."),
 )
-"""Where a member listens, and where it keeps what it has."""
+"""Options for a member's network addresses, data folder and log file."""
 
 who = _together(
     click.option(
@@ -97,14 +97,14 @@ who = _together(
     click.option("--linger", type=click.FloatRange(0), default=0.0, hidden=True),
     click.option("--report", type=click.Path(path_type=Path, allow_dash=True), hidden=True),
 )
-"""Who sits at the table."""
+"""Options for the local player, including the network and storage options."""
 
 
 def what(*, alone: bool) -> Callable[[Function], Function]:
-    """Return what the founder asks of the table.
+    """Return a decorator that adds the options for setting up a new game.
 
     Args:
-        alone: whether all other seats are the bots': then there is no clock unless one is asked for.
+        alone: Whether this is a solo game against bots, in which the turn timer is off by default.
     """
     return _together(
         click.option(
@@ -154,10 +154,10 @@ _SECTIONS = {
 
 
 class Sectioned(click.Command):
-    """A command with so many options that its help has headings."""
+    """A command whose help text groups its options under headings."""
 
     def format_options(self, context: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the options, those that players need first."""
+        """Write the options section by section, starting with those that players need most."""
         rest = [param.name for param in self.get_params(context)]
         for heading, names in _SECTIONS.items():
             self._write(context, formatter, heading, names)
@@ -176,7 +176,7 @@ class Sectioned(click.Command):
 
 
 class _Place(click.ParamType):  # type: ignore[type-arg]
-    """X,Y."""
+    """Parses a window position in the form X,Y."""
 
     name = "X,Y"
 
@@ -188,7 +188,7 @@ class _Place(click.ParamType):  # type: ignore[type-arg]
 
 
 class _Size(click.ParamType):  # type: ignore[type-arg]
-    """WIDTHxHEIGHT."""
+    """Parses a window size in the form WIDTHxHEIGHT."""
 
     name = "WIDTHxHEIGHT"
 
@@ -211,11 +211,11 @@ looks = _together(
     click.option("--shots", type=click.Path(path_type=Path), hidden=True),
     click.option("--auto", is_flag=True, hidden=True),
 )
-"""How a window looks."""
+"""Options for the window and its sound and animations."""
 
 
 def ticket_of(text: str | None) -> str | None:
-    """Find the ticket or short code: the argument, a file, the standard input, the environment, or a question."""
+    """Read the ticket or short code from the argument, a file, standard input, the environment or a prompt."""
     if text == "-":
         text = _decode(sys.stdin.buffer.readline())
     elif text and text.startswith("@"):
@@ -237,14 +237,14 @@ def _decode(raw: bytes) -> str:
 
 
 def log_to(path: Path | None) -> None:
-    """Write what the library and the game log to this file, if there is one."""
+    """Send the library's and the game's log output to `path`, unless it is None."""
     if path is not None:
         line = "%(asctime)s %(name)s %(levelname)s %(message)s"
         logging.basicConfig(filename=path, encoding="utf-8", level=logging.INFO, format=line)
 
 
 def looks_of(options: dict[str, Any]) -> Looks:
-    """Return what these options say of the window."""
+    """Build the window settings from the command-line options."""
     return Looks(
         size=options["window"],
         sound=not options["no_sound"],
@@ -258,7 +258,9 @@ def looks_of(options: dict[str, Any]) -> Looks:
 
 
 def given_name() -> str | None:
-    """Return --name if it was given; else the window uses the name that was chosen before."""
+    """Return the --name value if it was given explicitly. Otherwise return None, and the window uses the saved
+    name.
+    """
     context = click.get_current_context()
     given = context.get_parameter_source("name") is not click.core.ParameterSource.DEFAULT
     return str(context.params["name"]) if given else None

@@ -1,4 +1,4 @@
-"""The command `demo-game showcase`: with a window where there is a display, else as text."""
+"""The `demo-game showcase` command. It uses windows if a display is available, and text otherwise."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from demo_game.window import start
 from demo_game.window.showcase.window_display import NoWindow
 
 WINDOWS = 3
-"""As many as fit beside the overview; the other players have none."""
+"""Default number of player windows: as many as fit next to the overview. The other players run headless."""
 
 
 @click.command(short_help="Watch a game survive a host that quits, crashes or goes silent.")
@@ -60,10 +60,10 @@ def showcase(
     report: Path | None,
     **options: Any,
 ) -> None:
-    """Run a game on this computer, take its host away, and print how long each failover took.
+    """Run a game on this computer, take its host down, and print how long each host migration took.
 
-    By default the host quits once, is killed once and is frozen once. If you give any of --quits, --kills and
-    --freezes, only what you ask for happens.
+    By default the host quits once, is killed once and is frozen once. If you pass any of --quits, --kills and
+    --freezes, the other two default to 0.
     """
     counts = {name: options[name] for name in ("quits", "kills", "freezes")}
     default = 1 if all(count is None for count in counts.values()) else 0
@@ -89,7 +89,7 @@ def showcase(
 
 
 def _report(path: Path, show: Show, windows: int) -> None:
-    """Try the parts, then the showcase as text, then in windows if there is a display; write down how it went."""
+    """Run the system checks and the showcase (as text, then in windows if possible), and write the report."""
     click.echo("This takes up to five minutes. Windows may open; leave them alone.", err=True)
     shows = [("showcase as text", reports.show(lambda: run(replace(show, plain=True))))]
     if windows:
@@ -107,7 +107,7 @@ def _report(path: Path, show: Show, windows: int) -> None:
 
 
 def _in_windows(show: Show) -> Figures:
-    """Show it in windows; as text where the display that was promised cannot be used."""
+    """Run the showcase in windows, falling back to text if the display turns out to be unusable."""
     try:
         return _run_in_windows(show)
     except NoWindow as error:
@@ -120,6 +120,6 @@ def _in_windows(show: Show) -> Figures:
 def _run_in_windows(show: Show) -> Figures:
     try:
         from demo_game.window.showcase import overview_window as overview  # noqa: PLC0415 - imports pyglet, which opens a display
-    except Exception as error:  # pyglet has no common ancestor for what its platforms raise
+    except Exception as error:  # pyglet's platform-specific errors have no common base class
         raise NoWindow(" ".join(str(error).split()) or type(error).__name__) from error
     return overview.run_in_windows(show)

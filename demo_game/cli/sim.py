@@ -1,4 +1,4 @@
-"""The command `demo-game sim`."""
+"""The `demo-game sim` command, which measures game balance with simulated bot games."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ from demo_game.rules.land import SIZES
 @click.option("--rounds", type=click.IntRange(1, 99), default=rules.ROUNDS_DEFAULT, help="The last round.")
 @click.option("--seed", "first", type=click.IntRange(0), default=0, help="Number of the first seed.")
 def sim(players: int, games: int, size: str, skills: tuple[str, ...], **rest: Any) -> None:
-    """Play many games between bots, by the rules alone: is every seat worth the same?"""
+    """Simulate games between bots, without networking, and report how often each seat wins."""
     names = skills or ("hard",)
     seated = [Skill[names[seat % len(names)].upper()] for seat in range(players)]
     land = next(each for each in SIZES if each.name == size)

@@ -1,4 +1,4 @@
-"""The commands at a table: `demo-game host`, `join`, `bot` and `solo`."""
+"""The commands that play a game: `demo-game host`, `join`, `bot` and `solo`."""
 
 from __future__ import annotations
 
@@ -29,10 +29,10 @@ from demo_game.window import start
 @cli_options.looks
 @cli_options.what(alone=False)
 def host(**options: Any) -> None:
-    """Open a table for friends, and play.
+    """Host a game for your friends.
 
-    The window shows a short code for those on the same network, and a ticket for all others: tell them one of the
-    two. With --terminal and --headless both are printed.
+    The window shows a short code for players on your network and a ticket for players elsewhere. Share either one
+    to invite them. With --terminal or --headless, both are printed.
     """
     at_table(options, found=True)
 
@@ -42,11 +42,11 @@ def host(**options: Any) -> None:
 @cli_options.who
 @cli_options.looks
 def join(ticket: str | None, **options: Any) -> None:
-    """Join a friend's table, and play.
+    """Join a friend's game.
 
-    Without TICKET you are asked for the short code, like K7QF-3MDA (on the same network), or the ticket. It can
-    also be @FILE, - for the standard input, or in FAILOVER_TICKET. Typed behind the command, a ticket would stay
-    in the shell's history.
+    TICKET is a ticket, or a short code such as K7QF-3MDA if you are on the same network. Use @FILE to read it from
+    a file or - to read it from standard input. If you omit TICKET, it is taken from FAILOVER_TICKET or you are
+    prompted for it, which keeps it out of your shell history.
     """
     at_table(options, ticket=cli_options.ticket_of(ticket))
 
@@ -55,7 +55,7 @@ def join(ticket: str | None, **options: Any) -> None:
 @click.argument("ticket", required=False)
 @cli_options.who
 def bot(ticket: str | None, **options: Any) -> None:
-    """Join a table as a player that plays by itself, without a board. TICKET is as for `join`."""
+    """Join a game as a bot, without an interface. TICKET works as it does for `join`."""
     at_table(options | {"headless": True}, ticket=cli_options.ticket_of(ticket))
 
 
@@ -64,7 +64,7 @@ def bot(ticket: str | None, **options: Any) -> None:
 @cli_options.looks
 @cli_options.what(alone=True)
 def solo(**options: Any) -> None:
-    """Play alone, against bots. You begin, and the game waits for you."""
+    """Play solo against bots. You move first, and there is no turn timer by default."""
     options |= {"bots": options["players"] - 1}
     at_table(options, found=True, alone=True)
 
@@ -72,7 +72,7 @@ def solo(**options: Any) -> None:
 def at_table(
     options: dict[str, Any], *, found: bool = False, ticket: str | None = None, alone: bool = False
 ) -> None:
-    """Turn options into a session and run it."""
+    """Run a game session from the command-line options: headless, in a window or in the terminal."""
     cli_options.log_to(options["log_file"])
     replay = options["save_replay"]
     if replay is not None and not replay.absolute().parent.is_dir():
@@ -82,7 +82,8 @@ def at_table(
     with journal_of(options["report"]) as journal:
         opening = opening_of(options, journal, ticket=ticket, found=found)
         if options["headless"]:
-            speaks = not alone and str(options["report"]) != "-"  # there, the standard output is the journal
+            # With `--report -`, standard output carries the journal.
+            speaks = not alone and str(options["report"]) != "-"
             trio.run(session.headless, opening, partial(_player, options), wishes, _say if speaks else None)
         elif not options["terminal"] and start.there_is_a_display():
             auto = opening.data if opening.plays is not None else None
@@ -95,7 +96,7 @@ def at_table(
 def opening_of(
     options: dict[str, Any], journal: Journal, *, ticket: str | None = None, found: bool = False
 ) -> session.Opening:
-    """Return how these options come to a table."""
+    """Build the session settings from the command-line options."""
     return session.Opening(
         name=options["name"],
         data=latest_game(options["data"]) if options["data"] else new_data_folder(),
@@ -112,7 +113,7 @@ def opening_of(
 
 
 def _player(options: dict[str, Any], member: bytes) -> Player:
-    """Return the player that plays by itself, as the options say."""
+    """Build the automatic player from the command-line options."""
     return Player(
         member,
         options["name"],
@@ -124,7 +125,7 @@ def _player(options: dict[str, Any], member: bytes) -> Player:
 
 
 def _say(line: str) -> None:
-    """Print a line at once; a reader that closes the pipe once it has the ticket must not end the game."""
+    """Print a line, ignoring a closed pipe: a reader that exits once it has the ticket must not end the game."""
     try:
         click.echo(line)
     except OSError as error:
@@ -133,7 +134,7 @@ def _say(line: str) -> None:
 
 
 def _wishes(options: dict[str, Any]) -> tuple[Command, ...]:
-    """Return what the founder asks of the lobby."""
+    """Validate the game options and return the lobby setup commands for a new table."""
     players, bots, turn_s = options["players"], options["bots"], options["turn"]
     if bots >= players:
         raise click.UsageError(f"{bots} bots leave no seat for you: give --players at least {bots + 1}")
@@ -145,7 +146,7 @@ def _wishes(options: dict[str, Any]) -> tuple[Command, ...]:
 
 
 def journal_of(path: Path | None) -> Journal:
-    """Return what writes to this file; - is the standard output, None nothing."""
+    """Return a journal that appends to `path`. "-" means standard output, and None discards all records."""
     if path is None:
         return Journal()
     return Journal(sys.stdout if str(path) == "-" else path.open("a", encoding="utf-8"))

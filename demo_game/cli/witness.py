@@ -1,4 +1,4 @@
-"""The command `demo-game witness`."""
+"""The `demo-game witness` command."""
 
 from __future__ import annotations
 
@@ -20,9 +20,10 @@ from demo_game.play.witness import Post
 @click.option("--name", default="witness", help="How the players see it.")
 @cli_options.where
 def witness(ticket: str | None, name: str, data: Path | None, log_file: Path | None, **rest: Any) -> None:
-    """Let a game of two survive a crash: on a third machine, this is a vote without a player.
+    """Run a witness on a third computer, so that a two-player game survives a crash.
 
-    TICKET is as for `join`. With an old --data folder it needs none. Ctrl+C ends it.
+    A witness votes in host elections but does not play. TICKET works as it does for `join`, and is not needed when
+    you resume with an existing --data folder. Press Ctrl+C to stop.
     """
     cli_options.log_to(log_file)
     post = Post(data or new_data_folder(), name, **rest)

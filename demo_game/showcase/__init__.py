@@ -1,1 +1,1 @@
-"""`demo-game showcase`: players on this machine, whose host is killed again and again."""
+"""`demo-game showcase`: runs several players on this computer and repeatedly takes their host down."""

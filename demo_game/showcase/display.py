@@ -1,4 +1,4 @@
-"""What a showcase looks like as text: a live board in a terminal, plain lines anywhere else."""
+"""The showcase's text output: a live board in a terminal, or plain lines when the output is redirected."""
 
 from __future__ import annotations
 
@@ -16,31 +16,33 @@ BANNER_S = 6.0
 
 
 class Display(Protocol):
-    """What a showcase is shown on."""
+    """The interface through which the showcase presents its progress, as text or in windows."""
 
     def __enter__(self) -> Self:
-        """Begin."""
+        """Open the display."""
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """End; what was told stays readable."""
+        """Close the display, leaving the event log readable."""
 
     def announce(self, words: str) -> None:
-        """Show words across the top for 6 s, and add them to the story."""
+        """Show a message as a banner for 6 seconds, and add it to the event log."""
 
     def tell(self, words: str) -> None:
-        """Add a line to the story."""
+        """Add a line to the event log."""
 
     def show(self) -> None:
-        """Show the present state of things; called every 50 ms or so."""
+        """Redraw the current state. Called about every 50 ms."""
 
     def take_picture(self, name: str) -> None:
-        """Take a picture of this moment, if pictures are wanted: `lobby`, `board`, `banner`, `over`."""
+        """Take a screenshot if recording is enabled. `name` is `lobby`, `board`, `banner` or `over`."""
 
 
 class TextDisplay:
-    """Shows the players in a terminal. Lines go to the standard error: the standard output is for the figures."""
+    """Displays the showcase in a terminal. Writes to standard error, because standard output carries the
+    results.
+    """
 
     def __init__(self, players: Players, *, plain: bool = False) -> None:
         self._players = players
@@ -67,12 +69,12 @@ class TextDisplay:
                 self._console.print(line, markup=False)
 
     def announce(self, words: str) -> None:
-        """Show words across the top for 6 s, and add them to the story."""
+        """Show a message as a banner for 6 seconds, and add it to the event log."""
         self._banner, self._banner_at = words, time.monotonic()
         self.tell(words)
 
     def tell(self, words: str) -> None:
-        """Add a line to the story."""
+        """Add a timestamped line to the event log."""
         line = f"{time.monotonic() - self._began:5.1f} s  {words}"
         self._story.append(line)
         if self._plain:
@@ -80,10 +82,10 @@ class TextDisplay:
         self.show()
 
     def take_picture(self, name: str) -> None:
-        """Take no pictures of text."""
+        """Do nothing: the text display takes no screenshots."""
 
     def show(self) -> None:
-        """Draw the present picture."""
+        """Redraw the live board, if there is one."""
         if self._live is None:
             return
         players, (width, height) = self._players, self._console.size

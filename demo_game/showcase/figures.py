@@ -1,4 +1,4 @@
-"""What a showcase measured: at its end, and what is known of it while it runs."""
+"""The showcase's measurements: the final results, and the running totals shown while it runs."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from demo_game.showcase.verdict import Record, Verdict, judge
 from demo_game.table.commands import Accepted, Back, decode_order_untrusted, decode_reply_untrusted
 
 JUDGED_EVERY_S = 2.0
-"""All records are read for a verdict, by a process that shares its processors with the players."""
+"""Interval between consistency checks. Each check rereads all records and competes with the players for CPU."""
 
 
 class Departure(Enum):
-    """How the showcase takes the host away. The value is the key in the JSON output."""
+    """How the showcase takes the host down. The value is the key in the JSON output."""
 
     QUIT = "quits"
     CRASH = "kills"
@@ -27,36 +27,36 @@ class Departure(Enum):
 
     @property
     def verb(self) -> str:
-        """What the host did, for use after its name."""
+        """A past-tense verb for what the host did, to follow its name in a message."""
         return {"quits": "quit", "kills": "crashed", "freezes": "went silent"}[self.value]
 
 
 @dataclass(frozen=True, slots=True)
 class Failover:
-    """One host that was taken away and replaced."""
+    """One measured host migration: how the old host went down, which player took over and how long it took."""
 
     departure: Departure
     source: str
     target: str
     gap_ms: float
-    """See `verdict.gap_ms`."""
+    """How long the game was unavailable, in milliseconds; see `verdict.gap_ms`."""
 
 
 @dataclass(slots=True)
 class Figures:
-    """What was measured."""
+    """The results of a showcase run."""
 
     failovers: list[Failover] = field(default_factory=list)
     verdict: Verdict | None = None
     replayed: bool = False
-    """Whether this process, which replayed all orders, came to the players' digests."""
+    """Whether replaying all orders in this process produced the same digests as the players reported."""
     folder: Path | None = None
-    """Where the players' folders are, if they were kept: by wish, or because something went wrong."""
+    """The folder with the players' data, if it was kept because of --keep or a failure."""
     complaints: list[str] = field(default_factory=list)
-    """Everything that is not as it must be; empty if all is well."""
+    """Descriptions of everything that went wrong. Empty if the run succeeded."""
 
     def json(self) -> str:
-        """Return the figures as JSON."""
+        """Return the results as a JSON string."""
         verdict = self.verdict
         lists = {
             departure.value: [
@@ -87,21 +87,23 @@ def gap_at(failovers: Sequence[Failover], departure: Departure, part: float) -> 
 
 
 class RunningFigures:
-    """What the records say so far: each is read once for the count, and all now and then for a verdict."""
+    """Live statistics for a running showcase. Moves are counted incrementally, and the verdict is recomputed
+    periodically.
+    """
 
     def __init__(self) -> None:
         self.moves = 0
-        """Accepted requests, as players were told; those that only measure whether somebody answers are none."""
+        """Number of requests that players saw accepted, not counting the heartbeats that measure availability."""
         self.verdict: Verdict | None = None
         self._read: Counter[str] = Counter()
         self._judged_at = -math.inf
 
     def look(self, records: Mapping[str, list[Record]], looked_at: float) -> None:
-        """Take in what is new.
+        """Update the statistics with the records added since the last call.
 
         Args:
-            records: of all players, by name.
-            looked_at: when reading them began, on the clock of the records.
+            records: All journal records, by player name.
+            looked_at: The time at which reading the journals began, on the journals' clock.
         """
         for name, of_player in records.items():
             self.moves += sum(_is_move(record) for record in of_player[self._read[name] :])
@@ -112,10 +114,10 @@ class RunningFigures:
 
 
 def settled(records: Mapping[str, list[Record]], looked_at: float) -> dict[str, list[Record]]:
-    """Return the records without the answers that came after the reading of them began.
+    """Return the records without the replies that were written after reading began.
 
-    The files are read one after the other, so such an answer may be there before the entry that it is about: it is
-    in a file that was read earlier. It would look lost.
+    The journals are read one after another, so such a reply can appear before its log entry does, if the entry
+    went to a journal that had already been read. The request would then be counted as lost.
     """
     return {
         name: [record for record in of_player if record["kind"] != "answer" or record["time"] <= looked_at]

@@ -1,4 +1,4 @@
-"""The player processes of the showcase: started, killed, brought back, ended; and what they write down, read."""
+"""Manages the showcase's player processes: starts, kills, restarts and stops them, and follows their journals."""
 
 from __future__ import annotations
 
@@ -31,12 +31,12 @@ _QUIT_S_MAX = 10.0
 
 
 class ShowFailed(Exception):
-    """The show cannot go on; says why."""
+    """The showcase cannot continue. The message gives the reason."""
 
 
 @dataclass(frozen=True, slots=True)
 class Area:
-    """Where a player's window is, also after a restart."""
+    """The position and size of a player's window, which stay the same across restarts."""
 
     x: int
     y: int
@@ -46,17 +46,17 @@ class Area:
 
 @dataclass(frozen=True, slots=True)
 class Speed:
-    """How fast they play: as fast as they can, or for people to look at."""
+    """The pace of the showcase's games. The defaults are fast; runs with windows slow down for viewers."""
 
     pace_s: float = 0.05
     linger_s: float = 0.0
-    """Before a game begins, and after it."""
+    """Pause before and after each game, in seconds."""
     rounds: int = 30
 
 
 @dataclass(slots=True)
 class _Process:
-    """A player's process, or the one after it."""
+    """The state of one player's process. The same object is reused when the player restarts."""
 
     name: str
     arguments: list[str]
@@ -68,9 +68,9 @@ class _Process:
     is_frozen: bool = False
     lines: TextIO | None = None
     rest: str = ""
-    """The beginning of a line that is still being written."""
+    """An incomplete last line of the journal, buffered until the rest is written."""
     applied_index: int = 0
-    """The last entry that the present process applied."""
+    """Index of the last log entry that the current process applied."""
 
 
 def _resume(process: _Process) -> None:
@@ -81,7 +81,7 @@ def _resume(process: _Process) -> None:
 
 
 def _apply(machine: Hexhold, entry: Applied) -> None:
-    """Apply an entry as its player did."""
+    """Apply a journaled entry to a local state machine, as the player did."""
     epoch = failover.Epoch(failover.Generation(bytes(16)), failover.Term(entry.term))
     sender = failover.MemberId(bytes.fromhex(entry.sender)) if entry.sender else None
     context = failover.Context(failover.LogIndex(entry.index), epoch, sender, entry.at, machine.version)
@@ -90,38 +90,38 @@ def _apply(machine: Hexhold, entry: Applied) -> None:
 
 @dataclass(slots=True)
 class Players:
-    """All players."""
+    """The showcase's player processes, and a local replica of the game that is rebuilt from their journals."""
 
     folder: Path
     count: int
     size: str
     deadline: float
-    """When the whole show must be over, on `time.monotonic`."""
+    """The `time.monotonic` time by which the whole showcase must finish."""
     speed: Speed = field(default_factory=Speed)
     areas: tuple[Area, ...] = ()
-    """Windows for the first players; the others have none."""
+    """Window areas for the first players. The remaining players run headless."""
     stop: threading.Event = field(default_factory=threading.Event)
-    """Set to end the show early."""
+    """Set this event to end the showcase early."""
     timeout_factor: int = 1
     """Multiplies the time limit of each wait."""
     looked_at: float = 0.0
-    """When the last look at the players' files began."""
+    """The `time.perf_counter` time at which the latest poll of the journals began."""
     records: dict[str, list[Record]] = field(default_factory=dict)
-    """What each player wrote down so far."""
+    """The journal records read so far, by player name."""
     _machine: Hexhold = field(default_factory=Hexhold)
-    """Replays that."""
+    """The local state machine that replays the journaled entries."""
     index: int = 0
-    """The last entry replayed."""
+    """Index of the last log entry that was replayed locally."""
     time_ms: int = 0
     _term: int = 0
     _digests: dict[int, dict[str, str]] = field(default_factory=dict)
-    """For each entry that players took a digest at: whose digest is what."""
+    """The digests that the players reported, by log index and then by player name."""
     _processes: dict[str, _Process] = field(default_factory=dict)
     _names: dict[str, str] = field(default_factory=dict)
-    """A member's id to its player's name."""
+    """Maps member IDs (in hex) to player names."""
 
     def start(self, show: Callable[[], None] = lambda: None) -> None:
-        """Start the founder, and with its ticket the others."""
+        """Start the first host, wait for its ticket, and start the other players with that ticket."""
         options = ["--players", str(self.count), "--map", self.size, "--turn", "10"]
         self._start_player(NAMES[0], ["host", *options, "--rounds", str(self.speed.rounds)])
         founder = self.records[NAMES[0]]
@@ -133,7 +133,7 @@ class Players:
         )
         for name in NAMES[1 : self.count]:
             self._start_player(name, ["join", "-"], ticket)
-            if self.areas:  # windows are heavy to open: all at once, they would cost the host its role
+            if self.areas:  # open windows one at a time, or the load could trigger a host migration
                 words = f"{name} did not open its window"
                 self.wait_for(lambda name=name: self.applied_index(name) or None, 30.0, words, show)  # type: ignore[misc]
 
@@ -152,7 +152,7 @@ class Players:
         self.spawn(name)
 
     def _looks(self, name: str) -> list[str]:
-        """Return how a player is seen: in a window of its own, or not at all."""
+        """Return the command-line arguments that give a player a window or run it headless."""
         if not self.has_window(name):
             return ["--headless"]
         area = self.areas[NAMES.index(name)]
@@ -160,15 +160,15 @@ class Players:
         return ["--auto", "--no-sound", "--anim", "fast", *where, "--shots", str(self.shots(name))]
 
     def has_window(self, name: str) -> bool:
-        """Tell whether a player plays in a window."""
+        """Return True if the player has a window."""
         return NAMES.index(name) < len(self.areas)
 
     def shots(self, name: str) -> Path:
-        """Return the folder in which a player's window is asked for pictures."""
+        """Return the folder through which screenshots are requested from a player's window."""
         return self.folder / name / "shots"
 
     def spawn(self, name: str) -> None:
-        """Start a player's process, or start it again on its storage."""
+        """Start a player's process, or restart it with its existing storage file."""
         process = self._processes[name]
         process.is_gone, process.applied_index = False, 0
         with process.errors.open("ab") as errors:
@@ -182,7 +182,7 @@ class Players:
             )
 
     def take_away(self, name: str, departure: Departure) -> float | None:
-        """Signal a player's process, but not its watchdog, and return when that was on the journals' clock.
+        """Quit, kill or suspend a player's process (but not its watchdog). Return the time on the journals' clock.
 
         Returns None if the process cannot be asked to quit, as on Windows without a console.
         """
@@ -203,7 +203,9 @@ class Players:
         return at
 
     def bring_back(self, name: str, departure: Departure, show: Callable[[], None]) -> None:
-        """Resume a frozen player, or restart one on its storage once its old process has exited."""
+        """Resume a frozen player, or wait for its old process to exit and restart it with its existing storage
+        file.
+        """
         process = self._processes[name]
         assert process.running is not None
         if departure is Departure.FREEZE:
@@ -215,7 +217,9 @@ class Players:
         self.spawn(name)
 
     def end(self) -> None:
-        """Ask everybody to leave; kill the processes that do not within 10 s, or cannot be asked."""
+        """Ask all players to quit, and kill any process that cannot be asked or does not exit within 10
+        seconds.
+        """
         alive = [p for p in self._processes.values() if p.running and p.running.poll() is None]
         for process in alive:
             assert process.running is not None
@@ -233,13 +237,16 @@ class Players:
                 process.running.wait()
 
     def close(self) -> None:
-        """Close the players' files, which nobody could remove on Windows else."""
+        """Close the players' journals, because Windows cannot delete open files."""
         for process in self._processes.values():
             if process.lines is not None:
                 process.lines.close()
 
     def bad_ends(self) -> list[tuple[str, str]]:
-        """Return the players that did not end well, except for those we killed, with status and last words."""
+        """Return each player that did not exit cleanly, with its exit status and last line of output.
+
+        Players that the showcase took down on purpose are left out.
+        """
         ends = []
         for process in self._processes.values():
             code = process.running.poll() if process.running else None
@@ -248,10 +255,10 @@ class Players:
                 ends.append((process.name, f"{code} ({words[-1] if words else 'without a word'})"))
         return ends
 
-    # --- following -----------------------------------------------------------------------
+    # --- reading the journals ------------------------------------------------------------
 
     def look(self) -> None:
-        """Read what was written since the last look, and replay it."""
+        """Read the new records from every journal and replay their entries."""
         self.looked_at = time.perf_counter()
         for process in self._processes.values():
             if process.lines is None and process.report.exists():
@@ -273,7 +280,9 @@ class Players:
             self._replay(record)
 
     def _replay(self, record: Record) -> None:
-        """Apply an entry that is new to us. Each player's records are in order and whole, so ours are too."""
+        """Apply an entry unless it was already replayed. Each journal is ordered and has no gaps, so none is
+        missed.
+        """
         entry = applied(record)
         if entry.index <= self.index:
             return
@@ -282,11 +291,13 @@ class Players:
 
     @property
     def table(self) -> Table:
-        """The newest table, as this process replayed it."""
+        """The latest table in the local replica."""
         return self._machine.view()
 
     def replay_agrees(self) -> bool:
-        """Replay everything from the beginning, and compare with the players' digests."""
+        """Replay all entries from the start, and return True if the digests match those that the players
+        reported.
+        """
         entries = {
             r["index"]: applied(r) for name in self.records for r in self.records[name] if r["kind"] == "applied"
         }
@@ -300,18 +311,20 @@ class Players:
         return compared > 0
 
     def host(self) -> tuple[str, int] | None:
-        """Return the living player that hosts, and its term; None while nobody does."""
+        """Return the current host's name and Raft term, or None if no running player is the host."""
         name = self._names.get(self.table.host.hex())
         return (name, self._term) if name and not self._processes[name].is_gone else None
 
     def machines(self) -> tuple[Machine, ...]:
-        """Return the processes as rows of the network panel."""
+        """Return one network panel row for each player process."""
         hosting = self.host()
         roles = [(p.name, "gone" if p.is_gone else "player") for p in self._processes.values()]
         return tuple(Machine(n, "host" if hosting and hosting[0] == n else role) for n, role in roles)
 
     def digest(self) -> str:
-        """Return the newest digest that all living players took, and how many of them agree on it."""
+        """Format the latest digest that all running players reported, with the number of players that agree on
+        it.
+        """
         living = [p.name for p in self._processes.values() if not p.is_gone]
         for index in sorted(self._digests)[-20:][::-1]:
             taken = [self._digests[index].get(name) for name in living]
@@ -321,11 +334,11 @@ class Players:
         return ""
 
     def playing(self) -> bool | None:
-        """Tell whether a game runs."""
+        """Return True if a game is in progress, otherwise None, which makes `wait_for` keep waiting."""
         return self.table.phase is Phase.PLAY or None
 
     def applied_index(self, name: str) -> int:
-        """Return how far a player's present process has come."""
+        """Return the index of the last log entry that a player's current process applied."""
         return self._processes[name].applied_index
 
     # --- waiting -------------------------------------------------------------------------
@@ -333,7 +346,11 @@ class Players:
     def wait_for(
         self, seen: Callable[[], T | None], at_most_s: float, or_else: str, show: Callable[[], None] = lambda: None
     ) -> T:
-        """Look until there is something to see; `ShowFailed` with these words if it takes too long."""
+        """Poll the journals until `seen` returns a value other than None, and return that value.
+
+        Raises ShowFailed with the message `or_else` on timeout. Also raises it if a player exits unexpectedly or
+        the showcase is stopped.
+        """
         deadline = min(self.deadline, time.monotonic() + at_most_s * self.timeout_factor)
         while True:
             self.look()
@@ -349,7 +366,7 @@ class Players:
             time.sleep(0.05)
 
     def pause(self, seconds: float, show: Callable[[], None], kill_now: threading.Event | None = None) -> None:
-        """Let them play, for this long or until the plug is to be pulled."""
+        """Let the game run for `seconds`, or until `kill_now` is set."""
         until = time.monotonic() + seconds
         words = "the time is over"
 
@@ -365,7 +382,7 @@ class Players:
 
 
 def _environment() -> dict[str, str]:
-    """Return the environment of players: ours, with the folder that `demo_game` was found in."""
+    """Return the environment for player processes: this process's, with `demo_game` added to PYTHONPATH."""
     root = str(Path(__file__).resolve().parents[2])
     path = os.pathsep.join(part for part in (root, os.environ.get("PYTHONPATH", "")) if part)
     return {**os.environ, **interpreter_environment(), "PYTHONPATH": path, "PYTHONUNBUFFERED": "1"}

@@ -1,7 +1,7 @@
-"""What works on this machine, and how fast, as a short text that its owner can send to us.
+"""Checks what works on this computer and how fast, and writes a short report that the user can send to us.
 
-Everything stays on this machine: members talk to each other by its loopback address. The text holds no names,
-addresses or keys, and errors are cleaned of them.
+The checks use only the loopback interface. The report contains no names, addresses or keys; these are also
+redacted from error messages.
 """
 
 from __future__ import annotations
@@ -28,25 +28,25 @@ from demo_game.showcase.figures import Figures
 from demo_game.table.machine import Hexhold
 
 Check = Callable[[], str]
-"""Tries something and returns what was measured; what it raises says why it did not work."""
+"""A check returns a description of its measurements, or raises an exception if it fails."""
 
 PACKAGES = ("failover", "trio", "cryptography", "pyglet")
 TIMES = 50
 _SECRETS = re.compile(
     r"failover1-\S+|\b\d+(?:\.\d+){3}\b|\b[0-9a-f]*:(?:[0-9a-f]*:)+[0-9a-f]*|\b[0-9a-f]{16,}\b", re.I
 )
-"""Tickets, addresses of both kinds, and ids and keys in hex."""
+"""Matches tickets, IPv4 and IPv6 addresses, and hexadecimal IDs and keys."""
 
 
 class DidNotWork(Exception):
-    """Says what was wrong."""
+    """A check failed. The message gives the reason."""
 
 
 def report(shows: Sequence[tuple[str, Check]]) -> tuple[str, bool]:
-    """Try everything; return the text, and whether all of it works.
+    """Run all checks. Return the report text and whether every check passed.
 
     Args:
-        shows: what else to try, after the parts: the showcase in its forms.
+        shows: Named showcase runs to perform after the system checks.
     """
     checks = (("clock", clock), ("storage", storage), ("sockets, IPv4", ipv4), ("sockets, IPv6", ipv6), *shows)
     results = [tried(name, check) for name, check in checks]
@@ -55,17 +55,17 @@ def report(shows: Sequence[tuple[str, Check]]) -> tuple[str, bool]:
 
 
 def tried(name: str, check: Check) -> tuple[str, bool]:
-    """Return a line that says how it went, and whether it went well."""
+    """Run one check. Return its line for the report and whether it passed."""
     try:
         return f"works   {name}: {check()}", True
-    except Exception as error:  # whatever it is, it belongs into the text
+    except Exception as error:  # every kind of failure belongs in the report
         return f"FAILS   {name}: {cleaned(f'{type(error).__name__}: {error}')}", False
 
 
 def cleaned(words: str) -> str:
-    """Return the words without what would say who or where somebody is."""
+    """Redact user names, host names, home and temporary paths, addresses and secrets from a message."""
     private = [str(Path.home()), tempfile.gettempdir(), socket.gethostname()]
-    with suppress(OSError, KeyError, ImportError):  # an account without a name
+    with suppress(OSError, KeyError, ImportError):  # the account may have no user name
         private.append(getpass.getuser())
     for each in sorted(private, key=len, reverse=True):
         if len(each) > 1:
@@ -74,7 +74,7 @@ def cleaned(words: str) -> str:
 
 
 def about() -> tuple[str, ...]:
-    """Return lines that say what this machine and its programs are."""
+    """Return the report's header lines: the operating system and the Python and package versions."""
     with closing(sqlite3.connect(":memory:")) as connection:
         source = connection.execute("SELECT sqlite_source_id()").fetchone()[0]
     database = f"SQLite {sqlite3.sqlite_version}{' by Apple' if source.endswith('aapl') else ''}"
@@ -87,7 +87,7 @@ def about() -> tuple[str, ...]:
 
 
 def clock() -> str:
-    """Measure the steps of the clock, and how late a member wakes that asked for a millisecond."""
+    """Measure the clock's resolution, and how long a 1 ms sleep really takes on a member's thread."""
     now = failover.Surroundings().clock
     readings = [now() for _ in range(20_000)]
     steps = [later - earlier for earlier, later in pairwise(readings) if later > earlier]
@@ -107,7 +107,7 @@ def clock() -> str:
 
 
 def storage() -> str:
-    """Measure how long a small write takes until it is on the disk."""
+    """Measure how long a small durable write takes."""
     with tempfile.TemporaryDirectory(prefix="hexhold-") as folder:
         kept = failover.SqliteStorage(Path(folder) / "game.db")
         try:
@@ -117,12 +117,12 @@ def storage() -> str:
 
 
 def ipv4() -> str:
-    """Have two members meet by IPv4."""
+    """Check that two members can connect over IPv4 loopback, and measure the latency."""
     return _meeting("127.0.0.1")
 
 
 def ipv6() -> str:
-    """Have two members meet by IPv6."""
+    """Check that two members can connect over IPv6 loopback, and measure the latency."""
     return _meeting("::1")
 
 
@@ -136,7 +136,7 @@ def _meeting(address: str) -> str:
 
 
 def show(run: Callable[[], Figures]) -> Check:
-    """Return the check that a showcase is."""
+    """Wrap a showcase run as a check that fails if the run reports any problem."""
 
     def check() -> str:
         figures = run()

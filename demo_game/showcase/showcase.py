@@ -1,8 +1,8 @@
-"""Runs a game on this computer, takes its host away in three ways, and measures each failover.
+"""Runs a game on this computer, takes its host down in three ways, and measures each host migration.
 
-Every player is a real process with its own storage. The host is asked to quit, killed with SIGKILL, or suspended,
-which to the others looks like a pulled cable. This process is not a player: it reads the players' journals,
-replays them for the display, and takes every figure from them.
+Every player is a real process with its own storage file. The host is asked to quit, killed with SIGKILL, or
+suspended, which to the others looks like a pulled cable. This process is not a player: it reads the players'
+journals, replays them for the display, and takes every measurement from them.
 """
 
 from __future__ import annotations
@@ -22,18 +22,18 @@ from demo_game.showcase.verdict import gap_ms, judge
 from demo_game.table.table import Phase
 
 SECONDS_MAX = 110.0
-"""By default, the whole show ends within two minutes, whatever happens."""
+"""Base time limit for the whole showcase, so that a default run always ends within two minutes."""
 _SETTLE_S = 3.0
-"""Play before a kill, so that there is something to lose."""
+"""Seconds of play before the host is taken down, so that there are moves that could be lost."""
 _MOVED_S_MAX = 20.0
 _BACK_S_MAX = 30.0
 _BANNER_READY_S = 0.7
-"""From the first accepted request to a banner that is complete in the other players' windows."""
+"""Seconds from the first accepted request until the other players' windows show the complete banner."""
 _OVER_S_MAX = 60.0
-"""A picture of the end is worth this much waiting, and no more."""
+"""Maximum time to wait for the game to end in order to take the final screenshot."""
 _WATCHED = Speed(pace_s=0.5, linger_s=2.0)
 _RECORDED = Speed(pace_s=0.4, linger_s=2.5, rounds=6)
-"""A short game, so that its end is in the pictures, too."""
+"""The pace for --record. The game is short, so that the screenshots include its end."""
 _ACTIONS = {
     Departure.QUIT: "Asked the host, {}, to quit.",
     Departure.CRASH: "Killed the host, {}, without warning.",
@@ -43,7 +43,7 @@ _ACTIONS = {
 
 @dataclass(frozen=True, slots=True)
 class Show:
-    """What to show."""
+    """The settings for a showcase run."""
 
     players: int = 4
     quits: int = 1
@@ -53,34 +53,36 @@ class Show:
     keep: bool = False
     plain: bool = False
     windows: int = 0
-    """How many players have a window; 0 = it is shown as text."""
+    """Number of players that get a window. With 0, the showcase runs as text."""
     record: Path | None = None
-    """Write pictures here."""
+    """If set, save screenshots to this folder."""
     rounds: int | None = None
-    """The last round of each game; None = as the rules have it, and fewer for pictures."""
+    """The round limit for each game. None uses the default, which is lower when recording screenshots."""
     timeout_factor: int = 1
-    """Multiplies every time limit."""
+    """Multiplies every time limit of the showcase."""
 
     @property
     def departures(self) -> list[Departure]:
-        """The planned departures in order. The three kinds take turns."""
+        """The planned host departures in order, alternating between quits, crashes and freezes."""
         counts = {Departure.QUIT: self.quits, Departure.CRASH: self.kills, Departure.FREEZE: self.freezes}
         return [kind for turn in range(max(counts.values())) for kind, count in counts.items() if turn < count]
 
     @property
     def speed(self) -> Speed:
-        """How fast it is played."""
+        """The pace of play, which is slower when there are windows or screenshots."""
         speed = _RECORDED if self.record is not None else _WATCHED if self.windows else Speed()
         return speed if self.rounds is None else replace(speed, rounds=self.rounds)
 
     @property
     def settle_s(self) -> float:
-        """Play before a kill: people want to read what happened at the last one."""
+        """Seconds of play before each host departure. Longer with windows, so that viewers can read the last
+        result.
+        """
         return 2 * _SETTLE_S if self.windows else _SETTLE_S
 
     @property
     def seconds_max(self) -> float:
-        """When it ends, whatever happens; windows open and close slowly, and pictures take time."""
+        """The overall time limit in seconds, with extra time for opening windows and taking screenshots."""
         pictures_s = _OVER_S_MAX if self.record is not None else 0.0
         windows_s = 15.0 * len(self.departures) if self.windows else 0.0
         return self.timeout_factor * (SECONDS_MAX + pictures_s + windows_s)
@@ -96,14 +98,14 @@ def run(
     stop: threading.Event | None = None,
     kill_now: threading.Event | None = None,
 ) -> Figures:
-    """Run the showcase; return what was measured, with complaints if anything went wrong.
+    """Run the showcase and return its results. Any problems are listed in `Figures.complaints`.
 
     Args:
-        show: what.
-        stage_of: makes what it is shown on; it gets the figures that are being filled. None = text.
-        areas: where windows are.
-        stop: ends it early when it is set, by another thread.
-        plug: has the host killed at once when it is set: earlier than it is due, or once more.
+        show: The settings for this run.
+        display_of: Creates the display from the players and the results being collected. None uses text.
+        areas: The positions and sizes of the player windows.
+        stop: Set from another thread to end the showcase early.
+        kill_now: Set to kill the host immediately, either ahead of schedule or as an extra kill.
     """
     folder = Path(tempfile.mkdtemp(prefix="hexhold-"))
     figures = Figures()
@@ -143,7 +145,7 @@ def run(
 
 
 def _perform(show: Show, players: Players, display: Display, figures: Figures, kill_now: threading.Event) -> None:
-    """Start the players, then take each host away in turn and bring it back."""
+    """Start the players, then take each host down in turn and bring it back."""
     display.tell(f"{show.players} players take their seats.")
     players.start(display.show)
     if show.windows:
@@ -161,7 +163,7 @@ def _perform(show: Show, players: Players, display: Display, figures: Figures, k
         departure = Departure.CRASH if is_extra else planned[0]
         if departure in planned:
             planned.remove(departure)
-        if show.windows:  # between two games there is nothing to see
+        if show.windows:  # wait for a game, because there is nothing to watch in the lobby
             players.wait_for(players.playing, _BACK_S_MAX, "no other game began", display.show)
             if not figures.failovers:
                 display.take_picture("board")
@@ -185,7 +187,7 @@ def _is_over(players: Players) -> bool:
 
 
 def _replace_host(departure: Departure, show: Show, players: Players, display: Display, figures: Figures) -> None:
-    """Take the host away, wait for the next host's first reply, and bring the old host back as a player."""
+    """Take the host down, wait for the next host's first reply, and bring the old host back as a player."""
     old, term = players.wait_for(players.host, _MOVED_S_MAX, "no player became the host", display.show)
     at, read = players.take_away(old, departure), {name: len(records) for name, records in players.records.items()}
     if at is None:
@@ -194,7 +196,7 @@ def _replace_host(departure: Departure, show: Show, players: Players, display: D
     display.tell(_ACTIONS[departure].format(old))
 
     def gap() -> float | None:
-        # Only what was written since: to read it all again and again would cost the players their processor.
+        # Scan only the new records. Rescanning all of them on every poll would take CPU time from the players.
         news = {name: records[read[name] :] for name, records in players.records.items()}
         return gap_ms(news, old, at, term, is_quit=departure is Departure.QUIT)
 
@@ -214,7 +216,7 @@ def _replace_host(departure: Departure, show: Show, players: Players, display: D
 
 
 def _judge(players: Players, figures: Figures) -> None:
-    """Compare everything that was written down."""
+    """Check all journals for consistency, and record the verdict and any problems in `figures`."""
     players.look()
     figures.verdict = verdict = judge(players.records)
     figures.replayed = players.replay_agrees()

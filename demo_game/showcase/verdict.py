@@ -1,6 +1,6 @@
-"""What the players wrote down, judged: was anything lost, done twice, or seen differently by two of them?
+"""Checks the players' journals for lost requests, duplicated requests and diverging replicas.
 
-Pure: records in, verdict out. A record's fields are those that `journal` and `player` write.
+These are pure functions of the records that `journal` and `player` write.
 """
 
 from __future__ import annotations
@@ -17,40 +17,40 @@ Record = Mapping[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """What the records say."""
+    """The result of checking the players' journals for consistency."""
 
     commands: int
-    """Different entries applied."""
+    """Number of distinct log entries that were applied."""
     lost: int
-    """Answers that a player got, whose order no member applied with that very reply."""
+    """Number of replies that a player received although no member applied that order with that reply."""
     doubled: int
-    """Orders of players that were applied more than once; each has its serial, so no two are alike."""
+    """Number of player orders that were applied more than once. Serial numbers make every order unique."""
     digests_agree: bool
-    """At every index that two members took a digest at, it was the same; and some were compared."""
+    """Whether at least one digest was compared between members, and all digests at the same index matched."""
     orders_agree: bool
-    """At every index, all members applied the same order with the same reply."""
+    """Whether all members applied the same order with the same reply at every index."""
 
 
 @dataclass(frozen=True, slots=True)
 class Applied:
-    """One entry as a member applied it."""
+    """A log entry as one member applied it, parsed from that member's journal."""
 
     index: int
     term: int
     sender: str
     at: float
-    """Cluster time."""
+    """The entry's cluster time in seconds."""
     order: str
     reply: str
 
 
 def applied(record: Record) -> Applied:
-    """Return the entry that an `applied` record tells of."""
+    """Parse an `applied` journal record."""
     return Applied(*(record[name] for name in ("index", "term", "sender", "at", "order", "reply")))
 
 
 def judge(records: Mapping[str, Iterable[Record]]) -> Verdict:
-    """Compare the records of all players, by name."""
+    """Compare all players' journal records, given by player name, and return the verdict."""
     entries: dict[int, Applied] = {}
     digests: dict[int, set[str]] = {}
     seen: Counter[int] = Counter()
@@ -88,15 +88,18 @@ def judge(records: Mapping[str, Iterable[Record]]) -> Verdict:
 def gap_ms(
     records: Mapping[str, Iterable[Record]], killed: str, at: float, term: int, *, is_quit: bool = False
 ) -> float | None:
-    """Return the ms from the kill to the first request that a survivor was told is accepted under a later host.
+    """Return the milliseconds from the host's departure until a surviving player gets a request accepted by a new
+    host.
+
+    Returns None if no such reply has been recorded yet.
 
     Args:
-        records: of all players, by name.
-        killed: whose process was killed.
-        at: when, on the clock that all processes share.
-        term: of the tenure that it ended; an answer of that tenure still under way does not count.
-        is_quit: the host was only asked to quit. It keeps serving until it acts on that, so the gap starts at
-            its last reply.
+        records: All journal records, by player name.
+        killed: The name of the host that was taken down.
+        at: The time at which the host was taken down, on the clock that all processes share.
+        term: The old host's Raft term. Late replies to requests committed in that term do not count.
+        is_quit: Whether the host was only asked to quit. It keeps serving until it handles the signal, so the gap
+            starts at its last reply.
     """
     earlier: set[str] = set()
     later: set[str] = set()
