@@ -78,7 +78,7 @@ class _Commands(click.Group):
 
 def _known(error: Exception) -> Exception | None:
     """Return the error to report to the user, unwrapping exception groups, or None if the error is unexpected."""
-    from failover import FailoverError  # noqa: PLC0415 - whoever raised it has imported it by now
+    from failover import FailoverError  # noqa: PLC0415 - a top-level import would delay the window
 
     if isinstance(error, ExceptionGroup):
         part = error.subgroup((FailoverError, OSError))

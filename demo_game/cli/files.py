@@ -19,7 +19,7 @@ from demo_game.window import start
 _FILE = click.Path(path_type=Path)
 
 
-@click.command(short_help="Check saved games: were moves or dice changed?")
+@click.command(short_help="Check replay files for altered moves or dice.")
 @click.argument("files", metavar="FILE...", nargs=-1, required=True, type=_FILE)
 def verify(files: tuple[Path, ...]) -> None:
     """Re-run the game in each replay FILE and check that the file is intact.
@@ -55,17 +55,17 @@ def verify(files: tuple[Path, ...]) -> None:
 
 
 def _print(path: Path, replay: Replay, finding: Finding) -> None:
-    end = "the game is over" if finding.is_over else "not over when it was saved"
+    end = "game finished" if finding.is_over else "saved before the game ended"
     if not finding.is_right:
-        end = f"{finding.entries} entries are in order"
-    cut = "; the game went on, but no more was kept of it" if replay.is_cut else ""
+        end = f"the first {finding.entries} entries are valid"
+    cut = "; the recording was truncated" if replay.is_cut else ""
     first, last = replay.entries[0].index, replay.entries[-1].index
     click.echo(path)
     for what, words in (
         ("players", ", ".join(replay.names)),
         ("rounds", f"{finding.rounds}; {end}"),
-        ("entries", f"{len(replay.entries)}, {first} to {last} in the log{cut}"),
-        ("changes of host", str(finding.host_changes)),
+        ("entries", f"{len(replay.entries)} (log indexes {first} to {last}){cut}"),
+        ("host migrations", str(finding.host_changes)),
         ("final digest", finding.digest[:4].hex() or "none"),
         ("verified" if finding.is_right else "not verified", finding.problem),
     ):
@@ -73,15 +73,15 @@ def _print(path: Path, replay: Replay, finding: Finding) -> None:
     click.echo()
 
 
-@click.command(short_help="Watch a saved game.")
+@click.command(short_help="Watch a replay.")
 @click.argument("file", metavar="FILE", type=_FILE)
-@click.option("--headless", is_flag=True, help="Print the story line by line, also at a terminal.")
+@click.option("--headless", is_flag=True, help="Print a transcript instead of showing the board.")
 @click.option(
     "--speed",
     type=click.FloatRange(0.1, 100),
     default=1.0,
     show_default=True,
-    help=f"How many times as fast as a step every {showing.STEP_S:g} s.",
+    help=f"Playback speed multiplier. At 1, each step takes {showing.STEP_S:g} seconds.",
 )
 def replay(file: Path, headless: bool, speed: float) -> None:
     """Watch the game in a replay FILE.
@@ -95,7 +95,7 @@ def replay(file: Path, headless: bool, speed: float) -> None:
         raise click.ClickException(str(error)) from None
     finding = finding_of(game)
     if not finding.is_right:
-        raise click.ClickException(f"{file.name} is not as it was written: {finding.problem}")
+        raise click.ClickException(f"{file.name} is damaged or has been modified: {finding.problem}")
     _show(game, file, speed, headless=headless)
 
 

@@ -14,13 +14,13 @@ if TYPE_CHECKING:
     from demo_game.table.commands import Command
 
 
-@click.command(cls=cli_options.Sectioned, short_help="Open the window with its menu; so does demo-game alone.")
+@click.command(cls=cli_options.Sectioned, short_help="Open the main menu (the default command).")
 @cli_options.who
 @cli_options.looks
 def menu(**options: Any) -> None:
     """Open the main menu, where you can play solo, host, join or resume a game. This is the default command."""
     if not start.there_is_a_display():
-        raise click.UsageError("there is no display to open a window on: demo-game solo plays in this terminal")
+        raise click.UsageError("no display is available; run demo-game solo to play in this terminal")
     if options["headless"] or options["terminal"] or options["data"] is not None:
         from demo_game.cli import table as cli_table  # noqa: PLC0415 - see above
 

@@ -44,31 +44,34 @@ def _short_name(context: click.Context, param: click.Parameter, name: str) -> st
     if len(name) <= NAME_LENGTH_MAX:
         return name
     if len(name) > 2 * NAME_LENGTH_MAX:  # probably pasted by mistake
-        raise click.ClickException(f"a name has at most {NAME_LENGTH_MAX} letters, and this one {len(name)}")
+        raise click.ClickException(f"--name must be at most {NAME_LENGTH_MAX} characters, got {len(name)}")
     short = clean(name, NAME_LENGTH_MAX)
-    click.echo(f"A name has at most {NAME_LENGTH_MAX} letters, so yours is: {short}", err=True)
+    click.echo(f"Names are limited to {NAME_LENGTH_MAX} characters. Yours was shortened to: {short}", err=True)
     return short
 
 
 where = _together(
     click.option(
-        "--data", type=click.Path(path_type=Path), help="Folder for the game; name it again to go on with it."
+        "--data",
+        type=click.Path(path_type=Path),
+        help="Folder for the saved game. Use the same folder again to resume.",
     ),
     click.option(
         "--port",
         type=click.IntRange(0, 65535),
         metavar="NUMBER",
         default=0,
-        help="UDP port; 0 = any free one.",
+        help="UDP port to listen on; 0 picks a free port.",
     ),
-    click.option("--bind", metavar="ADDRESS", default="::", help="Address to listen on; :: = all."),
+    click.option("--bind", metavar="ADDRESS", default="::", help="Address to listen on; :: means all interfaces."),
     click.option(
         "--address",
         "addresses",
         metavar="ADDRESS:PORT",
         multiple=True,
-        help="Where others reach you from elsewhere: 203.0.113.5:7777 or game.example.org:7777, with --port 7777. "
-        "Repeat it for up to 4, of them 2 names.",
+        help="Public address at which other players can reach you, such as 203.0.113.5:7777 or "
+        "game.example.org:7777 (with --port 7777). Repeat for up to 4 addresses, of which 2 may be host "
+        "names.",
     ),
     click.option("--log", "log_file", type=click.Path(path_type=Path), help="Write a log to this file."),
 )
@@ -80,18 +83,18 @@ who = _together(
         default=lambda: os.environ.get("USER") or os.environ.get("USERNAME") or "Player",
         show_default="your user name",
         callback=_short_name,
-        help=f"Your name at the table, up to {NAME_LENGTH_MAX} letters.",
+        help=f"Your player name, up to {NAME_LENGTH_MAX} characters.",
     ),
     where,
-    click.option("--headless", is_flag=True, help="No board at all: a bot plays for you."),
-    click.option("--skill", type=SKILLS, default="hard", help="How well it plays."),
+    click.option("--headless", is_flag=True, help="Run without an interface and let a bot play for you."),
+    click.option("--skill", type=SKILLS, default="hard", help="Skill level of the bot that plays for you."),
     click.option(
-        "--pace", type=click.FloatRange(0), metavar="SECONDS", default=0.3, help="How long it waits between moves."
+        "--pace", type=click.FloatRange(0), metavar="SECONDS", default=0.3, help="Delay between that bot's moves."
     ),
     click.option(
         "--save-replay",
         type=click.Path(path_type=Path, dir_okay=False),
-        help="Save each game to this file when it is over, and the present one on leaving.",
+        help="Save a replay to this file after each game and when you quit.",
     ),
     click.option("--heartbeat", type=click.FloatRange(0.01), hidden=True),
     click.option("--linger", type=click.FloatRange(0), default=0.0, hidden=True),
@@ -112,7 +115,7 @@ def what(*, alone: bool) -> Callable[[Function], Function]:
             type=click.IntRange(2, 8),
             metavar="NUMBER",
             default=4,
-            help="Seats: you and the bots." if alone else "Seats at the table.",
+            help="Number of players, counting you and the bots." if alone else "Number of seats at the table.",
         ),
         click.option(
             "--bots",
@@ -120,35 +123,35 @@ def what(*, alone: bool) -> Callable[[Function], Function]:
             metavar="NUMBER",
             default=0,
             hidden=alone,
-            help="How many of the seats bots take.",
+            help="Number of seats to fill with bots.",
         ),
-        click.option("--bot-skill", type=SKILLS, default="medium", help="How well the bots play."),
+        click.option("--bot-skill", type=SKILLS, default="medium", help="Skill level of the bots."),
         click.option(
             "--bot-delay",
             type=click.FloatRange(0),
             metavar="SECONDS",
             default=0.7,
-            help="How long bots wait between moves.",
+            help="Delay between bot moves.",
         ),
-        click.option("--map", "size", type=MAPS, metavar="NAME", default="standard", help=f"{_MAPS_TOLD}."),
+        click.option("--map", "size", type=MAPS, metavar="NAME", default="standard", help=f"Map: {_MAPS_TOLD}."),
         click.option(
             "--turn",
             type=click.IntRange(0, 600),
             metavar="SECONDS",
             default=0 if alone else TURN_S,
-            help="Time for a turn, from 10; 0 = no clock.",
+            help="Time limit per turn, at least 10; 0 turns the timer off.",
         ),
         click.option(
-            "--rounds", type=click.IntRange(1, 99), metavar="NUMBER", default=30, help="The game ends after these."
+            "--rounds", type=click.IntRange(1, 99), metavar="NUMBER", default=30, help="Maximum number of rounds."
         ),
     )
 
 
 _SECTIONS = {
-    "You": ("name", "data", "save_replay"),
-    "The game": ("players", "bots", "bot_skill", "bot_delay", "size", "turn", "rounds"),
-    "The window": ("window", "no_sound", "anim", "low_motion", "terminal", "dev"),
-    "Without a board": ("headless", "skill", "pace"),
+    "Player": ("name", "data", "save_replay"),
+    "Game": ("players", "bots", "bot_skill", "bot_delay", "size", "turn", "rounds"),
+    "Display": ("window", "no_sound", "anim", "low_motion", "terminal", "dev"),
+    "Automatic play": ("headless", "skill", "pace"),
     "Network": ("port", "bind", "addresses"),
 }
 
@@ -183,7 +186,7 @@ class _Place(click.ParamType):  # type: ignore[type-arg]
     def convert(self, value: Any, param: click.Parameter | None, context: click.Context | None) -> tuple[int, int]:
         x, _, y = str(value).partition(",")
         if not (x.isdecimal() and y.isdecimal()):
-            self.fail(f"{value!r} is no place: write 0,0", param, context)
+            self.fail(f"expected a position such as 0,0, got {value!r}", param, context)
         return int(x), int(y)
 
 
@@ -195,17 +198,19 @@ class _Size(click.ParamType):  # type: ignore[type-arg]
     def convert(self, value: Any, param: click.Parameter | None, context: click.Context | None) -> tuple[int, int]:
         match = re.fullmatch(r"(\d{2,5})x(\d{2,5})", str(value))
         if match is None or int(match[1]) < SIZE_MIN[0] or int(match[2]) < SIZE_MIN[1]:
-            self.fail(f"{value!r} is no size: write 1280x720; 960x540 is the least", param, context)
+            self.fail(f"expected a size such as 1280x720 (at least 960x540), got {value!r}", param, context)
         return int(match[1]), int(match[2])
 
 
 looks = _together(
-    click.option("--size", "window", type=_Size(), default="1280x720", help="From 960x540."),
-    click.option("--no-sound", is_flag=True, help="No sounds."),
-    click.option("--anim", type=click.Choice(["slow", "fast", "off"]), help="How fast attacks are shown."),
-    click.option("--low-motion", is_flag=True, help="Nothing rolls, nothing pulses."),
-    click.option("--terminal", is_flag=True, help="No window: the board as text, and moves typed."),
-    click.option("--dev", is_flag=True, help="A button that pulls the plug on the host, if it has --dev, too."),
+    click.option("--size", "window", type=_Size(), default="1280x720", help="Window size, at least 960x540."),
+    click.option("Turn off sound.", is_flag=True, help="No sounds."),
+    click.option("--anim", type=click.Choice(["slow", "fast", "off"]), help="Speed of attack animations."),
+    click.option("--low-motion", is_flag=True, help="Reduce motion: no rolling dice or pulsing highlights."),
+    click.option("--terminal", is_flag=True, help="Play in the terminal with typed moves instead of in a window."),
+    click.option(
+        "--dev", is_flag=True, help="Show a button that crashes the host. The host must also run with --dev."
+    ),
     click.option("--probe", type=click.Path(path_type=Path), hidden=True),
     click.option("--place", type=_Place(), hidden=True),
     click.option("--shots", type=click.Path(path_type=Path), hidden=True),
@@ -225,7 +230,7 @@ def ticket_of(text: str | None) -> str | None:
         text = click.prompt("Ticket or short code")
     if not text or not text.strip():
         raise click.UsageError(
-            f"there is no ticket: name it or a code, as in demo-game join K7QF-3MDA, or set {TICKET_VARIABLE}"
+            f"no ticket or code given: pass one, as in demo-game join K7QF-3MDA, or set {TICKET_VARIABLE}"
         )
     return "".join(text.split())
 

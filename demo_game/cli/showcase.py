@@ -19,37 +19,47 @@ WINDOWS = 3
 """Default number of player windows: as many as fit next to the overview. The other players run headless."""
 
 
-@click.command(short_help="Watch a game survive a host that quits, crashes or goes silent.")
+@click.command(short_help="Watch a game survive a host that quits, crashes or freezes.")
 @click.option(
-    "--players", type=click.IntRange(3, 8), default=4, help="Player processes; three survive one's death."
+    "--players",
+    type=click.IntRange(3, 8),
+    default=4,
+    help="Number of player processes. Surviving a crash takes at least 3.",
 )
-@click.option("--quits", type=click.IntRange(0, 50), help="How often the host quits normally.")
-@click.option("--kills", type=click.IntRange(0, 50), help="How often the host is killed.")
-@click.option("--freezes", type=click.IntRange(0, 50), help="How often the host is suspended, and so goes silent.")
-@click.option("--map", "size", type=cli_options.MAPS, default="small", help="Size of the map.")
-@click.option("--rounds", type=click.IntRange(1, 99), help="The last round. Default: 30, with --record 6.")
-@click.option("--windows", type=click.IntRange(1, 8), default=WINDOWS, help="How many players have a window.")
+@click.option("--quits", type=click.IntRange(0, 50), help="Number of times the host quits normally.")
+@click.option("--kills", type=click.IntRange(0, 50), help="Number of times the host is killed.")
 @click.option(
-    "--json", "json_file", type=click.Path(path_type=Path, allow_dash=True), help="Write the figures here."
+    "--freezes", type=click.IntRange(0, 50), help="Number of times the host is suspended and stops responding."
 )
-@click.option("--keep", is_flag=True, help="Keep the players' data folders, and say where they are.")
-@click.option("--plain", is_flag=True, help="Print lines, even to a terminal, and open no window.")
-@click.option("--headless", is_flag=True, help="Show it as text, also where there is a screen.")
+@click.option("--map", "size", type=cli_options.MAPS, default="small", help="Map to play on.")
+@click.option(
+    "--rounds", type=click.IntRange(1, 99), help="Maximum number of rounds. Default: 30, or 6 with --record."
+)
+@click.option("--windows", type=click.IntRange(1, 8), default=WINDOWS, help="Number of players that get a window.")
+@click.option(
+    "--json",
+    "json_file",
+    type=click.Path(path_type=Path, allow_dash=True),
+    help="Write the measurements to this file as JSON.",
+)
+@click.option("--keep", is_flag=True, help="Keep the players' data folders and print their location.")
+@click.option("--plain", is_flag=True, help="Print plain lines of text, with no windows and no live board.")
+@click.option("--headless", is_flag=True, help="Run in the terminal even if a display is available.")
 @click.option(
     "--record",
     type=click.Path(path_type=Path, file_okay=False),
-    help="Write pictures of the windows into this folder; needs a display.",
+    help="Save screenshots of the windows to this folder. Requires a display.",
 )
 @click.option(
     "--report",
     type=click.Path(path_type=Path, dir_okay=False),
-    help="Try everything on this machine, and write a short text about it, to be sent to us.",
+    help="Run all checks on this computer and write a short report that you can send to the developers.",
 )
 @click.option(
     "--timeout-factor",
     type=click.IntRange(1, 100),
     default=1,
-    help="Multiply all time limits by this, for a slow or busy computer.",
+    help="Multiply all time limits by this factor, for a slow or busy computer.",
 )
 def showcase(
     json_file: Path | None,
@@ -70,7 +80,7 @@ def showcase(
     options |= {name: default for name, count in counts.items() if count is None}
     shows_windows = start.there_is_a_display() and not headless and not plain
     if record is not None and not shows_windows:
-        raise click.UsageError("--record needs windows: run it with a display, without --headless and --plain")
+        raise click.UsageError("--record requires a display and cannot be combined with --headless or --plain")
     if report is not None:
         _report(report, Show(**options), min(windows, options["players"]) if shows_windows else 0)
         return
@@ -83,14 +93,14 @@ def showcase(
         json_file.write_text(text + "\n", encoding="utf-8")
     click.echo(text)
     if figures.folder is not None:
-        click.echo(f"The players' folders are in {figures.folder}", err=True)
+        click.echo(f"The players' data folders are in {figures.folder}", err=True)
     if figures.complaints:
         raise click.ClickException("; ".join(figures.complaints))
 
 
 def _report(path: Path, show: Show, windows: int) -> None:
     """Run the system checks and the showcase (as text, then in windows if possible), and write the report."""
-    click.echo("This takes up to five minutes. Windows may open; leave them alone.", err=True)
+    click.echo("This takes up to five minutes. If windows open, please leave them alone.", err=True)
     shows = [("showcase as text", reports.show(lambda: run(replace(show, plain=True))))]
     if windows:
         shows.append(
@@ -98,12 +108,16 @@ def _report(path: Path, show: Show, windows: int) -> None:
         )
     text, works = reports.report(shows)
     if not windows:
-        text += "skipped showcase in windows: there is no display, or none was wanted\n"
+        text += "skipped showcase in windows: no display is available, or windows were turned off\n"
     path.write_text(text, encoding="utf-8")
     click.echo(text)
-    click.echo(f"This is in {path}, too. It holds no names, addresses or keys: please send it to us.", err=True)
+    click.echo(
+        f"The report was saved to {path}. It contains no names, addresses or keys. Please send it to the "
+        "developers.",
+        err=True,
+    )
     if not works:
-        raise click.ClickException("not everything works on this machine")
+        raise click.ClickException("some checks failed on this computer; see the report for details")
 
 
 def _in_windows(show: Show) -> Figures:
@@ -112,8 +126,8 @@ def _in_windows(show: Show) -> Figures:
         return _run_in_windows(show)
     except NoWindow as error:
         if show.record is not None:
-            raise click.ClickException(f"no window can be opened: {error}") from None
-        click.echo(f"No window can be opened ({error}), so this is the show as text.", err=True)
+            raise click.ClickException(f"cannot open a window: {error}") from None
+        click.echo(f"Cannot open a window ({error}). Running the showcase as text instead.", err=True)
         return run(replace(show, windows=0))
 
 

@@ -14,25 +14,31 @@ from demo_game.rules.bots import Skill
 from demo_game.rules.land import SIZES
 
 
-@click.command(short_help="Let bots play many games, and count who wins.")
-@click.option("--players", type=click.IntRange(2, 8), default=2, help="Seats.")
-@click.option("--games", type=click.IntRange(1, 1_000_000), default=1000, help="Games to play.")
-@click.option("--map", "size", type=cli_options.MAPS, default="standard", help="Size of the map.")
+@click.command(short_help="Simulate games between bots and report the win rates.")
+@click.option("Number of players.", type=click.IntRange(2, 8), default=2, help="Seats.")
+@click.option("--games", type=click.IntRange(1, 1_000_000), default=1000, help="Number of games to simulate.")
+@click.option("--map", "size", type=cli_options.MAPS, default="standard", help="Map to play on.")
 @click.option(
     "--skill",
     "skills",
     type=cli_options.SKILLS,
     multiple=True,
-    help="Skills round the table; repeat. Default: hard.",
+    help="Bot skill level. Repeat to mix levels, which rotate through the seats. Default: hard.",
 )
 @click.option(
     "--newcomer",
     is_flag=True,
-    help="The first seat is a newcomer's, who attacks wherever it has more dice: as in `solo`.",
+    help="Give the first seat to a simulated beginner that attacks whenever it has more dice.",
 )
-@click.option("--compensation", type=click.IntRange(0, 20), help="Extra dice per seat, instead of the rules'.")
-@click.option("--rounds", type=click.IntRange(1, 99), default=rules.ROUNDS_DEFAULT, help="The last round.")
-@click.option("--seed", "first", type=click.IntRange(0), default=0, help="Number of the first seed.")
+@click.option(
+    "--compensation",
+    type=click.IntRange(0, 20),
+    help="Override the extra starting dice that each later seat gets.",
+)
+@click.option(
+    "--rounds", type=click.IntRange(1, 99), default=rules.ROUNDS_DEFAULT, help="Maximum number of rounds."
+)
+@click.option("--seed", "first", type=click.IntRange(0), default=0, help="Seed number of the first game.")
 def sim(players: int, games: int, size: str, skills: tuple[str, ...], **rest: Any) -> None:
     """Simulate games between bots, without networking, and report how often each seat wins."""
     names = skills or ("hard",)
@@ -49,18 +55,20 @@ def sim(players: int, games: int, size: str, skills: tuple[str, ...], **rest: An
     )
     _print_tally(tally, players)
     if rest["newcomer"]:
-        click.echo(f"the newcomer won {100 * tally.by_seat[0] / tally.games:.0f} %")
+        click.echo(f"The newcomer won {100 * tally.by_seat[0] / tally.games:.0f}%")
 
 
 def _print_tally(tally: balance.Tally, players: int) -> None:
-    grid = Grid(title=f"{tally.games} games, {tally.by_rounds} ended by the last round")
-    for heading in ("seat", "won", "of its fair share"):
+    grid = Grid(title=f"{tally.games} games, {tally.by_rounds} reached the round limit")
+    for heading in ("Seat", "Wins", "Relative to fair share"):
         grid.add_column(heading, justify="right")
     for seat in range(players):
-        grid.add_row(str(seat + 1), str(tally.by_seat[seat]), f"{100 * tally.share(seat):.0f} %")
+        grid.add_row(str(seat + 1), str(tally.by_seat[seat]), f"{100 * tally.share(seat):.0f}%")
     screen = Console()
     screen.print(grid)
     if len(tally.by_skill) > 1:
         for skill, won in tally.by_skill.items():
-            screen.print(f"{skill.name.lower()} won {won} ({100 * won / tally.games:.0f} %)")
-    screen.print(f"{tally.turns / tally.games:.0f} turns and {tally.attacks / tally.games:.0f} attacks a game")
+            screen.print(f"{skill.name.capitalize()} bots won {won} ({100 * won / tally.games:.0f}%)")
+    screen.print(
+        f"Average per game: {tally.turns / tally.games:.0f} turns, {tally.attacks / tally.games:.0f} attacks"
+    )

@@ -24,7 +24,7 @@ from demo_game.terminal import console
 from demo_game.window import start
 
 
-@click.command(cls=cli_options.Sectioned, short_help="Open a table for friends, and play.")
+@click.command(cls=cli_options.Sectioned, short_help="Host a game for your friends.")
 @cli_options.who
 @cli_options.looks
 @cli_options.what(alone=False)
@@ -37,7 +37,7 @@ def host(**options: Any) -> None:
     at_table(options, found=True)
 
 
-@click.command(cls=cli_options.Sectioned, short_help="Join a friend's table by its code or ticket, and play.")
+@click.command(cls=cli_options.Sectioned, short_help="Join a friend's game with a code or ticket.")
 @click.argument("ticket", required=False)
 @cli_options.who
 @cli_options.looks
@@ -51,7 +51,7 @@ def join(ticket: str | None, **options: Any) -> None:
     at_table(options, ticket=cli_options.ticket_of(ticket))
 
 
-@click.command(cls=cli_options.Sectioned, short_help="Join as a player that plays by itself.")
+@click.command(cls=cli_options.Sectioned, short_help="Join a game as a bot.")
 @click.argument("ticket", required=False)
 @cli_options.who
 def bot(ticket: str | None, **options: Any) -> None:
@@ -59,7 +59,7 @@ def bot(ticket: str | None, **options: Any) -> None:
     at_table(options | {"headless": True}, ticket=cli_options.ticket_of(ticket))
 
 
-@click.command(cls=cli_options.Sectioned, short_help="Play alone, against bots.")
+@click.command(cls=cli_options.Sectioned, short_help="Play solo against bots.")
 @cli_options.who
 @cli_options.looks
 @cli_options.what(alone=True)
@@ -76,7 +76,9 @@ def at_table(
     cli_options.log_to(options["log_file"])
     replay = options["save_replay"]
     if replay is not None and not replay.absolute().parent.is_dir():
-        raise click.UsageError(f"there is no folder {replay.parent} to save the replay in: make it first")
+        raise click.UsageError(
+            f"cannot save the replay: the folder {replay.parent} does not exist; create it first"
+        )
     wishes = _wishes(options) if found else ()
 
     with journal_of(options["report"]) as journal:
@@ -137,9 +139,9 @@ def _wishes(options: dict[str, Any]) -> tuple[Command, ...]:
     """Validate the game options and return the lobby setup commands for a new table."""
     players, bots, turn_s = options["players"], options["bots"], options["turn"]
     if bots >= players:
-        raise click.UsageError(f"{bots} bots leave no seat for you: give --players at least {bots + 1}")
+        raise click.UsageError(f"--bots {bots} leaves no seat for you: set --players to at least {bots + 1}")
     if 0 < turn_s < 10:
-        raise click.UsageError("a turn needs 10 seconds or more: give --turn 10, or 0 for no clock")
+        raise click.UsageError(f"--turn must be at least 10 seconds, or 0 for no turn timer, got {turn_s}")
     size = [each.name for each in SIZES].index(options["size"])
     skill = Skill[options["bot_skill"].upper()]
     return session.wishes_of(players, size, turn_s, options["rounds"], (skill,) * bots)

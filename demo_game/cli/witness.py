@@ -15,9 +15,9 @@ from demo_game.play.home_folder import new_data_folder
 from demo_game.play.witness import Post
 
 
-@click.command(cls=cli_options.Sectioned, short_help="Let a game of two survive a crash: a third vote, no player.")
+@click.command(cls=cli_options.Sectioned, short_help="Run a witness so that a two-player game survives a crash.")
 @click.argument("ticket", required=False)
-@click.option("--name", default="witness", help="How the players see it.")
+@click.option("--name", default="witness", help="Name that the players see for the witness.")
 @cli_options.where
 def witness(ticket: str | None, name: str, data: Path | None, log_file: Path | None, **rest: Any) -> None:
     """Run a witness on a third computer, so that a two-player game survives a crash.

@@ -128,13 +128,13 @@ class Players:
         ticket = self.wait_for(
             lambda: next((r["ticket"] for r in founder if r["kind"] == "ticket"), None),
             START_S_MAX,
-            "no table was opened",
+            "the first player did not create a game in time",
             show,
         )
         for name in NAMES[1 : self.count]:
             self._start_player(name, ["join", "-"], ticket)
             if self.areas:  # open windows one at a time, or the load could trigger a host migration
-                words = f"{name} did not open its window"
+                words = f"{name}'s window did not open in time"
                 self.wait_for(lambda name=name: self.applied_index(name) or None, 30.0, words, show)  # type: ignore[misc]
 
     def _start_player(self, name: str, arguments: list[str], ticket: str = "") -> None:
@@ -211,7 +211,7 @@ class Players:
         if departure is Departure.FREEZE:
             _resume(process)
             return
-        status = self.wait_for(process.running.poll, _QUIT_S_MAX, f"{name} did not quit", show)
+        status = self.wait_for(process.running.poll, _QUIT_S_MAX, f"{name} did not quit in time", show)
         if departure is Departure.QUIT and status != 0:
             raise ShowFailed(f"{name} quit with status {status}")
         self.spawn(name)
@@ -252,7 +252,7 @@ class Players:
             code = process.running.poll() if process.running else None
             if not process.is_gone and code != 0:
                 words = process.errors.read_text(encoding="utf-8", errors="replace").strip().splitlines()
-                ends.append((process.name, f"{code} ({words[-1] if words else 'without a word'})"))
+                ends.append((process.name, f"{code} ({words[-1] if words else 'no output'})"))
         return ends
 
     # --- reading the journals ------------------------------------------------------------
@@ -358,9 +358,9 @@ class Players:
             if (value := seen()) is not None:
                 return value
             if self.stop.is_set():
-                raise ShowFailed("ended early")
+                raise ShowFailed("the showcase was stopped early")
             for name, code in self._died():
-                raise ShowFailed(f"{name} ended with status {code}")
+                raise ShowFailed(f"{name} exited with status {code}")
             if time.monotonic() > deadline:
                 raise ShowFailed(or_else)
             time.sleep(0.05)
@@ -368,7 +368,7 @@ class Players:
     def pause(self, seconds: float, show: Callable[[], None], kill_now: threading.Event | None = None) -> None:
         """Let the game run for `seconds`, or until `kill_now` is set."""
         until = time.monotonic() + seconds
-        words = "the time is over"
+        words = "the showcase exceeded its time limit"
 
         def is_over() -> bool | None:
             return time.monotonic() >= until or (kill_now is not None and kill_now.is_set()) or None

@@ -79,7 +79,7 @@ def about() -> tuple[str, ...]:
         source = connection.execute("SELECT sqlite_source_id()").fetchone()[0]
     database = f"SQLite {sqlite3.sqlite_version}{' by Apple' if source.endswith('aapl') else ''}"
     return (
-        "Hexhold, tried on one machine",
+        "Hexhold system report",
         f"system  {platform.system()} {platform.release()} ({platform.version()}), {platform.machine()}",
         f"python  {platform.python_version()}, {os.cpu_count()} processors, {database}",
         f"with    {', '.join(f'{name} {importlib.metadata.version(name)}' for name in PACKAGES)}",
@@ -102,7 +102,7 @@ def clock() -> str:
 
     with failover.start_member(Hexhold(), found=True, bind="127.0.0.1") as member:
         return (
-            f"steps of {min(steps) * 1_000:.4f} ms; a wait of 1 ms takes {_summary(member.run(sleep).result(30))}"
+            f"resolution {min(steps) * 1_000:.4f} ms; a 1 ms sleep takes {_summary(member.run(sleep).result(30))}"
         )
 
 
@@ -132,7 +132,7 @@ def _meeting(address: str) -> str:
         with failover.start_member(Hexhold(), ticket=ticket, bind=address) as guest:
             joined_s = time.perf_counter() - began
             asked = _summary(_times(lambda: guest.read_barrier().result(10)))
-    return f"joining takes {joined_s * 1_000:.0f} ms, an answer of the host {asked}"
+    return f"joining takes {joined_s * 1_000:.0f} ms; a round trip to the host takes {asked}"
 
 
 def show(run: Callable[[], Figures]) -> Check:
@@ -157,4 +157,4 @@ def _times(action: Callable[[], object]) -> list[float]:
 
 
 def _summary(seconds: Sequence[float]) -> str:
-    return f"{statistics.median(seconds) * 1_000:.2f} ms (at most {max(seconds) * 1_000:.2f})"
+    return f"{statistics.median(seconds) * 1_000:.2f} ms (max {max(seconds) * 1_000:.2f})"

@@ -37,7 +37,7 @@ _RECORDED = Speed(pace_s=0.4, linger_s=2.5, rounds=6)
 _ACTIONS = {
     Departure.QUIT: "Asked the host, {}, to quit.",
     Departure.CRASH: "Killed the host, {}, without warning.",
-    Departure.FREEZE: "Froze the host, {}, as if its cable were pulled.",
+    Departure.FREEZE: "Froze the host, {}, to simulate a pulled cable.",
 }
 
 
@@ -136,7 +136,7 @@ def run(
     players.close()
     kills = sum(each.departure is Departure.CRASH for each in figures.failovers)
     if kills < show.kills:
-        figures.complaints.append(f"only {kills} of {show.kills} kills were survived")
+        figures.complaints.append(f"only {kills} of {show.kills} host kills ended in a successful migration")
     if show.keep or figures.complaints:
         figures.folder = folder
     else:
@@ -146,12 +146,12 @@ def run(
 
 def _perform(show: Show, players: Players, display: Display, figures: Figures, kill_now: threading.Event) -> None:
     """Start the players, then take each host down in turn and bring it back."""
-    display.tell(f"{show.players} players take their seats.")
+    display.tell(f"Starting {show.players} players.")
     players.start(display.show)
     if show.windows:
-        players.wait_for(lambda: _is_full(players), _BACK_S_MAX, "not everybody took a seat", display.show)
+        players.wait_for(lambda: _is_full(players), _BACK_S_MAX, "not all players joined in time", display.show)
         display.take_picture("lobby")
-    players.wait_for(players.playing, START_S_MAX, "the game did not begin", display.show)
+    players.wait_for(players.playing, START_S_MAX, "the game did not start in time", display.show)
     planned = show.departures
     while True:
         kill_now.clear()
@@ -164,7 +164,7 @@ def _perform(show: Show, players: Players, display: Display, figures: Figures, k
         if departure in planned:
             planned.remove(departure)
         if show.windows:  # wait for a game, because there is nothing to watch in the lobby
-            players.wait_for(players.playing, _BACK_S_MAX, "no other game began", display.show)
+            players.wait_for(players.playing, _BACK_S_MAX, "the next game did not start in time", display.show)
             if not figures.failovers:
                 display.take_picture("board")
         _replace_host(departure, show, players, display, figures)
@@ -175,7 +175,7 @@ def _perform(show: Show, players: Players, display: Display, figures: Figures, k
         )
         if _is_over(players):
             display.take_picture("over")
-    display.tell("Everybody leaves, the host last of all.")
+    display.tell("Shutting down all players.")
 
 
 def _is_full(players: Players) -> bool | None:
@@ -204,15 +204,15 @@ def _replace_host(departure: Departure, show: Show, players: Players, display: D
     survived_ms = round(players.wait_for(gap, _MOVED_S_MAX, words, display.show), 1)
     target, _ = players.wait_for(players.host, _MOVED_S_MAX, words, display.show)
     figures.failovers.append(Failover(departure, old, target, survived_ms))
-    display.announce(f"{old} {departure.verb}. {target} hosts now: {survived_ms:.0f} ms. Same dice.")
+    display.announce(f"{old} {departure.verb}. {target} is now the host ({survived_ms:.0f} ms). Same dice.")
     if show.windows:
         players.pause(_BANNER_READY_S, display.show)
         display.take_picture("banner")
     since = players.index
     players.bring_back(old, departure, display.show)
-    caught_up = f"{old} did not come back"
+    caught_up = f"{old} did not reconnect in time"
     players.wait_for(lambda: players.applied_index(old) >= since or None, _BACK_S_MAX, caught_up, display.show)
-    display.tell(f"{old} is back and has caught up.")
+    display.tell(f"{old} reconnected and caught up.")
 
 
 def _judge(players: Players, figures: Figures) -> None:
@@ -221,13 +221,13 @@ def _judge(players: Players, figures: Figures) -> None:
     figures.verdict = verdict = judge(players.records)
     figures.replayed = players.replay_agrees()
     for wrong, words in (
-        (verdict.commands == 0, "nothing was played"),
+        (verdict.commands == 0, "no commands were applied"),
         (verdict.lost > 0, f"{verdict.lost} accepted requests were lost"),
         (verdict.doubled > 0, f"{verdict.doubled} requests took effect twice"),
         (not verdict.digests_agree, "the players' digests differ, or none were compared"),
-        (not verdict.orders_agree, "the players applied different orders"),
-        (not figures.replayed, "replaying the orders gives another digest"),
+        (not verdict.orders_agree, "the players applied different commands"),
+        (not figures.replayed, "replaying the commands produced a different digest"),
     ):
         if wrong:
             figures.complaints.append(words)
-    figures.complaints += [f"{name} ended with status {code}" for name, code in players.bad_ends()]
+    figures.complaints += [f"{name} exited with status {code}" for name, code in players.bad_ends()]

@@ -63,7 +63,7 @@ def judge(records: Mapping[str, Iterable[Record]]) -> Verdict:
             if record["kind"] == "player":
                 member = record["member"]
             elif record["kind"] == "answer":
-                assert member, f"{name} got an answer before it said who it is"
+                assert member, f"{name}'s journal has a reply before its 'player' record"
                 answers.append((member, record["order"], record["reply"]))
             elif record["kind"] == "applied":
                 entry = applied(record)
