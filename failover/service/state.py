@@ -191,7 +191,7 @@ def framed(form: bytes, parts: list[Iterator[bytes]]) -> Iterator[bytes]:
 def frames(source: Chunks) -> Iterator[bytes]:
     """Yield the chunks of the next snapshot in a stream that `framed` wrote."""
     while size := source.number(4):
-        source.check(size <= _FRAME_SIZE_MAX, "corrupt snapshot: a chunk exceeds the size limit")
+        source.check(size <= _FRAME_SIZE_MAX, "a chunk exceeds the size limit")
         yield source.take(size)
 
 
