@@ -1,4 +1,4 @@
-// The page of the HTTP API: what /openapi.json says, with a command for each call.
+// The HTTP API page: renders /openapi.json, with an example curl command for each endpoint.
 
 const make = (tag, text = "", className = "") => {
   const element = Object.assign(document.createElement(tag), { className });
@@ -6,7 +6,7 @@ const make = (tag, text = "", className = "") => {
   return element;
 };
 
-const withCode = (tag, text) => { // `such` parts are what one types
+const withCode = (tag, text) => { // renders text in backticks as code
   const element = make(tag);
   element.append(...text.split("`").map((part, at) => (at % 2 ? make("code", part) : part)));
   return element;
@@ -20,7 +20,7 @@ function command(path, method, call) {
   if (call.security?.length === 1) parts.push("-H", quoted("Authorization: Bearer TOKEN"));
   const body = Object.values(call.requestBody?.content ?? {})[0];
   if (body) parts.push("-d", quoted(body.example));
-  const example = { key: "colour", topic: "mail", id: "ID" };
+  const example = { key: "color", topic: "mail", id: "ID" };
   parts.push(location.origin + path.replace(/{(\w+)}/, (_, name) => example[name]));
   return parts.join(" ");
 }

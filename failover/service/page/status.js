@@ -1,55 +1,56 @@
-// The status page: asks its member, or all members where it was given several, and shows what they say.
-// What members and users wrote goes into the page as text, never as HTML.
+// The status page: polls one member, or every member when served by the monitor, and displays the results.
+// Data from members and users is always inserted as text, never as HTML.
 
-const ASK_EVERY_MS = 1000;
-const ANSWER_WITHIN_MS = 3000;
-const CHANGE_WITHIN_MS = 15000;
+const POLL_INTERVAL_MS = 1000;
+const STATUS_TIMEOUT_MS = 3000;
+const REQUEST_TIMEOUT_MS = 15000;
 const ENTRIES_MAX = 50;
 const LINES_MAX = 1000;
 
-const bases = document.documentElement.dataset.members.split(" "); // one empty text: the member that sent the page
+// The URL prefix of each member. A single empty string means the member that served this page.
+const bases = document.documentElement.dataset.members.split(" ");
 const find = (selector) => document.querySelector(selector);
-const answers = new Map(bases.map((base) => [base, null])); // each member's own status, null if it is silent
-const ids = new Map(); // who answered there last
+const statuses = new Map(bases.map((base) => [base, null])); // each member's status, or null if unreachable
+const ids = new Map(); // the ID of the member that last responded at each URL prefix
 const canStart = "starts" in document.documentElement.dataset;
 let token = sessionStorage.getItem("token") ?? "";
 let refusedToken = null;
 
-// --- asking ---
+// --- HTTP requests ---
 
-async function ask(base, path, options = {}) {
+async function request(base, path, options = {}) {
   const headers = { ...options.headers, ...(token && { authorization: `Bearer ${token}` }) };
-  const signal = options.signal ?? AbortSignal.timeout(CHANGE_WITHIN_MS);
+  const signal = options.signal ?? AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   const response = await fetch(base + path, { ...options, signal, headers });
   if (response.ok) return response;
-  const words = await response.json().then((answer) => answer.error, () => response.statusText);
-  throw Object.assign(new Error(words), { status: response.status });
+  const text = await response.json().then((answer) => answer.error, () => response.statusText);
+  throw Object.assign(new Error(text), { status: response.status });
 }
 
-async function follow(base, path, signal, heard) { // returns when the stream has ended
+async function follow(base, path, signal, onEvents) { // reads server-sent events until the stream ends
   try {
-    const response = await ask(base, path, { signal });
+    const response = await request(base, path, { signal });
     let rest = "";
-    for await (const piece of pieces(response.body.pipeThrough(new TextDecoderStream()))) {
-      const events = (rest + piece).split("\n\n");
+    for await (const chunk of chunks(response.body.pipeThrough(new TextDecoderStream()))) {
+      const events = (rest + chunk).split("\n\n");
       rest = events.pop();
-      heard(events.filter((event) => event.startsWith("data: ")).map((event) => JSON.parse(event.slice(6))));
+      onEvents(events.filter((event) => event.startsWith("data: ")).map((event) => JSON.parse(event.slice(6))));
     }
   } catch {
-    // the member is gone, or this page has enough: the caller knows
+    // The member disconnected or the request was aborted. The caller decides whether to retry.
   }
 }
 
-async function* pieces(stream) { // not every browser can loop over a stream itself
+async function* chunks(stream) { // not every browser supports async iteration of streams
   const reader = stream.getReader();
   for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
 }
 
-const living = () => bases.find((base) => answers.get(base)) ?? bases[0];
+const reachableBase = () => bases.find((base) => statuses.get(base)) ?? bases[0];
 
 const pause = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
 
-// --- putting text into the page ---
+// --- DOM helpers and formatting ---
 
 function make(tag, text = "", properties = {}) {
   const element = Object.assign(document.createElement(tag), properties);
@@ -61,24 +62,24 @@ const clock = (date) => date.toLocaleTimeString([], { hour12: false });
 const whole = (number) => Math.round(number).toLocaleString("en");
 const milliseconds = (value) => `${value < 10 ? value.toFixed(1) : whole(value)} ms`;
 
-function button(words, act) {
-  const element = make("button", words, { type: "button" });
+function button(text, act) {
+  const element = make("button", text, { type: "button" });
   element.addEventListener("click", act);
   return element;
 }
 
 // --- members ---
 
-async function look(base) {
+async function pollStatus(base) {
   try {
-    const response = await ask(base, "/status", { signal: AbortSignal.timeout(ANSWER_WITHIN_MS) });
+    const response = await request(base, "/status", { signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) });
     const status = await response.json();
-    answers.set(base, status);
+    statuses.set(base, status);
     ids.set(base, status.member);
     find("#log-choice").elements.member.options[bases.indexOf(base)].textContent = status.name;
   } catch (error) {
-    answers.set(base, null);
-    if (error.status === 401 && refusedToken !== token) { // once for each token: the button asks again
+    statuses.set(base, null);
+    if (error.status === 401 && refusedToken !== token) { // prompt only once per rejected token
       refusedToken = token;
       askForToken();
     }
@@ -86,84 +87,85 @@ async function look(base) {
   show();
 }
 
-function newest() { // the host knows best how the others are
-  const known = [...answers.values()].filter(Boolean);
+function bestStatus() { // prefer the host's status, which has the best information about the others
+  const known = [...statuses.values()].filter(Boolean);
   return known.find((status) => status.epoch) ?? known.sort((a, b) => b.term - a.term)[0];
 }
 
 function show() {
-  const status = newest();
+  const status = bestStatus();
   const headline = find("#headline");
   if (!status) {
-    const silence = bases.length > 1 ? "No member answers" : "The member does not answer";
-    headline.textContent = refusedToken === token ? "The token is needed" : silence;
+    const silence = bases.length > 1 ? "No member is responding" : "The member is not responding";
+    headline.textContent = refusedToken === token ? "Token required" : silence;
     headline.className = "bad";
     return;
   }
   const host = status.members.find((member) => member.is_host);
-  const here = status.members.filter((member) => !isAway(status, member)).length;
+  const connected = status.members.filter((member) => !isUnreachable(status, member)).length;
   const spare = status.failures_survived;
-  headline.textContent = host ? `${host.name} hosts` : "No host: nothing is accepted now";
-  headline.className = !host ? "bad" : here < status.members.length || spare === 0 ? "warn" : "good";
+  headline.textContent = host ? `${host.name} hosts the cluster` : "No host: writes are unavailable";
+  headline.className = !host ? "bad" : connected < status.members.length || spare === 0 ? "warn" : "good";
   document.title = headline.textContent;
   find("#detail").textContent = [
-    status.epoch ? `${here} of ${status.members.length} members here` : `${status.members.length} members`,
-    ...(spare === null ? [] : [spare > 0 ? `${spare} more may fail` : "it stops if one more voter fails"]),
+    status.epoch ? `${connected} of ${status.members.length} members connected` : `${status.members.length} members`,
+    ...(spare === null ? [] : [spare > 0 ? `voter failures tolerated: ${spare}` : "no voter failure can be tolerated"]),
     `term ${status.term}`,
-    `as ${status.name} sees it`,
-    ...(status.trouble ? [`disk trouble: ${status.trouble}`] : []),
+    `reported by ${status.name}`,
+    ...(status.trouble ? [`storage error: ${status.trouble}`] : []),
   ].join(" · ");
-  // While a button is held down it stays, or its click would be lost.
+  // Do not replace the rows while a button is pressed, or its click would be lost.
   if (!find("#members button:active")) {
     find("#members tbody").replaceChildren(...status.members.map((member) => memberRow(status, member)));
   }
   showChanges(status);
 }
 
-// Members talk to the host and not to each other, so only the host knows that another one is silent.
-const isAway = (status, member) => !member.is_connected && (status.epoch !== null || member.is_host);
+// Members exchange heartbeats only with the host, so only the host can detect that another member is unreachable.
+const isUnreachable = (status, member) => !member.is_connected && (status.epoch !== null || member.is_host);
 
 function memberRow(status, member) {
   const base = bases.find((each) => ids.get(each) === member.member);
-  const own = answers.get(base);
-  const row = make("tr", "", { className: isAway(status, member) ? "away" : "" });
+  const own = statuses.get(base);
+  const row = make("tr", "", { className: isUnreachable(status, member) ? "away" : "" });
   const role = make("td");
   if (member.is_host) role.append(make("span", "host", { className: "host" }));
-  else role.append(isAway(status, member) ? `${roleWords(member)}, silent` : roleWords(member));
+  else role.append(isUnreachable(status, member) ? `${roleLabel(member)}, unreachable` : roleLabel(member));
   const cells = [
     make("td", member.name, { className: "name", title: member.member }),
     role,
-    make("td", nextWords(status, member)),
-    make("td", own ? whole(own.applied_index) : "", { className: "number", title: "entries in its state" }),
+    make("td", rankLabel(status, member)),
+    make("td", own ? whole(own.applied_index) : "", { className: "number", title: "index of the last log entry that this member has applied" }),
     make("td", member.round_trip_ms === null ? "" : milliseconds(member.round_trip_ms), { className: "number" }),
     make("td"),
   ];
-  ["", "", "next host:", "log:", "round trip:"].forEach((label, at) => label && (cells[at].dataset.label = label));
+  ["", "", "next host:", "index:", "round trip:"].forEach((label, at) => label && (cells[at].dataset.label = label));
   const id = encodeURIComponent(member.member);
-  if (!member.is_host && member.votes && !isAway(status, member) && member.kind === "voter") {
-    const handOver = () => change(`/hand-over?to=${id}`, `${member.name} is to take over`);
+  if (!member.is_host && member.votes && !isUnreachable(status, member) && member.kind === "voter") {
+    const handOver = () => post(`/hand-over?to=${id}`, `Handing over to ${member.name}`);
     cells[5].append(button("Make host", handOver), " ");
   }
   if (own) {
-    const stop = () => change("/stop", `${member.name} stops`, base);
-    const words = "It stays a member, and goes on when it is started again.";
-    cells[5].append(button("Stop", () => sure(`Stop ${member.name}?`, words, "Stop", stop)));
+    const stop = () => post("/stop", `Stopping ${member.name}`, base);
+    const text = "It remains a member of the cluster and rejoins when it is restarted.";
+    cells[5].append(button("Stop", () => confirmAction(`Stop ${member.name}?`, text, "Stop", stop)));
   } else if (base !== undefined && canStart) {
-    cells[5].append(button("Start", () => change("/start", `${member.name} starts`, base)));
-  } else if (isAway(status, member)) {
-    const remove = () => change(`/members/${id}/remove`, `${member.name} was removed`);
-    const words = "It can come back only as a new member.";
-    cells[5].append(button("Remove", () => sure(`Remove ${member.name} for good?`, words, "Remove", remove)));
+    cells[5].append(button("Start", () => post("/start", `Starting ${member.name}`, base)));
+  } else if (isUnreachable(status, member)) {
+    const remove = () => post(`/members/${id}/remove`, `${member.name} was removed`);
+    const text = "It can rejoin only as a new member.";
+    const question = `Remove ${member.name} permanently?`;
+    cells[5].append(button("Remove", () => confirmAction(question, text, "Remove", remove)));
   }
   row.append(...cells);
   return row;
 }
 
-const roleWords = (member) => ({ voter: "votes", learner: "warm, no vote" })[member.kind] ?? member.kind;
+const roleLabel = (member) => ({ voter: "voter", learner: "learner (no vote)" })[member.kind] ?? member.kind;
 
-function nextWords(status, member) { // in the order in which they would stand, as the host says
+function rankLabel(status, member) { // the member's rank as the next host, as reported by the host
   const place = status.next_hosts.filter((id) => id !== status.host).indexOf(member.member);
-  if (member.is_host || place < 0 || isAway(status, member)) return "";
+  if (member.is_host || place < 0 || isUnreachable(status, member)) return "";
   return `${["first", "second", "third"][place] ?? `${place + 1}th`}, fitness ${member.hint}`;
 }
 
@@ -172,14 +174,14 @@ function showChanges(status) {
   const lines = status.timeline.map(({ ago_s, event }, at) => {
     const before = status.timeline[at - 1]?.event.name;
     const name = event.name || event.host.slice(0, 8);
-    const words = {
-      "founded": `${name} hosted when ${status.name} started`,
+    const text = {
+      "founded": `${name} was the host when ${status.name} started`,
       "handed over": before ? `${before} handed over to ${name}` : `${name} took over`,
-      "silent": `${before ?? "The host"} fell silent, ${name} took over`,
+      "silent": `${before ?? "The host"} timed out, ${name} took over`,
       "crashed": `${before ?? "The host"} crashed, ${name} took over`,
     }[event.cause || event.reason]; // older members report no cause
     const line = make("li");
-    line.append(make("time", clock(new Date(Date.now() - ago_s * 1000))), make("span", words));
+    line.append(make("time", clock(new Date(Date.now() - ago_s * 1000))), make("span", text));
     if (event.reason !== "founded") line.append(bar(event, longest));
     return line;
   });
@@ -193,28 +195,28 @@ function bar(event, longest) {
     piece.style.width = `${(45 * part) / longest}%`;
     element.append(piece);
   }
-  element.append(`${milliseconds(event.silence_ms)} silent, ${milliseconds(event.election_ms)} to elect`);
+  element.append(`${milliseconds(event.silence_ms)} to detect, ${milliseconds(event.election_ms)} to elect`);
   return element;
 }
 
-// --- changing something: with the token only ---
+// --- administrative actions, which require the token ---
 
-async function change(path, words, base = living()) {
+async function post(path, text, base = reachableBase()) {
   const message = find("#message");
   try {
-    await ask(base, path, { method: "POST" });
-    message.textContent = words;
-    setTimeout(() => message.textContent === words && message.replaceChildren(), 5000);
+    await request(base, path, { method: "POST" });
+    message.textContent = text;
+    setTimeout(() => message.textContent === text && message.replaceChildren(), 5000);
   } catch (error) {
     message.textContent = error.message;
     if (error.status === 401) askForToken();
   }
 }
 
-function sure(question, words, yes, act) {
+function confirmAction(question, text, yes, act) {
   const dialog = find("#sure-dialog");
   dialog.querySelector("h2").textContent = question;
-  dialog.querySelector("p").textContent = words;
+  dialog.querySelector("p").textContent = text;
   dialog.querySelector(".danger").textContent = yes;
   dialog.onclose = () => dialog.returnValue === "yes" && act();
   dialog.returnValue = "";
@@ -233,7 +235,7 @@ function keepToken(text) {
 
 // --- entries ---
 
-const entries = new Map(); // by key, the one that changed last at the end
+const entries = new Map(); // indexed by key, with the most recently changed entry last
 
 function keepEntry(entry, at) {
   entries.delete(entry.key);
@@ -246,7 +248,7 @@ function showEntries() {
     const row = make("tr", "", { className: entry.at && Date.now() - entry.at < 2000 ? "new" : "" });
     const value = entry.base64 ? `${entry.base64} (base64)` : entry.value ?? "deleted";
     row.append(make("td", entry.key), make("td", value.length > 300 ? `${value.slice(0, 300)} …` : value));
-    row.append(make("td", entry.at ? clock(new Date(entry.at)) : "before", { className: "number" }));
+    row.append(make("td", entry.at ? clock(new Date(entry.at)) : "earlier", { className: "number" }));
     return row;
   });
   find("#entries tbody").replaceChildren(...rows);
@@ -258,8 +260,8 @@ async function followEntries() {
   entriesReader.abort();
   const { signal } = (entriesReader = new AbortController());
   while (!signal.aborted) {
-    const base = living();
-    const present = await ask(base, `/kv?stale&limit=${ENTRIES_MAX}`, { signal })
+    const base = reachableBase();
+    const present = await request(base, `/kv?stale&limit=${ENTRIES_MAX}`, { signal })
       .then((response) => response.json(), () => null);
     for (const entry of present?.entries.reverse() ?? []) {
       if (entries.get(entry.key)?.etag !== entry.etag) keepEntry(entry, 0);
@@ -269,7 +271,7 @@ async function followEntries() {
       changes.forEach((entry) => keepEntry(entry, Date.now()));
       if (changes.length) showEntries();
     });
-    await pause(ASK_EVERY_MS);
+    await pause(POLL_INTERVAL_MS);
   }
 }
 
@@ -279,13 +281,13 @@ async function write(key, value) {
   const began = performance.now();
   arrivals.replaceChildren();
   try {
-    const { headers } = await ask(living(), path, { method: "PUT", body: value });
-    arrivals.append(make("span", `accepted by a majority after ${milliseconds(performance.now() - began)}`));
+    const { headers } = await request(reachableBase(), path, { method: "PUT", body: value });
+    arrivals.append(make("span", `committed by a majority after ${milliseconds(performance.now() - began)}`));
     await Promise.all(bases.map(async (base) => {
-      while (performance.now() - began < ANSWER_WITHIN_MS) {
-        const held = await ask(base, `${path}?stale`).then((response) => response.headers.get("etag"), () => null);
+      while (performance.now() - began < STATUS_TIMEOUT_MS) {
+        const held = await request(base, `${path}?stale`).then((response) => response.headers.get("etag"), () => null);
         if (held === headers.get("etag")) {
-          const name = answers.get(base)?.name ?? "this member";
+          const name = statuses.get(base)?.name ?? "this member";
           arrivals.append(make("span", `✓ ${name}, ${milliseconds(performance.now() - began)}`));
           return;
         }
@@ -306,13 +308,13 @@ async function followLog() {
   logReader.abort();
   const { signal } = (logReader = new AbortController());
   while (!signal.aborted) {
-    let isFirst = true; // of a member that stopped, the last lines stay until it answers again
+    let isFirst = true; // keep showing a stopped member's last lines until it responds again
     await follow(bases[member.selectedIndex], `/log?level=${level.value}`, signal, (lines) => {
       if (isFirst) find("#log").replaceChildren();
       isFirst = false;
       showLines(lines);
     });
-    await pause(ASK_EVERY_MS);
+    await pause(POLL_INTERVAL_MS);
   }
 }
 
@@ -328,9 +330,9 @@ function showLines(lines) {
   if (isAtEnd) log.scrollTop = log.scrollHeight;
 }
 
-// --- start ---
+// --- startup ---
 
-if (location.hash.startsWith("#token=")) { // a link from the command line; the address bar forgets it
+if (location.hash.startsWith("#token=")) { // a link printed by the CLI; hide the token from the address bar
   keepToken(decodeURIComponent(location.hash.slice(7)));
   history.replaceState(null, "", location.pathname);
 }
@@ -353,13 +355,13 @@ find("#log-choice").elements.member.append(...bases.map((base, at) => make("opti
 
 bases.forEach(async (base) => {
   for (;;) {
-    if (!document.hidden) await look(base);
-    await pause(ASK_EVERY_MS);
+    if (!document.hidden) await pollStatus(base);
+    await pause(POLL_INTERVAL_MS);
   }
 });
 
-// A browser keeps six connections to a server at most, for all its tabs: those that nobody sees give theirs back.
-function followWhileSeen() {
+// Browsers allow only six connections per server across all tabs, so hidden tabs close their event streams.
+function followWhileVisible() {
   if (document.hidden) {
     entriesReader.abort();
     logReader.abort();
@@ -368,5 +370,5 @@ function followWhileSeen() {
     followLog();
   }
 }
-document.addEventListener("visibilitychange", followWhileSeen);
-followWhileSeen();
+document.addEventListener("visibilitychange", followWhileVisible);
+followWhileVisible();
