@@ -1,5 +1,5 @@
-// A game's side of `failover sidecar`, for Unity and any other C# 7. Copy this file into your game; it needs nothing
-// else. docs/reference/sidecar.md has every message, and says what each of them promises.
+// The `failover sidecar` client for Unity or any C# 7 project. Copy this file into your game; it has no
+// dependencies. See docs/reference/sidecar.md for all messages and their guarantees.
 using System;
 using System.Collections;
 using System.Collections.Concurrent;
@@ -13,79 +13,79 @@ using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
 
-/// What JSON calls an object. A value is one of these, a List<object>, string, long, double, bool or null.
+/// A JSON object. Each value is a Map, List<object>, string, long, double, bool or null.
 public class Map : Dictionary<string, object>
 {
     public T Get<T>(string key) => TryGetValue(key, out var value) && value is T found ? found : default(T);
 }
 
-/// Something did not happen; or nobody knows whether it did, if Error is "OutcomeUnknown".
+/// A failed operation. It had no effect, unless Error is "OutcomeUnknown", in which case it may have.
 public class SidecarException : Exception
 {
     public readonly string Error;
     public SidecarException(string error, string words) : base(words) { Error = error; }
 }
 
-/// Derive your game from this: write the methods of the first part, call those of the second.
+/// The base class for your game. Override the methods in the first section and call those in the second.
 public abstract class SidecarGame
 {
-    // --- what a game writes; Restore and Apply are called in the same order in every player's game ---
+    // --- Methods to override. Every player's game calls Restore and Apply in the same order ---
 
-    /// Begin from what Snapshot returned, here or elsewhere; null = from the very beginning.
+    /// Load a state that Snapshot returned in any player's game, or the initial state if given null.
     public abstract void Restore(object state);
 
-    /// Carry out command["body"], which command["from"] asked for, and return the answer for who did.
-    /// Nothing but the state and the command may count: no clock, no dice, no setting of this player.
+    /// Apply command["body"], sent by member command["from"], and return the result for the sender.
+    /// Must be deterministic: use only the state and the command, never a clock, an RNG or local settings.
     public abstract object Apply(Map command);
 
-    /// Return the whole state, as JSON has it. A game of some thousand commands can do without.
+    /// Return the whole game state as JSON data. Optional for games of up to a few thousand commands.
     public virtual object Snapshot() => null;
 
-    /// Return a text that is equal where states are equal: then `diverged` is heard if they are not.
+    /// Return a string that is equal for equal states. Optional; a mismatch triggers a `diverged` message.
     public virtual string Digest() => null;
 
-    /// On the host, after Start(..., decides: true): propose or refuse what a player asks for.
+    /// On the host, after Start(..., decides: true): propose or refuse a player's request.
     public virtual void Decide(Map request) { }
 
-    /// Take note of anything else: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ...
+    /// Handle any other message: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ...
     public virtual void Hear(Map message) { }
 
-    // --- what a game calls ---
+    // --- Methods and fields for your game to use ---
 
-    public string Me = "", Name = "";                   // this player's member
-    public List<object> Members = new List<object>();   // a Map each
-    public readonly Map Keys = new Map();               // that all share; Ask("write", ...) changes them
-    public string Epoch;                                // set while this player's machine hosts
+    public string Me = "", Name = "";                   // this player's member ID
+    public List<object> Members = new List<object>();   // one Map per member
+    public readonly Map Keys = new Map();               // shared by all players; Ask("write", ...) updates them
+    public string Epoch;                                // set only while this player is the host
 
-    readonly ConcurrentQueue<string> arrived = new ConcurrentQueue<string>();
-    readonly Dictionary<long, TaskCompletionSource<object>> answers = new Dictionary<long, TaskCompletionSource<object>>();
-    readonly StringBuilder parts = new StringBuilder();
+    readonly ConcurrentQueue<string> receivedLines = new ConcurrentQueue<string>();
+    readonly Dictionary<long, TaskCompletionSource<object>> pending = new Dictionary<long, TaskCompletionSource<object>>();
+    readonly StringBuilder restoreParts = new StringBuilder();
     Stream stream;
-    long last;
+    long lastMessageId;
 
-    /// Call this in every frame: all that a game writes is called from here, in this thread.
+    /// Call this once per frame. All of your overrides are called from here, on the calling thread.
     public void Update()
     {
-        while (arrived.TryDequeue(out var line))
+        while (receivedLines.TryDequeue(out var line))
         {
-            if (line != null) Take((Map)Json.Read(line));
-            else Lose();
+            if (line != null) DispatchMessage((Map)Json.Read(line));
+            else OnSidecarClosed();
         }
     }
 
-    /// Start a sidecar, with arguments such as "--found --name ada", and connect.
+    /// Start a sidecar with arguments such as "--create --name ada", and connect to it.
     public async Task Start(string arguments, bool decides = false, string program = "failover")
     {
-        var started = new ProcessStartInfo(program, "sidecar " + arguments)
+        var startInfo = new ProcessStartInfo(program, "sidecar " + arguments)
             { UseShellExecute = false, CreateNoWindow = true, RedirectStandardInput = true, RedirectStandardOutput = true };
-        var process = Process.Start(started);
+        var process = Process.Start(startInfo);
         var line = await Task.Run(() => process.StandardOutput.ReadLine());
-        if (line == null) throw new SidecarException("Stopped", "the sidecar has ended; its standard error says why");
-        var said = (Map)Json.Read(line);
-        await Connect((int)said.Get<long>("port"), said.Get<string>("token"), decides);
+        if (line == null) throw new SidecarException("Stopped", "the sidecar exited; see its standard error output");
+        var endpoint = (Map)Json.Read(line);
+        await Connect((int)endpoint.Get<long>("port"), endpoint.Get<string>("token"), decides);
     }
 
-    /// Connect to a sidecar that runs already.
+    /// Connect to a sidecar that is already running.
     public async Task Connect(int port, string token, bool decides = false)
     {
         var client = new TcpClient("127.0.0.1", port) { NoDelay = true };
@@ -94,58 +94,58 @@ public abstract class SidecarGame
         await Ask("hello", new Map { { "token", token }, { "decides", decides } });
     }
 
-    /// Have every game apply this, and return what this one answered.
+    /// Submit a command for every player's game to apply, and return this game's result for it.
     public Task<object> Request(object body) => Ask("request", new Map { { "body", body } });
 
-    /// Say something that gets an answer, and return that.
+    /// Send a message to the sidecar and return its response.
     public Task<object> Ask(string type, Map fields = null)
     {
         var answer = new TaskCompletionSource<object>();
-        answers[++last] = answer;
-        Say(type, new Map { { "id", last } }, fields);
+        pending[++lastMessageId] = answer;
+        Say(type, new Map { { "id", lastMessageId } }, fields);
         return answer.Task;
     }
 
-    /// Say something and go on, such as Say("send", new Map { { "body", x } }), 60 times a second.
+    /// Send a message without waiting for a response, such as Say("send", new Map { { "body", x } }) in every frame.
     public void Say(string type, params Map[] fields)
     {
-        if (stream == null) throw new SidecarException("Closed", "there is no connection to a sidecar; nothing happened");
+        if (stream == null) throw new SidecarException("Closed", "not connected to a sidecar; nothing was sent");
         var message = new Map { { "type", type } };
         foreach (var field in fields.Where(each => each != null).SelectMany(each => each)) message[field.Key] = field.Value;
         var line = Encoding.ASCII.GetBytes(Json.Write(message) + "\n");
         try { stream.Write(line, 0, line.Length); }
-        catch (IOException) { } // it has gone, and Update hears of it
+        catch (IOException) { } // the sidecar disconnected, which Update will report
     }
 
-    /// Hand over, and end the sidecar.
+    /// Shut down the sidecar, which hands over first if this player is the host.
     public void Close() { if (stream != null) Say("close"); }
 
-    // --- the rest is between this file and the sidecar ---
+    // --- Internals ---
 
     void Listen(object reader)
     {
-        try { for (string line; (line = ((StreamReader)reader).ReadLine()) != null;) arrived.Enqueue(line); }
+        try { for (string line; (line = ((StreamReader)reader).ReadLine()) != null;) receivedLines.Enqueue(line); }
         catch (IOException) { }
-        arrived.Enqueue(null);
+        receivedLines.Enqueue(null);
     }
 
-    void Lose()
+    void OnSidecarClosed()
     {
         stream = null;
-        var left = answers.Values.ToList();
-        answers.Clear();
-        foreach (var answer in left)
-            answer.SetException(new SidecarException("OutcomeUnknown", "the sidecar has gone; it may have happened"));
+        var unanswered = pending.Values.ToList();
+        pending.Clear();
+        foreach (var answer in unanswered)
+            answer.SetException(new SidecarException("OutcomeUnknown", "the sidecar disconnected; the outcome is unknown"));
         Hear(new Map { { "type", "closed" } });
     }
 
-    void Take(Map message)
+    void DispatchMessage(Map message)
     {
         switch (message.Get<string>("type"))
         {
-            case "command": Carry(message); break;
+            case "command": ApplyCommand(message); break;
             case "answer": Resolve(message, message.Get<object>("value")); break;
-            case "snapshot": GiveSnapshot(message["index"]); break;
+            case "snapshot": SendSnapshot(message["index"]); break;
             case "ping": Say("pong"); break;
             case "request": Decide(message); break;
             case "digest":
@@ -153,18 +153,18 @@ public abstract class SidecarGame
                 if (digest != null) Say("digest", new Map { { "index", message["index"] }, { "digest", digest } });
                 break;
             case "restore":
-                parts.Append(message.Get<string>("part"));
+                restoreParts.Append(message.Get<string>("part"));
                 if (message.Get<bool>("more")) break;
-                var text = parts.ToString();
-                parts.Clear();
+                var text = restoreParts.ToString();
+                restoreParts.Clear();
                 Restore(text == "" ? null : Json.Read(text));
                 break;
-            default: Keep(message); Hear(message); break;
+            default: UpdateCachedFields(message); Hear(message); break;
         }
     }
 
-    /// What fails here fails in every player's game: all go on, and the one that asked hears of it.
-    void Carry(Map message)
+    /// Apply a command. An exception occurs in every game, so all continue and the sender gets the error.
+    void ApplyCommand(Map message)
     {
         object value = null;
         try { value = Apply(message); }
@@ -177,7 +177,7 @@ public abstract class SidecarGame
         Resolve(message, value);
     }
 
-    void Keep(Map message)
+    void UpdateCachedFields(Map message)
     {
         switch (message.Get<string>("type"))
         {
@@ -196,14 +196,14 @@ public abstract class SidecarGame
     void Resolve(Map message, object value)
     {
         var id = message.Get<long>("id");
-        if (!answers.TryGetValue(id, out var answer)) return;
-        answers.Remove(id);
+        if (!pending.TryGetValue(id, out var answer)) return;
+        pending.Remove(id);
         var error = message.Get<string>("error");
         if (error != null) answer.SetException(new SidecarException(error, message.Get<string>("words")));
         else answer.SetResult(value);
     }
 
-    void GiveSnapshot(object index)
+    void SendSnapshot(object index)
     {
         var state = Snapshot();
         if (state == null) return;
@@ -214,7 +214,7 @@ public abstract class SidecarGame
     }
 }
 
-/// Reads what a sidecar sends, and writes what it takes, in ASCII.
+/// A minimal JSON reader and writer for the sidecar protocol. The output is pure ASCII.
 public static class Json
 {
     public static string Write(object value)
@@ -229,8 +229,8 @@ public static class Json
         return Convert.ToString(value, CultureInfo.InvariantCulture);
     }
 
-    static string Escaped(char sign) =>
-        sign < ' ' || sign > '~' || sign == '"' || sign == '\\' ? "\\u" + ((int)sign).ToString("x4") : sign.ToString();
+    static string Escaped(char c) =>
+        c < ' ' || c > '~' || c == '"' || c == '\\' ? "\\u" + ((int)c).ToString("x4") : c.ToString();
 
     public static object Read(string text) { var at = 0; return Read(text, ref at); }
 
@@ -241,7 +241,7 @@ public static class Json
             case 'n': at += 4; return null;
             case 't': at += 4; return true;
             case 'f': at += 5; return false;
-            case '"': return ReadText(text, ref at);
+            case '"': return ReadString(text, ref at);
             case '[':
                 var list = new List<object>();
                 for (at++; Next(text, ref at) != ']';) list.Add(Read(text, ref at));
@@ -249,7 +249,7 @@ public static class Json
                 return list;
             case '{':
                 var map = new Map();
-                for (at++; Next(text, ref at) != '}';) map[ReadText(text, ref at)] = Read(text, ref at);
+                for (at++; Next(text, ref at) != '}';) map[ReadString(text, ref at)] = Read(text, ref at);
                 at++;
                 return map;
         }
@@ -266,7 +266,7 @@ public static class Json
         return text[at];
     }
 
-    static string ReadText(string text, ref int at)
+    static string ReadString(string text, ref int at)
     {
         var read = new StringBuilder();
         for (at++; text[at] != '"'; at++)

@@ -1,54 +1,54 @@
-// A game's side of `failover sidecar`, for browsers and Node.js 18. Copy this file into your game; it needs nothing
-// else: <script src="failover_client.js"></script>, or require("./failover_client.js").
-// docs/reference/sidecar.md has every message, and says what each of them promises.
+// The `failover sidecar` client for browsers and Node.js 18. Copy this file into your game; it has no
+// dependencies. Load it with <script src="failover_client.js"></script> or require("./failover_client.js").
+// See docs/reference/sidecar.md for all messages and their guarantees.
 "use strict";
 
-// Something did not happen; or nobody knows whether it did, if `error` is "OutcomeUnknown".
+// A failed operation. It had no effect, unless `error` is "OutcomeUnknown", in which case it may have.
 class SidecarError extends Error {
-  constructor(error, words) {
-    super(words);
+  constructor(error, message) {
+    super(message);
     this.error = error;
   }
 }
 
-// Derive your game from this: write the methods of the first part, call those of the second.
+// The base class for your game. Override the methods in the first section and call those in the second.
 class SidecarGame {
-  // --- what a game writes; `restore` and `apply` are called in the same order in every player's game ---
+  // --- Methods to override. Every player's game calls `restore` and `apply` in the same order ---
 
-  // Begin from what `snapshot` returned, here or elsewhere; null = from the very beginning.
+  // Load a state that `snapshot` returned in any player's game, or the initial state if given null.
   restore(state) {}
 
-  // Carry out `command.body`, which `command.from` asked for, and return the answer for who did.
-  // Nothing but the state and the command may count: no clock, no dice, no setting of this player.
+  // Apply `command.body`, sent by member `command.from`, and return the result for the sender.
+  // Must be deterministic: use only the state and the command, never a clock, an RNG or local settings.
   apply(command) {}
 
-  // Return the whole state, as JSON has it. A game of some thousand commands can do without.
+  // Return the whole game state as JSON data. Optional for games of up to a few thousand commands.
   snapshot() {}
 
-  // Return a text that is equal where states are equal: then `diverged` is heard if they are not.
+  // Return a string that is equal for equal states. Optional; a mismatch triggers a `diverged` message.
   digest() {}
 
-  // On the host, after connect(..., {decides: true}): propose or refuse what a player asks for.
+  // On the host, after connect(..., {decides: true}): propose or refuse a player's request.
   decide(request) {}
 
-  // Take note of anything else: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ...
+  // Handle any other message: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ...
   hear(message) {}
 
-  // --- what a game calls ---
+  // --- Methods and fields for your game to use ---
 
   constructor() {
-    this.me = ""; // this player's member
+    this.me = ""; // this player's member ID
     this.name = "";
     this.members = [];
-    this.keys = {}; // that all share; `await ask("write", {write: {key: value}})` changes them
-    this.epoch = null; // set while this player's machine hosts
-    this._answers = new Map();
-    this._last = 0;
-    this._parts = [];
+    this.keys = {}; // shared by all players; `await ask("write", {write: {key: value}})` updates them
+    this.epoch = null; // set only while this player is the host
+    this._pendingResponses = new Map();
+    this._lastMessageId = 0;
+    this._restoreParts = [];
     this._send = null;
   }
 
-  // Start a sidecar, with arguments such as ["--found", "--name", "ada"], and connect. In Node.js alone.
+  // Start a sidecar with arguments such as ["--create", "--name", "ada"], and connect to it. Node.js only.
   async start(args, { program = "failover", decides = false } = {}) {
     const child = require("node:child_process").spawn(program, ["sidecar", ...args], {
       stdio: ["pipe", "pipe", "inherit"],
@@ -57,57 +57,57 @@ class SidecarGame {
       windowsHide: true,
     });
     const line = await new Promise((resolve, reject) => {
-      const gone = () => reject(new SidecarError("Stopped", "the sidecar has ended; its standard error says why"));
+      const gone = () => reject(new SidecarError("Stopped", "the sidecar exited; see its standard error output"));
       let text = "";
       child.once("error", reject).once("exit", gone);
       child.stdout.on("data", (data) => (text += data).includes("\n") && resolve(text));
     });
-    const said = JSON.parse(line);
-    await this.connect(said.port, said.token, { decides });
+    const endpoint = JSON.parse(line);
+    await this.connect(endpoint.port, endpoint.token, { decides });
   }
 
-  // Connect to a sidecar that runs already.
+  // Connect to a sidecar that is already running.
   async connect(port, token, { decides = false } = {}) {
     await new Promise((resolve, reject) => {
-      const failed = () => reject(new SidecarError("Closed", `there is no sidecar at port ${port}`));
-      const closed = () => (failed(), this._close());
+      const failed = () => reject(new SidecarError("Closed", `cannot connect to a sidecar on port ${port}`));
+      const closed = () => (failed(), this._onSidecarClosed());
       const opened = (send) => ((this._send = send), resolve());
       if (typeof WebSocket === "undefined") {
         const socket = require("node:net").connect(port, "127.0.0.1", () => opened((line) => socket.write(line + "\n")));
         let rest = "";
         socket.setEncoding("utf8").setNoDelay().on("error", failed).on("close", closed);
-        socket.on("data", (text) => (rest = this._takeLines(rest + text)));
+        socket.on("data", (text) => (rest = this._dispatchLines(rest + text)));
       } else {
         const socket = new WebSocket(`ws://127.0.0.1:${port}/game`);
         socket.onopen = () => opened((line) => socket.send(line));
-        socket.onmessage = (event) => this._takeLines(event.data + "\n");
+        socket.onmessage = (event) => this._dispatchLines(event.data + "\n");
         socket.onclose = closed;
       }
     });
     await this.ask("hello", { token, decides });
   }
 
-  // Have every game apply this, and return what this one answered.
+  // Submit a command for every player's game to apply, and return this game's result for it.
   request(body) {
     return this.ask("request", { body });
   }
 
-  // Say something that gets an answer, and return that.
+  // Send a message to the sidecar and return its response.
   ask(type, fields = {}) {
     return new Promise((resolve, reject) => {
-      const id = ++this._last;
+      const id = ++this._lastMessageId;
       this.say(type, { id, ...fields });
-      this._answers.set(id, { resolve, reject });
+      this._pendingResponses.set(id, { resolve, reject });
     });
   }
 
-  // Say something and go on, such as say("send", {body: [x, y]}), 60 times a second.
+  // Send a message without waiting for a response, such as say("send", {body: [x, y]}) in every frame.
   say(type, fields = {}) {
-    if (!this.isConnected) throw new SidecarError("Closed", "there is no connection to a sidecar; nothing happened");
+    if (!this.isConnected) throw new SidecarError("Closed", "not connected to a sidecar; nothing was sent");
     this._send(JSON.stringify({ type, ...fields }));
   }
 
-  // Hand over, and end the sidecar.
+  // Shut down the sidecar, which hands over first if this player is the host.
   close() {
     if (this.isConnected) this.say("close");
   }
@@ -116,25 +116,25 @@ class SidecarGame {
     return this._send !== null;
   }
 
-  // --- the rest is between this file and the sidecar ---
+  // --- Internals ---
 
-  _close() {
+  _onSidecarClosed() {
     if (!this.isConnected) return;
     this._send = null;
-    const gone = new SidecarError("OutcomeUnknown", "the sidecar has gone; it may have happened");
-    for (const answer of this._answers.values()) answer.reject(gone);
-    this._answers.clear();
+    const gone = new SidecarError("OutcomeUnknown", "the sidecar disconnected; the outcome is unknown");
+    for (const answer of this._pendingResponses.values()) answer.reject(gone);
+    this._pendingResponses.clear();
     this.hear({ type: "closed" });
   }
 
-  _takeLines(text) {
+  _dispatchLines(text) {
     const lines = text.split("\n");
     const rest = lines.pop();
-    for (const line of lines) if (line) this._take(JSON.parse(line));
+    for (const line of lines) if (line) this._dispatchMessage(JSON.parse(line));
     return rest;
   }
 
-  _take(message) {
+  _dispatchMessage(message) {
     switch (message.type) {
       case "command":
         return this._apply(message);
@@ -143,19 +143,19 @@ class SidecarGame {
       case "restore":
         return this._restore(message);
       case "snapshot":
-        return this._giveSnapshot(message.index);
+        return this._sendSnapshot(message.index);
       case "digest":
-        return this._giveDigest(message.index);
+        return this._sendDigest(message.index);
       case "ping":
         return this.say("pong");
       case "request":
         return this.decide(message);
     }
-    this._keep(message);
+    this._updateCachedFields(message);
     this.hear(message);
   }
 
-  // What fails here fails in every player's game: all go on, and the one that asked hears of it.
+  // Apply a command. An exception occurs in every game, so all continue and the sender gets the error.
   _apply(message) {
     let value;
     try {
@@ -167,7 +167,7 @@ class SidecarGame {
     this._resolve(message, value);
   }
 
-  _keep(message) {
+  _updateCachedFields(message) {
     if (message.type === "opened") {
       [this.me, this.name, this.keys] = [message.member, message.name, {}];
     } else if (message.type === "members") {
@@ -183,29 +183,29 @@ class SidecarGame {
   }
 
   _resolve(message, value) {
-    const answer = this._answers.get(message.id);
+    const answer = this._pendingResponses.get(message.id);
     if (!answer) return;
-    this._answers.delete(message.id);
+    this._pendingResponses.delete(message.id);
     if (message.error) answer.reject(new SidecarError(message.error, message.words));
     else answer.resolve(value);
   }
 
   _restore(message) {
-    this._parts.push(message.part);
+    this._restoreParts.push(message.part);
     if (message.more) return;
-    const text = this._parts.splice(0).join("");
+    const text = this._restoreParts.splice(0).join("");
     this.restore(text ? JSON.parse(text) : null);
   }
 
-  _giveDigest(index) {
+  _sendDigest(index) {
     const digest = this.digest();
     if (digest !== undefined) this.say("digest", { index, digest });
   }
 
-  _giveSnapshot(index) {
+  _sendSnapshot(index) {
     const state = this.snapshot();
     if (state === undefined) return;
-    const parts = JSON.stringify(state).match(/[^]{1,30000}/gu); // never in the middle of a character
+    const parts = JSON.stringify(state).match(/[^]{1,30000}/gu); // the u flag keeps surrogate pairs together
     parts.forEach((part, at) => this.say("snapshot", { index, part, more: at + 1 < parts.length }));
   }
 }

@@ -1,6 +1,6 @@
-"""A game's side of `failover sidecar`, for asyncio. Copy this file into your game; it needs Python 3.9 alone.
+"""The `failover sidecar` client for asyncio. Copy this file into your game; it only needs Python 3.9+.
 
-docs/reference/sidecar.md has every message, and says what each of them promises.
+See docs/reference/sidecar.md for all messages and their guarantees.
 """
 
 from __future__ import annotations
@@ -17,136 +17,136 @@ Message = dict[str, Any]
 
 
 class SidecarError(Exception):
-    """Something did not happen; or nobody knows whether it did, if `error` is "OutcomeUnknown"."""
+    """A failed operation. It had no effect, unless `error` is "OutcomeUnknown", in which case it may have."""
 
     def __init__(self, error: str, words: str) -> None:
-        """`error`: its name on the page."""
+        """`error` is the error name from docs/reference/sidecar.md, and `words` is the message."""
         super().__init__(words)
         self.error = error
 
 
 class SidecarGame:
-    """Derive your game from this: write the methods of the first part, call those of the second."""
+    """The base class for your game. Override the methods in the first section and call those in the second."""
 
-    # --- what a game writes; `restore` and `apply` are called in the same order in every player's game ---
+    # --- Methods to override. Every player's game calls `restore` and `apply` in the same order ---
 
     def restore(self, state: Any) -> None:
-        """Begin from what `snapshot` returned, here or elsewhere; None = from the very beginning."""
+        """Load a state that `snapshot` returned in any player's game, or the initial state if given None."""
 
     def apply(self, command: Message) -> Any:
-        """Carry out `command["body"]`, which `command["from"]` asked for, and return the answer for who did.
+        """Apply `command["body"]`, sent by member `command["from"]`, and return the result for the sender.
 
-        Nothing but the state and the command may count: no clock, no dice, no setting of this player.
+        Must be deterministic: use only the state and the command, never a clock, an RNG or local settings.
         """
 
     def snapshot(self) -> Any:
-        """Return the whole state, as JSON has it. A game of some thousand commands can do without."""
+        """Return the whole game state as JSON data. Optional for games of up to a few thousand commands."""
         return NotImplemented
 
     def digest(self) -> str | None:
-        """Return a text that is equal where states are equal: then `diverged` is heard if they are not."""
+        """Return a string that is equal for equal states. Optional; a mismatch triggers a `diverged` message."""
         return None
 
     def decide(self, request: Message) -> None:
-        """On the host, after `start(..., decides=True)`: propose or refuse what a player asks for."""
+        """On the host, after `start(..., decides=True)`: propose or refuse a player's request."""
 
     def hear(self, message: Message) -> None:
-        """Take note of anything else: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ..."""
+        """Handle any other message: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ..."""
 
-    # --- what a game calls ---
+    # --- Methods and fields for your game to use ---
 
     def __init__(self) -> None:
         self.me = ""
-        """This player's member."""
+        """This player's member ID."""
         self.name = ""
         self.members: list[Message] = []
         self.keys: Message = {}
-        """Keys and values that all share; `await ask("write", write={"key": value})` changes them."""
+        """Keys and values shared by all players. `await ask("write", write={"key": value})` updates them."""
         self.epoch: str | None = None
-        """Set while this player's machine hosts."""
+        """The current epoch while this player is the host, and None otherwise."""
         self._process: asyncio.subprocess.Process | None = None
         self._writer: asyncio.StreamWriter | None = None
-        self._answers: dict[int, asyncio.Future[Any]] = {}
-        self._last = 0
-        self._parts: list[str] = []
+        self._pending_responses: dict[int, asyncio.Future[Any]] = {}
+        self._last_message_id = 0
+        self._restore_parts: list[str] = []
 
     async def start(self, *arguments: str, program: Sequence[str] = ("failover",), decides: bool = False) -> None:
-        """Start a sidecar, with arguments such as "--found", "--name", "ada", and connect."""
+        """Start a sidecar with arguments such as "--create", "--name", "ada", and connect to it."""
         pipe = asyncio.subprocess.PIPE
         command = (*program, "sidecar", *arguments)
         self._process = await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe)
         assert self._process.stdout is not None
         line = await self._process.stdout.readline()
         if not line:
-            raise SidecarError("Stopped", "the sidecar has ended; its standard error says why")
-        said = json.loads(line)
-        await self.connect(said["port"], said["token"], decides=decides)
+            raise SidecarError("Stopped", "the sidecar exited; see its standard error output")
+        endpoint = json.loads(line)
+        await self.connect(endpoint["port"], endpoint["token"], decides=decides)
 
     async def connect(self, port: int, token: str, *, decides: bool = False) -> None:
-        """Connect to a sidecar that runs already."""
+        """Connect to a sidecar that is already running."""
         reader, self._writer = await asyncio.open_connection("127.0.0.1", port, limit=2**20)
         self._listening = asyncio.ensure_future(self._listen(reader, self._writer))
         await self.ask("hello", token=token, decides=decides)
 
     async def request(self, body: Any) -> Any:
-        """Have every game apply this, and return what this one answered."""
+        """Submit a command for every player's game to apply, and return this game's result for it."""
         return await self.ask("request", body=body)
 
     async def ask(self, kind: str, **fields: Any) -> Any:
-        """Say something that gets an answer, and return that."""
-        self._last += 1
-        number = self._last
-        answer = self._answers[number] = asyncio.get_running_loop().create_future()
+        """Send a message to the sidecar and return its response."""
+        self._last_message_id += 1
+        number = self._last_message_id
+        answer = self._pending_responses[number] = asyncio.get_running_loop().create_future()
         try:
             self.say(kind, id=number, **fields)
             return await answer
         finally:
-            del self._answers[number]
+            del self._pending_responses[number]
 
     def say(self, kind: str, **fields: Any) -> None:
-        """Say something and go on, such as `say("send", body=[x, y])`, 60 times a second."""
+        """Send a message without waiting for a response, such as `say("send", body=[x, y])` in every frame."""
         if self._writer is None or self._writer.is_closing():
-            raise SidecarError("Closed", "there is no connection to a sidecar; nothing happened")
+            raise SidecarError("Closed", "not connected to a sidecar; nothing was sent")
         self._writer.write(json.dumps({"type": kind, **fields}).encode() + b"\n")
 
     async def close(self) -> None:
-        """Hand over, and end the sidecar."""
+        """Shut down the sidecar, which hands over first if this player is the host."""
         if self._writer is not None and not self._writer.is_closing():
             self.say("close")
             await self._listening
         if self._process is not None:
             await self._process.wait()
 
-    # --- the rest is between this file and the sidecar ---
+    # --- Internals ---
 
     async def _listen(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
             while line := await reader.readline():
-                self._take(json.loads(line))
+                self._dispatch_message(json.loads(line))
         except ConnectionError:
             pass
         finally:
             writer.close()
-            for answer in self._answers.values():
+            for answer in self._pending_responses.values():
                 if not answer.done():
                     answer.set_exception(
-                        SidecarError("OutcomeUnknown", "the sidecar has gone; it may have happened")
+                        SidecarError("OutcomeUnknown", "the sidecar disconnected; the outcome is unknown")
                     )
             self.hear({"type": "closed"})
 
-    def _take(self, message: Message) -> None:
+    def _dispatch_message(self, message: Message) -> None:
         kind = message["type"]
         if kind == "command":
             self._apply(message)
         elif kind == "answer":
             self._resolve(message, message.get("value"))
         elif kind == "restore":
-            self._parts.append(message["part"])
+            self._restore_parts.append(message["part"])
             if not message["more"]:
-                text, self._parts = "".join(self._parts), []
+                text, self._restore_parts = "".join(self._restore_parts), []
                 self.restore(json.loads(text) if text else None)
         elif kind == "snapshot":
-            self._give_snapshot(message["index"])
+            self._send_snapshot(message["index"])
         elif kind == "digest":
             digest = self.digest()
             if digest is not None:
@@ -156,11 +156,11 @@ class SidecarGame:
         elif kind == "request":
             self.decide(message)
         else:
-            self._keep(kind, message)
+            self._update_cached_fields(kind, message)
             self.hear(message)
 
     def _apply(self, message: Message) -> None:
-        """What fails here fails in every player's game: all go on, and the one that asked hears of it."""
+        """Apply a command. An exception occurs in every game, so all continue and the sender gets the error."""
         value = None
         try:
             value = self.apply(message)
@@ -169,7 +169,7 @@ class SidecarGame:
             message = {**message, "error": "ApplyFailed", "words": repr(error)}
         self._resolve(message, value)
 
-    def _keep(self, kind: str, message: Message) -> None:
+    def _update_cached_fields(self, kind: str, message: Message) -> None:
         if kind == "opened":
             self.me, self.name, self.keys = message["member"], message["name"], {}
         elif kind == "members":
@@ -181,7 +181,7 @@ class SidecarGame:
             self.epoch = message["epoch"] if kind == "become_host" else None
 
     def _resolve(self, message: Message, value: Any) -> None:
-        answer = self._answers.get(message.get("id", 0))
+        answer = self._pending_responses.get(message.get("id", 0))
         if answer is None or answer.done():
             return
         if "error" in message:
@@ -189,7 +189,7 @@ class SidecarGame:
         else:
             answer.set_result(value)
 
-    def _give_snapshot(self, index: int) -> None:
+    def _send_snapshot(self, index: int) -> None:
         state = self.snapshot()
         if state is not NotImplemented:
             text = json.dumps(state)

@@ -1,86 +1,87 @@
-# A game's side of `failover sidecar`, for Godot 3. Copy this file into your project; it needs nothing else.
-# docs/reference/sidecar.md has every message, and says what each of them promises.
+# The `failover sidecar` client for Godot 3. Copy this file into your project; it has no dependencies.
+# See docs/reference/sidecar.md for all messages and their guarantees.
 #
-# Derive a node from this (extends "res://failover_client_godot3.gd"): write the functions of the first part, call
-# those of the second. What waits is a coroutine: var answer = yield(request({"step": 1}), "completed").
-# An answer is {"value": ...}, or {"error": "Refused", "words": "..."}: then it did not happen; only after the error
-# "OutcomeUnknown" nobody knows.
+# Derive a node from this script (extends "res://failover_client_godot3.gd"). Override the functions in the first
+# section and call those in the second. Functions that wait are coroutines:
+#     var answer = yield(request({"step": 1}), "completed")
+# A response is {"value": ...}, or an error such as {"error": "Refused", "words": "..."}. An error means that the
+# operation had no effect, except for "OutcomeUnknown", after which it may have.
 extends Node
 
 const PART_SIZE = 30000
 const START_S = 30.0
 
-var me = "" # this player's member
+var me = "" # this player's member ID
 var player_name = ""
 var members = []
-var keys = {} # that all share; ask("write", {"write": {"key": value}}) changes them
-var epoch = null # set while this player's machine hosts
+var keys = {} # shared by all players; ask("write", {"write": {"key": value}}) updates them
+var epoch = null # set only while this player is the host
 
 var _peer = null
-var _rest = PoolByteArray()
-var _answers = {}
-var _last = 0
-var _parts = PoolStringArray()
+var _unparsed_bytes = PoolByteArray()
+var _pending_responses = {}
+var _last_message_id = 0
+var _restore_parts = PoolStringArray()
 
 
 class Answer:
 	signal done
-	var message = {"error": "OutcomeUnknown", "words": "the sidecar has gone; it may have happened"}
+	var message = {"error": "OutcomeUnknown", "words": "the sidecar disconnected; the outcome is unknown"}
 
 
-# --- what a game writes; `restore` and `apply` are called in the same order in every player's game ---
+# --- Methods to override. Every player's game calls `restore` and `apply` in the same order ---
 
 
-# Begin from what `snapshot` returned, here or elsewhere; null = from the very beginning.
+# Load a state that `snapshot` returned in any player's game, or the initial state if given null.
 func restore(_state):
 	pass
 
 
-# Carry out command.body, which command.from asked for, and return the answer for who did.
-# Nothing but the state and the command may count: no clock, no dice, no setting of this player.
+# Apply command.body, sent by member command.from, and return the result for the sender.
+# Must be deterministic: use only the state and the command, never a clock, an RNG or local settings.
 func apply(_command):
 	pass
 
 
-# Return the whole state, as JSON has it. A game of some thousand commands can do without.
+# Return the whole game state as JSON data. Optional for games of up to a few thousand commands.
 func snapshot():
 	return null
 
 
-# Return a text that is equal where states are equal: then `diverged` is heard if they are not.
+# Return a string that is equal for equal states. Optional; a mismatch triggers a `diverged` message.
 func digest():
 	return null
 
 
-# On the host, after start(..., true): propose or refuse what a player asks for.
+# On the host, after start(..., true): propose or refuse a player's request.
 func decide(_request):
 	pass
 
 
-# Take note of anything else: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ...
+# Handle any other message: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ...
 func hear(_message):
 	pass
 
 
-# --- what a game calls ---
+# --- Methods and fields for your game to use ---
 
 
-# Start a sidecar, with arguments such as ["--found", "--name", "ada"], and connect.
+# Start a sidecar with arguments such as ["--create", "--name", "ada"], and connect to it.
 func start(arguments, decides = false, program = "failover"):
 	var path = "%s/sidecar-%d.json" % [OS.get_user_data_dir(), OS.get_process_id()]
-	Directory.new().remove(path) # one that was killed has left it
+	Directory.new().remove(path) # a sidecar that was killed may have left this file behind
 	OS.execute(program, ["sidecar", "--ready-file", path] + arguments, false)
 	var file = File.new()
 	var until = OS.get_ticks_msec() + 1000 * START_S
 	while not file.file_exists(path) and OS.get_ticks_msec() < until:
 		yield(get_tree(), "idle_frame")
 	if file.open(path, File.READ) != OK:
-		return {"error": "Stopped", "words": "the sidecar has not started; its standard error says why"}
-	var said = parse_json(file.get_line())
-	return yield(connect_to(said.port, said.token, decides), "completed")
+		return {"error": "Stopped", "words": "the sidecar did not start; see its standard error output"}
+	var endpoint = parse_json(file.get_line())
+	return yield(connect_to(endpoint.port, endpoint.token, decides), "completed")
 
 
-# Connect to a sidecar that runs already.
+# Connect to a sidecar that is already running.
 func connect_to(port, token, decides = false):
 	_peer = StreamPeerTCP.new()
 	_peer.connect_to_host("127.0.0.1", int(port))
@@ -90,24 +91,24 @@ func connect_to(port, token, decides = false):
 	return yield(ask("hello", {"token": token, "decides": decides}), "completed")
 
 
-# Have every game apply this; the answer's value is what this one's `apply` returned.
+# Submit a command for every player's game to apply. The response's value is the result of this game's `apply`.
 func request(body):
 	return ask("request", {"body": body})
 
 
-# Say something that gets an answer.
+# Send a message to the sidecar and return its response.
 func ask(type, fields = {}):
 	var answer = Answer.new()
-	_last += 1
-	_answers[_last] = answer
-	if not say(type, fields, _last):
-		answer.message = {"error": "Closed", "words": "there is no connection to a sidecar; nothing happened"}
+	_last_message_id += 1
+	_pending_responses[_last_message_id] = answer
+	if not say(type, fields, _last_message_id):
+		answer.message = {"error": "Closed", "words": "not connected to a sidecar; nothing was sent"}
 		answer.call_deferred("emit_signal", "done")
 	yield(answer, "done")
 	return answer.message
 
 
-# Say something and go on, such as say("send", {"body": [x, y]}), 60 times a second.
+# Send a message without waiting for a response, such as say("send", {"body": [x, y]}) in every frame.
 func say(type, fields = {}, id = null):
 	if not is_connected_to_sidecar():
 		return false
@@ -122,12 +123,12 @@ func is_connected_to_sidecar():
 	return _peer != null and _peer.get_status() == StreamPeerTCP.STATUS_CONNECTED
 
 
-# Hand over, and end the sidecar.
+# Shut down the sidecar, which hands over first if this player is the host.
 func close():
 	say("close")
 
 
-# --- the rest is between this file and the sidecar ---
+# --- Internals ---
 
 
 func _process(_delta):
@@ -136,43 +137,43 @@ func _process(_delta):
 	while true:
 		var got = _peer.get_partial_data(65536)
 		if got[0] != OK:
-			_lose()
+			_handle_sidecar_closed()
 			return
 		if got[1].size() == 0:
 			return
-		_rest.append_array(got[1])
-		var end = _rest.size()
-		while end > 0 and _rest[end - 1] != 10:
+		_unparsed_bytes.append_array(got[1])
+		var end = _unparsed_bytes.size()
+		while end > 0 and _unparsed_bytes[end - 1] != 10:
 			end -= 1
 		if end > 0:
-			var text = _rest.subarray(0, end - 1).get_string_from_utf8()
-			_rest = _rest.subarray(end, -1) if end < _rest.size() else PoolByteArray()
+			var text = _unparsed_bytes.subarray(0, end - 1).get_string_from_utf8()
+			_unparsed_bytes = _unparsed_bytes.subarray(end, -1) if end < _unparsed_bytes.size() else PoolByteArray()
 			for line in text.split("\n", false):
-				_take(parse_json(line))
+				_dispatch_message(parse_json(line))
 
 
-func _lose():
+func _handle_sidecar_closed():
 	_peer = null
-	for id in _answers.keys():
-		_answers[id].emit_signal("done")
-	_answers.clear()
+	for id in _pending_responses.keys():
+		_pending_responses[id].emit_signal("done")
+	_pending_responses.clear()
 	hear({"type": "closed"})
 
 
-func _take(message):
+func _dispatch_message(message):
 	match message.type:
 		"command":
 			_resolve(message, {"value": apply(message)})
 		"answer":
 			_resolve(message, message)
 		"restore":
-			_parts.append(message.part)
+			_restore_parts.append(message.part)
 			if not message.more:
-				var text = _parts.join("")
-				_parts = PoolStringArray()
+				var text = _restore_parts.join("")
+				_restore_parts = PoolStringArray()
 				restore(null if text == "" else parse_json(text))
 		"snapshot":
-			_give_snapshot(message.index)
+			_send_snapshot(message.index)
 		"digest":
 			var text = digest()
 			if text != null:
@@ -182,11 +183,11 @@ func _take(message):
 		"request":
 			decide(message)
 		_:
-			_keep(message)
+			_update_cached_fields(message)
 			hear(message)
 
 
-func _keep(message):
+func _update_cached_fields(message):
 	match message.type:
 		"opened":
 			me = message.member
@@ -208,14 +209,14 @@ func _keep(message):
 
 func _resolve(message, result):
 	var id = int(message.get("id", 0))
-	if _answers.has(id):
-		var answer = _answers[id]
-		_answers.erase(id)
+	if _pending_responses.has(id):
+		var answer = _pending_responses[id]
+		_pending_responses.erase(id)
 		answer.message = result
 		answer.emit_signal("done")
 
 
-func _give_snapshot(index):
+func _send_snapshot(index):
 	var state = snapshot()
 	if state == null:
 		return

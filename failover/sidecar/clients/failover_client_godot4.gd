@@ -1,85 +1,85 @@
-# A game's side of `failover sidecar`, for Godot 4. Copy this file into your project; it needs nothing else.
-# docs/reference/sidecar.md has every message, and says what each of them promises.
+# The `failover sidecar` client for Godot 4. Copy this file into your project; it has no dependencies.
+# See docs/reference/sidecar.md for all messages and their guarantees.
 #
-# Derive a node from this (extends "res://failover_client_godot4.gd"): write the functions of the first part, call
-# those of the second: var answer = await request({"step": 1}).
-# An answer is {"value": ...}, or {"error": "Refused", "words": "..."}: then it did not happen; only after the error
-# "OutcomeUnknown" nobody knows.
+# Derive a node from this script (extends "res://failover_client_godot4.gd"). Override the functions in the first
+# section and call those in the second, for example: var answer = await request({"step": 1})
+# A response is {"value": ...}, or an error such as {"error": "Refused", "words": "..."}. An error means that the
+# operation had no effect, except for "OutcomeUnknown", after which it may have.
 extends Node
 
 const PART_SIZE := 30000
 const BUFFER_SIZE := 1 << 20
 const START_MS := 30000
 
-var me := ""  # this player's member
+var me := ""  # this player's member ID
 var player_name := ""
 var members := []
-var keys := {}  # that all share; ask("write", {"write": {"key": value}}) changes them
-var epoch = null  # set while this player's machine hosts
+var keys := {}  # shared by all players; ask("write", {"write": {"key": value}}) updates them
+var epoch = null  # set only while this player is the host
 
 var _socket: WebSocketPeer = null
-var _waiting := PackedStringArray()
-var _answers := {}
-var _last := 0
-var _parts := PackedStringArray()
+var _unsent_lines := PackedStringArray()
+var _pending_responses := {}
+var _last_message_id := 0
+var _restore_parts := PackedStringArray()
 
 
 class Answer:
 	signal done(result: Dictionary)
 
 
-# --- what a game writes; `restore` and `apply` are called in the same order in every player's game ---
+# --- Methods to override. Every player's game calls `restore` and `apply` in the same order ---
 
 
-# Begin from what `snapshot` returned, here or elsewhere; null = from the very beginning.
+# Load a state that `snapshot` returned in any player's game, or the initial state if given null.
 func restore(_state):
 	pass
 
 
-# Carry out command.body, which command.from asked for, and return the answer for who did.
-# Nothing but the state and the command may count: no clock, no dice, no setting of this player.
+# Apply command.body, sent by member command.from, and return the result for the sender.
+# Must be deterministic: use only the state and the command, never a clock, an RNG or local settings.
 func apply(_command):
 	return null
 
 
-# Return the whole state, as JSON has it. A game of some thousand commands can do without.
+# Return the whole game state as JSON data. Optional for games of up to a few thousand commands.
 func snapshot():
 	return null
 
 
-# Return a text that is equal where states are equal: then `diverged` is heard if they are not.
+# Return a string that is equal for equal states. Optional; a mismatch triggers a `diverged` message.
 func digest():
 	return null
 
 
-# On the host, after start(..., true): propose or refuse what a player asks for.
+# On the host, after start(..., true): propose or refuse a player's request.
 func decide(_request):
 	pass
 
 
-# Take note of anything else: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ...
+# Handle any other message: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ...
 func hear(_message):
 	pass
 
 
-# --- what a game calls ---
+# --- Methods and fields for your game to use ---
 
 
-# Start a sidecar, with arguments such as ["--found", "--name", "ada"], and connect. Not in a browser.
+# Start a sidecar with arguments such as ["--create", "--name", "ada"], and connect to it. Not in web exports.
 func start(arguments: Array, decides := false, program := "failover") -> Dictionary:
 	var path := "%s/sidecar-%d.json" % [OS.get_user_data_dir(), OS.get_process_id()]
-	DirAccess.remove_absolute(path)  # one that was killed has left it
+	DirAccess.remove_absolute(path)  # a sidecar that was killed may have left this file behind
 	var child := OS.create_process(program, ["sidecar", "--ready-file", path] + arguments)
 	var until := Time.get_ticks_msec() + START_MS
 	while not FileAccess.file_exists(path):
 		if child < 0 or not OS.is_process_running(child) or Time.get_ticks_msec() > until:
-			return {"error": "Stopped", "words": "the sidecar has not started; its standard error says why"}
+			return {"error": "Stopped", "words": "the sidecar did not start; see its standard error output"}
 		await get_tree().process_frame
-	var said: Dictionary = JSON.parse_string(FileAccess.get_file_as_string(path))
-	return await connect_to(said.port, said.token, decides)
+	var endpoint: Dictionary = JSON.parse_string(FileAccess.get_file_as_string(path))
+	return await connect_to(endpoint.port, endpoint.token, decides)
 
 
-# Connect to a sidecar that runs already.
+# Connect to a sidecar that is already running.
 func connect_to(port: int, token: String, decides := false) -> Dictionary:
 	_socket = WebSocketPeer.new()
 	_socket.inbound_buffer_size = BUFFER_SIZE
@@ -90,28 +90,28 @@ func connect_to(port: int, token: String, decides := false) -> Dictionary:
 	return await ask("hello", {"token": token, "decides": decides})
 
 
-# Have every game apply this; the answer's value is what this one's `apply` returned.
+# Submit a command for every player's game to apply. The response's value is the result of this game's `apply`.
 func request(body) -> Dictionary:
 	return await ask("request", {"body": body})
 
 
-# Say something that gets an answer.
+# Send a message to the sidecar and return its response.
 func ask(type: String, fields := {}) -> Dictionary:
-	_last += 1
-	var id := _last
+	_last_message_id += 1
+	var id := _last_message_id
 	if not say(type, fields.merged({"id": id})):
-		return {"error": "Closed", "words": "there is no connection to a sidecar; nothing happened"}
+		return {"error": "Closed", "words": "not connected to a sidecar; nothing was sent"}
 	var answer := Answer.new()
-	_answers[id] = answer
+	_pending_responses[id] = answer
 	return await answer.done
 
 
-# Say something and go on, such as say("send", {"body": [x, y]}), 60 times a second.
+# Send a message without waiting for a response, such as say("send", {"body": [x, y]}) in every frame.
 func say(type: String, fields := {}) -> bool:
 	if not is_connected_to_sidecar():
 		return false
-	_waiting.append(JSON.stringify(fields.merged({"type": type})))
-	_send()
+	_unsent_lines.append(JSON.stringify(fields.merged({"type": type})))
+	_flush_unsent_lines()
 	return true
 
 
@@ -119,12 +119,12 @@ func is_connected_to_sidecar() -> bool:
 	return _socket != null and _socket.get_ready_state() == WebSocketPeer.STATE_OPEN
 
 
-# Hand over, and end the sidecar.
+# Shut down the sidecar, which hands over first if this player is the host.
 func close() -> void:
 	say("close")
 
 
-# --- the rest is between this file and the sidecar ---
+# --- Internals ---
 
 
 func _process(_delta: float) -> void:
@@ -133,44 +133,44 @@ func _process(_delta: float) -> void:
 	_socket.poll()
 	while _socket != null and _socket.get_available_packet_count() > 0:
 		for line in _socket.get_packet().get_string_from_utf8().split("\n", false):
-			_take(JSON.parse_string(line))
-	_send()
+			_dispatch_message(JSON.parse_string(line))
+	_flush_unsent_lines()
 	if _socket != null and _socket.get_ready_state() == WebSocketPeer.STATE_CLOSED:
-		_lose()
+		_handle_sidecar_closed()
 
 
-func _send() -> void:
-	while not _waiting.is_empty() and is_connected_to_sidecar():
+func _flush_unsent_lines() -> void:
+	while not _unsent_lines.is_empty() and is_connected_to_sidecar():
 		if _socket.get_current_outbound_buffered_amount() > BUFFER_SIZE / 4:
-			return  # a large snapshot goes out over several frames
-		_socket.send_text(_waiting[0])
-		_waiting.remove_at(0)
+			return  # a large snapshot is sent over several frames
+		_socket.send_text(_unsent_lines[0])
+		_unsent_lines.remove_at(0)
 
 
-func _lose() -> void:
+func _handle_sidecar_closed() -> void:
 	_socket = null
-	_waiting.clear()
-	var left := _answers.values()
-	_answers.clear()
-	for answer in left:
-		answer.done.emit({"error": "OutcomeUnknown", "words": "the sidecar has gone; it may have happened"})
+	_unsent_lines.clear()
+	var unanswered := _pending_responses.values()
+	_pending_responses.clear()
+	for answer in unanswered:
+		answer.done.emit({"error": "OutcomeUnknown", "words": "the sidecar disconnected; the outcome is unknown"})
 	hear({"type": "closed"})
 
 
-func _take(message: Dictionary) -> void:
+func _dispatch_message(message: Dictionary) -> void:
 	match message.type:
 		"command":
 			_resolve(message, {"value": apply(message)})
 		"answer":
 			_resolve(message, message)
 		"restore":
-			_parts.append(message.part)
+			_restore_parts.append(message.part)
 			if not message.more:
-				var text := "".join(_parts)
-				_parts.clear()
+				var text := "".join(_restore_parts)
+				_restore_parts.clear()
 				restore(null if text == "" else JSON.parse_string(text))
 		"snapshot":
-			_give_snapshot(message.index)
+			_send_snapshot(message.index)
 		"digest":
 			var text = digest()
 			if text != null:
@@ -180,11 +180,11 @@ func _take(message: Dictionary) -> void:
 		"request":
 			decide(message)
 		_:
-			_keep(message)
+			_update_cached_fields(message)
 			hear(message)
 
 
-func _keep(message: Dictionary) -> void:
+func _update_cached_fields(message: Dictionary) -> void:
 	match message.type:
 		"opened":
 			me = message.member
@@ -206,13 +206,13 @@ func _keep(message: Dictionary) -> void:
 
 func _resolve(message: Dictionary, result: Dictionary) -> void:
 	var id := int(message.get("id", 0))
-	if _answers.has(id):
-		var answer: Answer = _answers[id]
-		_answers.erase(id)
+	if _pending_responses.has(id):
+		var answer: Answer = _pending_responses[id]
+		_pending_responses.erase(id)
 		answer.done.emit(result)
 
 
-func _give_snapshot(index: int) -> void:
+func _send_snapshot(index: int) -> void:
 	var state = snapshot()
 	if state == null:
 		return
