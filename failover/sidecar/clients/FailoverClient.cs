@@ -48,6 +48,9 @@ public abstract class SidecarGame
     public virtual void Decide(Map request) { }
 
     /// Handle any other message: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ...
+    public virtual void OnMessage(Map message) { Hear(message); }
+
+    /// Former name of OnMessage, kept for existing games.
     public virtual void Hear(Map message) { }
 
     // --- Methods and fields for your game to use ---
@@ -102,12 +105,12 @@ public abstract class SidecarGame
     {
         var answer = new TaskCompletionSource<object>();
         pending[++lastMessageId] = answer;
-        Say(type, new Map { { "id", lastMessageId } }, fields);
+        Notify(type, new Map { { "id", lastMessageId } }, fields);
         return answer.Task;
     }
 
-    /// Send a message without waiting for a response, such as Say("send", new Map { { "body", x } }) in every frame.
-    public void Say(string type, params Map[] fields)
+    /// Send a message without waiting for a response, such as Notify("send", new Map { { "body", x } }) in every frame.
+    public void Notify(string type, params Map[] fields)
     {
         if (stream == null) throw new SidecarException("Closed", "not connected to a sidecar; nothing was sent");
         var message = new Map { { "type", type } };
@@ -117,8 +120,11 @@ public abstract class SidecarGame
         catch (IOException) { } // the sidecar disconnected, which Update will report
     }
 
+    /// Former name of Notify, kept for existing games.
+    public void Say(string type, params Map[] fields) { Notify(type, fields); }
+
     /// Shut down the sidecar, which hands over first if this player is the host.
-    public void Close() { if (stream != null) Say("close"); }
+    public void Close() { if (stream != null) Notify("close"); }
 
     // --- Internals ---
 
@@ -136,7 +142,7 @@ public abstract class SidecarGame
         pending.Clear();
         foreach (var answer in unanswered)
             answer.SetException(new SidecarException("OutcomeUnknown", "the sidecar disconnected; the outcome is unknown"));
-        Hear(new Map { { "type", "closed" } });
+        OnMessage(new Map { { "type", "closed" } });
     }
 
     void DispatchMessage(Map message)
@@ -146,11 +152,11 @@ public abstract class SidecarGame
             case "command": ApplyCommand(message); break;
             case "answer": Resolve(message, message.Get<object>("value")); break;
             case "snapshot": SendSnapshot(message["index"]); break;
-            case "ping": Say("pong"); break;
+            case "ping": Notify("pong"); break;
             case "request": Decide(message); break;
             case "digest":
                 var digest = Digest();
-                if (digest != null) Say("digest", new Map { { "index", message["index"] }, { "digest", digest } });
+                if (digest != null) Notify("digest", new Map { { "index", message["index"] }, { "digest", digest } });
                 break;
             case "restore":
                 restoreParts.Append(message.Get<string>("part"));
@@ -159,7 +165,7 @@ public abstract class SidecarGame
                 restoreParts.Clear();
                 Restore(text == "" ? null : Json.Read(text));
                 break;
-            default: UpdateCachedFields(message); Hear(message); break;
+            default: UpdateCachedFields(message); OnMessage(message); break;
         }
     }
 
@@ -209,7 +215,7 @@ public abstract class SidecarGame
         if (state == null) return;
         var text = Json.Write(state);
         for (int at = 0, size = 30000; at < text.Length; at += size)
-            Say("snapshot", new Map { { "index", index }, { "more", at + size < text.Length },
+            Notify("snapshot", new Map { { "index", index }, { "more", at + size < text.Length },
                 { "part", text.Substring(at, Math.Min(size, text.Length - at)) } });
     }
 }

@@ -32,6 +32,11 @@ class SidecarGame {
   decide(request) {}
 
   // Handle any other message: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ...
+  onMessage(message) {
+    this.hear(message);
+  }
+
+  // Former name of `onMessage`, kept for existing games.
   hear(message) {}
 
   // --- Methods and fields for your game to use ---
@@ -96,20 +101,25 @@ class SidecarGame {
   ask(type, fields = {}) {
     return new Promise((resolve, reject) => {
       const id = ++this._lastMessageId;
-      this.say(type, { id, ...fields });
+      this.notify(type, { id, ...fields });
       this._pendingResponses.set(id, { resolve, reject });
     });
   }
 
-  // Send a message without waiting for a response, such as say("send", {body: [x, y]}) in every frame.
-  say(type, fields = {}) {
+  // Send a message without waiting for a response, such as notify("send", {body: [x, y]}) in every frame.
+  notify(type, fields = {}) {
     if (!this.isConnected) throw new SidecarError("Closed", "not connected to a sidecar; nothing was sent");
     this._send(JSON.stringify({ type, ...fields }));
   }
 
+  // Former name of `notify`, kept for existing games.
+  say(type, fields = {}) {
+    this.notify(type, fields);
+  }
+
   // Shut down the sidecar, which hands over first if this player is the host.
   close() {
-    if (this.isConnected) this.say("close");
+    if (this.isConnected) this.notify("close");
   }
 
   get isConnected() {
@@ -124,7 +134,7 @@ class SidecarGame {
     const gone = new SidecarError("OutcomeUnknown", "the sidecar disconnected; the outcome is unknown");
     for (const answer of this._pendingResponses.values()) answer.reject(gone);
     this._pendingResponses.clear();
-    this.hear({ type: "closed" });
+    this.onMessage({ type: "closed" });
   }
 
   _dispatchLines(text) {
@@ -147,12 +157,12 @@ class SidecarGame {
       case "digest":
         return this._sendDigest(message.index);
       case "ping":
-        return this.say("pong");
+        return this.notify("pong");
       case "request":
         return this.decide(message);
     }
     this._updateCachedFields(message);
-    this.hear(message);
+    this.onMessage(message);
   }
 
   // Apply a command. An exception occurs in every game, so all continue and the sender gets the error.
@@ -199,14 +209,14 @@ class SidecarGame {
 
   _sendDigest(index) {
     const digest = this.digest();
-    if (digest !== undefined) this.say("digest", { index, digest });
+    if (digest !== undefined) this.notify("digest", { index, digest });
   }
 
   _sendSnapshot(index) {
     const state = this.snapshot();
     if (state === undefined) return;
     const parts = JSON.stringify(state).match(/[^]{1,30000}/gu); // the u flag keeps surrogate pairs together
-    parts.forEach((part, at) => this.say("snapshot", { index, part, more: at + 1 < parts.length }));
+    parts.forEach((part, at) => this.notify("snapshot", { index, part, more: at + 1 < parts.length }));
   }
 }
 

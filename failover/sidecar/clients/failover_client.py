@@ -50,8 +50,12 @@ class SidecarGame:
     def decide(self, request: Message) -> None:
         """On the host, after `start(..., decides=True)`: propose or refuse a player's request."""
 
-    def hear(self, message: Message) -> None:
+    def on_message(self, message: Message) -> None:
         """Handle any other message: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ..."""
+        self.hear(message)
+
+    def hear(self, message: Message) -> None:
+        """Former name of `on_message`, kept for existing games."""
 
     # --- Methods and fields for your game to use ---
 
@@ -98,21 +102,25 @@ class SidecarGame:
         number = self._last_message_id
         answer = self._pending_responses[number] = asyncio.get_running_loop().create_future()
         try:
-            self.say(kind, id=number, **fields)
+            self.notify(kind, id=number, **fields)
             return await answer
         finally:
             del self._pending_responses[number]
 
-    def say(self, kind: str, **fields: Any) -> None:
-        """Send a message without waiting for a response, such as `say("send", body=[x, y])` in every frame."""
+    def notify(self, kind: str, **fields: Any) -> None:
+        """Send a message without waiting for a response, such as `notify("send", body=[x, y])` in every frame."""
         if self._writer is None or self._writer.is_closing():
             raise SidecarError("Closed", "not connected to a sidecar; nothing was sent")
         self._writer.write(json.dumps({"type": kind, **fields}).encode() + b"\n")
 
+    def say(self, kind: str, **fields: Any) -> None:
+        """Former name of `notify`, kept for existing games."""
+        self.notify(kind, **fields)
+
     async def close(self) -> None:
         """Shut down the sidecar, which hands over first if this player is the host."""
         if self._writer is not None and not self._writer.is_closing():
-            self.say("close")
+            self.notify("close")
             await self._listening
         if self._process is not None:
             await self._process.wait()
@@ -132,7 +140,7 @@ class SidecarGame:
                     answer.set_exception(
                         SidecarError("OutcomeUnknown", "the sidecar disconnected; the outcome is unknown")
                     )
-            self.hear({"type": "closed"})
+            self.on_message({"type": "closed"})
 
     def _dispatch_message(self, message: Message) -> None:
         kind = message["type"]
@@ -150,14 +158,14 @@ class SidecarGame:
         elif kind == "digest":
             digest = self.digest()
             if digest is not None:
-                self.say("digest", index=message["index"], digest=digest)
+                self.notify("digest", index=message["index"], digest=digest)
         elif kind == "ping":
-            self.say("pong")
+            self.notify("pong")
         elif kind == "request":
             self.decide(message)
         else:
             self._update_cached_fields(kind, message)
-            self.hear(message)
+            self.on_message(message)
 
     def _apply(self, message: Message) -> None:
         """Apply a command. An exception occurs in every game, so all continue and the sender gets the error."""
@@ -195,4 +203,4 @@ class SidecarGame:
             text = json.dumps(state)
             for at in range(0, len(text), PART_SIZE):
                 more = at + PART_SIZE < len(text)
-                self.say("snapshot", index=index, part=text[at : at + PART_SIZE], more=more)
+                self.notify("snapshot", index=index, part=text[at : at + PART_SIZE], more=more)

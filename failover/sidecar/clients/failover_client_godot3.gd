@@ -59,6 +59,11 @@ func decide(_request):
 
 
 # Handle any other message: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ...
+func on_message(message):
+	hear(message)
+
+
+# Former name of `on_message`, kept for existing games.
 func hear(_message):
 	pass
 
@@ -101,15 +106,15 @@ func ask(type, fields = {}):
 	var answer = Answer.new()
 	_last_message_id += 1
 	_pending_responses[_last_message_id] = answer
-	if not say(type, fields, _last_message_id):
+	if not notify(type, fields, _last_message_id):
 		answer.message = {"error": "Closed", "words": "not connected to a sidecar; nothing was sent"}
 		answer.call_deferred("emit_signal", "done")
 	yield(answer, "done")
 	return answer.message
 
 
-# Send a message without waiting for a response, such as say("send", {"body": [x, y]}) in every frame.
-func say(type, fields = {}, id = null):
+# Send a message without waiting for a response, such as notify("send", {"body": [x, y]}) in every frame.
+func notify(type, fields = {}, id = null):
 	if not is_connected_to_sidecar():
 		return false
 	var message = fields.duplicate()
@@ -119,13 +124,18 @@ func say(type, fields = {}, id = null):
 	return _peer.put_data((to_json(message) + "\n").to_utf8()) == OK
 
 
+# Former name of `notify`, kept for existing games.
+func say(type, fields = {}, id = null):
+	return notify(type, fields, id)
+
+
 func is_connected_to_sidecar():
 	return _peer != null and _peer.get_status() == StreamPeerTCP.STATUS_CONNECTED
 
 
 # Shut down the sidecar, which hands over first if this player is the host.
 func close():
-	say("close")
+	notify("close")
 
 
 # --- Internals ---
@@ -157,7 +167,7 @@ func _handle_sidecar_closed():
 	for id in _pending_responses.keys():
 		_pending_responses[id].emit_signal("done")
 	_pending_responses.clear()
-	hear({"type": "closed"})
+	on_message({"type": "closed"})
 
 
 func _dispatch_message(message):
@@ -177,14 +187,14 @@ func _dispatch_message(message):
 		"digest":
 			var text = digest()
 			if text != null:
-				say("digest", {"index": message.index, "digest": text})
+				notify("digest", {"index": message.index, "digest": text})
 		"ping":
-			say("pong")
+			notify("pong")
 		"request":
 			decide(message)
 		_:
 			_update_cached_fields(message)
-			hear(message)
+			on_message(message)
 
 
 func _update_cached_fields(message):
@@ -223,4 +233,4 @@ func _send_snapshot(index):
 	var text = to_json(state)
 	for at in range(0, text.length(), PART_SIZE):
 		var more = at + PART_SIZE < text.length()
-		say("snapshot", {"index": index, "part": text.substr(at, PART_SIZE), "more": more})
+		notify("snapshot", {"index": index, "part": text.substr(at, PART_SIZE), "more": more})

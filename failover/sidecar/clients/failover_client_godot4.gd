@@ -58,6 +58,11 @@ func decide(_request):
 
 
 # Handle any other message: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ...
+func on_message(message):
+	hear(message)
+
+
+# Former name of `on_message`, kept for existing games.
 func hear(_message):
 	pass
 
@@ -99,20 +104,25 @@ func request(body) -> Dictionary:
 func ask(type: String, fields := {}) -> Dictionary:
 	_last_message_id += 1
 	var id := _last_message_id
-	if not say(type, fields.merged({"id": id})):
+	if not notify(type, fields.merged({"id": id})):
 		return {"error": "Closed", "words": "not connected to a sidecar; nothing was sent"}
 	var answer := Answer.new()
 	_pending_responses[id] = answer
 	return await answer.done
 
 
-# Send a message without waiting for a response, such as say("send", {"body": [x, y]}) in every frame.
-func say(type: String, fields := {}) -> bool:
+# Send a message without waiting for a response, such as notify("send", {"body": [x, y]}) in every frame.
+func notify(type: String, fields := {}) -> bool:
 	if not is_connected_to_sidecar():
 		return false
 	_unsent_lines.append(JSON.stringify(fields.merged({"type": type})))
 	_flush_unsent_lines()
 	return true
+
+
+# Former name of `notify`, kept for existing games.
+func say(type: String, fields := {}) -> bool:
+	return notify(type, fields)
 
 
 func is_connected_to_sidecar() -> bool:
@@ -121,7 +131,7 @@ func is_connected_to_sidecar() -> bool:
 
 # Shut down the sidecar, which hands over first if this player is the host.
 func close() -> void:
-	say("close")
+	notify("close")
 
 
 # --- Internals ---
@@ -154,7 +164,7 @@ func _handle_sidecar_closed() -> void:
 	_pending_responses.clear()
 	for answer in unanswered:
 		answer.done.emit({"error": "OutcomeUnknown", "words": "the sidecar disconnected; the outcome is unknown"})
-	hear({"type": "closed"})
+	on_message({"type": "closed"})
 
 
 func _dispatch_message(message: Dictionary) -> void:
@@ -174,14 +184,14 @@ func _dispatch_message(message: Dictionary) -> void:
 		"digest":
 			var text = digest()
 			if text != null:
-				say("digest", {"index": message.index, "digest": text})
+				notify("digest", {"index": message.index, "digest": text})
 		"ping":
-			say("pong")
+			notify("pong")
 		"request":
 			decide(message)
 		_:
 			_update_cached_fields(message)
-			hear(message)
+			on_message(message)
 
 
 func _update_cached_fields(message: Dictionary) -> void:
@@ -219,4 +229,4 @@ func _send_snapshot(index: int) -> void:
 	var text := JSON.stringify(state)
 	for at in range(0, text.length(), PART_SIZE):
 		var more := at + PART_SIZE < text.length()
-		say("snapshot", {"index": index, "part": text.substr(at, PART_SIZE), "more": more})
+		notify("snapshot", {"index": index, "part": text.substr(at, PART_SIZE), "more": more})
