@@ -1,15 +1,16 @@
-"""The window: everything of Hexhold that people see, hear, click and type into.
+"""Hexhold's graphical user interface, built on pyglet.
 
-    start.py     from the command line to a window
-    main.py      pyglet's events in, pages out
-    attention.py calls the player to a window that is not in front
-    game.py      which screen is shown, and what input means
-    screens/     menu, lobby, board, results, replays: each makes a page, and knows what a press means
-    drawing/     what pages are made of, and the painter that draws them
-    member/      the member behind the window, over `failover.start_member`; never blocks
-    showcase/    the showcase in windows
-    probe.py     what each frame shows, written down for tests
+    start.py     opens the window from the command-line options
+    main.py      forwards pyglet's events to the game and draws its pages
+    attention.py alerts the player when the window is in the background
+    game.py      selects the current screen and dispatches input
+    screens/     menu, lobby, board, results and replays
+    drawing/     shapes, text and widgets, and the painter that renders them
+    member/      non-blocking access to the window's cluster member (`failover.MemberThread`)
+    showcase/    the windowed version of the showcase
+    probe.py     records the contents of each frame for tests
 
-A screen makes a page out of what it is shown; the painter compares it with the last one and touches only what
-changed. So screens can be tested without a display, and nothing is drawn twice.
+For each frame, the current screen builds a `Page`: a plain list of shapes, text and clickable targets. The painter
+compares that page with the previous one and rebuilds only the items that changed. Screens can therefore be tested
+without a display.
 """

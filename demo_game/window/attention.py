@@ -1,4 +1,4 @@
-"""Asks the system to call the player to a window that is not in front: in the taskbar, or in the dock."""
+"""Alerts the player through the taskbar or dock when the window is in the background."""
 
 from __future__ import annotations
 
@@ -7,16 +7,17 @@ import sys
 from typing import Any
 
 _URGENT = 1 << 8
-"""X11, ICCCM 4.1.2.4: the flag of `WM_HINTS` that says so. The client clears it."""
+"""The X11 urgency flag in `WM_HINTS` (ICCCM 4.1.2.4). The client must clear the flag itself."""
 _FLASH = 0x2 | 0xC
-"""Windows, `FlashWindowEx`: the button in the taskbar (FLASHW_TRAY), until the window is in front
-(FLASHW_TIMERNOFG)."""
+"""Windows `FlashWindowEx` flags: flash the taskbar button (FLASHW_TRAY) until the window comes to the foreground
+(FLASHW_TIMERNOFG).
+"""
 _ONCE = 10
-"""macOS, `NSInformationalRequest`: the icon in the dock jumps once."""
+"""The macOS `NSInformationalRequest` constant, which bounces the dock icon once."""
 
 
 class _FlashInfo(ctypes.Structure):
-    """Windows, `FLASHWINFO`."""
+    """The Windows `FLASHWINFO` structure."""
 
     _fields_ = (
         ("size", ctypes.c_uint),
@@ -28,11 +29,11 @@ class _FlashInfo(ctypes.Structure):
 
 
 def call_player(window: Any, *, wanted: bool) -> None:
-    """Ask for the player's attention, or say that the window has it again.
+    """Request the player's attention, or withdraw the request.
 
     Args:
-        window: pyglet's.
-        wanted: False once it is in front.
+        window: The pyglet window.
+        wanted: False withdraws the request, once the window is in the foreground.
     """
     if sys.platform == "win32":
         if wanted:

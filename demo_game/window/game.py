@@ -1,6 +1,7 @@
-"""The game behind the window: which screen is shown, what input means, what is told. Knows no pyglet.
+"""The window's controller: selects the current screen, dispatches input and shows toasts.
 
-The window calls it with keys by name, with points of the page and with typed text, and asks it for a page.
+This module does not depend on pyglet. The window passes in key names, page coordinates and typed text, and
+requests a page to draw.
 """
 
 from __future__ import annotations
@@ -31,37 +32,39 @@ OVERLAY_LAYERS = 20
 TOAST_LAYERS = 60
 REMEMBER_S = 1.0
 REMEMBER_AGAIN_S = 60.0
-"""Also if nothing is new: the menu says how long ago one was there."""
+"""Interval for saving an unchanged game to the menu's list, which shows when each game was last played."""
 
 Opener = Callable[[str | None, bool, Path | None], "tuple[Opening, tuple[Command, ...]]"]
-"""Makes an opening out of (ticket, plays alone, folder to resume), with the founder's wishes."""
+"""A function of (ticket, solo, folder to resume) that returns an `Opening` and the creator's lobby setup
+commands.
+"""
 
 _EDITING: Final = ("backspace", "delete", "left", "right", "home", "end")
 
 
 @dataclass(frozen=True, slots=True)
 class Services:
-    """What the window does for the game."""
+    """Callbacks that the window provides to `Game`."""
 
     wake: Callable[[], None]
-    """Look again soon; from any thread."""
+    """Schedules a poll of the game. Safe to call from any thread."""
     sound: Callable[[str], None]
     copy: Callable[[str], None]
-    """Into the clipboard."""
+    """Copies text to the clipboard."""
     paste: Callable[[], str]
     end: Callable[[], None]
-    """Close the window."""
+    """Closes the window."""
     clock: Callable[[], float] = time.perf_counter
 
 
 class Game:
-    """One window's game, from the menu to its end.
+    """The UI state of one window: its current screen, overlays, focus, toasts and table connection.
 
     Args:
-        saved: settings, and games to return to.
-        opener: how to come to a table.
-        services: what the window does.
-        dev: whether the host may be crashed.
+        saved: The player's settings and resumable games.
+        opener: Builds the options for creating, joining or resuming a table.
+        services: Callbacks into the window.
+        dev: Enables developer features, such as crashing the host.
     """
 
     def __init__(self, saved: Saved, opener: Opener, services: Services, *, dev: bool = False) -> None:
@@ -74,27 +77,27 @@ class Game:
         self._opener, self._services = opener, services
         self._toasts: list[tuple[str, float]] = []
         self._swallows = False
-        """Whether the letter of the key just pressed was a command and is not to be typed."""
+        """True if the last key press was a shortcut, so its character must not be typed into a field."""
         self._remembered = ("", 0.0)
         self._page: Page | None = None
         self._links: list[Link] = []
         self._before_toasts = 0
         self.screen: Screen = Screen()
 
-    # --- for screens: see `screen.ScreenContext` ---
+    # --- called by screens; see `screen.ScreenContext` ---
 
     def now(self) -> float:
-        """Seconds; goes on evenly."""
+        """Return the monotonic time in seconds."""
         return self._services.clock()
 
     def sound(self, name: str) -> None:
-        """Play a sound, unless they are off."""
+        """Play a sound effect, unless sound is turned off."""
         if self.saved.settings.sound:
             self._services.sound(name)
 
     def go(self, name: ScreenName, given: str = "") -> None:
-        """Show another screen; see `screens.new_screen`."""
-        # Needs the library: the menu is there before.
+        """Switch to the named screen; see `screens.navigation.new_screen`."""
+        # Imported lazily so that the menu can appear before the failover library has loaded.
         from demo_game.window.screens.navigation import new_screen  # noqa: PLC0415
 
         if name == "table":
@@ -104,7 +107,9 @@ class Game:
             self.show(screen)
 
     def show(self, screen: Screen) -> None:
-        """Show this screen. A line that is being typed, and is there, too, goes on being typed."""
+        """Switch to `screen`. If it has a field with the same name as the focused one, keep that text and
+        focus.
+        """
         self.browser.stop()  # the menu starts it
         typed = self.top.fields.get(self.focus)
         self.screen, self.overlays, self.hover = screen, [], ""
@@ -114,36 +119,36 @@ class Game:
             self.focus = screen.first_focus
 
     def over(self, overlay: Screen) -> None:
-        """Show an overlay; one of each name."""
+        """Open an overlay, replacing any open overlay with the same name."""
         self.overlays = [each for each in self.overlays if each.name != overlay.name] + [overlay]
         self.focus = overlay.first_focus
 
     def back(self) -> None:
-        """Take the uppermost overlay away."""
+        """Close the topmost overlay."""
         if self.overlays:
             self.overlays.pop()
         self.focus = self.top.first_focus if self.overlays else ""
 
     def toast(self, told: str) -> None:
-        """Tell something for some seconds; the same words twice count once."""
+        """Show a message for a few seconds, replacing an identical toast if one is visible."""
         until = self.now() + TOAST_S
         others = [each for each in self._toasts if each[0] != told]
         self._toasts = [*others[-(TOASTS_MAX - 1) :], (told, until)]
 
     @property
     def told(self) -> tuple[str, ...]:
-        """What is being told now, the oldest first."""
+        """The messages of the visible toasts, oldest first."""
         return tuple(words for words, _ in self._toasts)
 
     def copy(self, text: str) -> None:
-        """Put a text into the clipboard."""
+        """Copy text to the clipboard."""
         self._services.copy(text)
 
     def open_table(self, *, ticket: str | None = None, solo: bool = False, folder: Path | None = None) -> None:
-        """Found, join or resume, and show how that goes."""
+        """Create, join or resume a table, and show the loading screen."""
         from demo_game.window.member.link import Link  # noqa: PLC0415 - needs the library, too
 
-        self._close_table(for_good=False)  # one window has one seat
+        self._close_table(for_good=False)  # a window is at only one table at a time
         self.typed = ticket or ""
         opening, wishes = self._opener(ticket, solo, folder)
         opening = replace(opening, name=self.saved.settings.name or opening.name)
@@ -155,7 +160,7 @@ class Game:
         self.go("opening")
 
     def leave_table(self, *, for_good: bool) -> None:
-        """Leave the table, with the seat kept for a return or for good; show the menu, and what went wrong."""
+        """Return to the menu, showing any connection error. Keep the player's seat unless `for_good` is set."""
         error = self.link.error if self.link is not None else ""
         self._close_table(for_good=for_good)
         self.go("menu", error)
@@ -175,27 +180,27 @@ class Game:
         """Close the window."""
         self._services.end()
 
-    # --- for the window ---
+    # --- called by the window ---
 
     @property
     def top(self) -> Screen:
-        """What gets the input."""
+        """The topmost overlay or screen, which receives input."""
         return self.overlays[-1] if self.overlays else self.screen
 
     @property
     def is_typing(self) -> bool:
-        """Whether letters go into a line now."""
+        """True if a text field has focus."""
         return self.focus in self.top.fields
 
     def close(self) -> None:
-        """Leave in good order; blocks until all threads have ended, for some seconds at most."""
+        """Shut down cleanly. Blocks, with a timeout, until the background threads have finished."""
         self.browser.stop()
         self._close_table(for_good=False)
         for link in self._links:
             link.join()
 
     def step(self) -> bool:
-        """Take in what happened elsewhere; return whether there is something new to see."""
+        """Process background events, and return True if the window needs a redraw."""
         now, changed = self.now(), False
         link = self.link
         if link is not None:
@@ -223,7 +228,9 @@ class Game:
                 self._remembered = (where, now)
 
     def _remember(self, link: Link) -> bool:
-        """Note the table for the menu, also for spectators; return whether there is one to return to yet."""
+        """Add the table to the menu's resumable games, even for a spectator. Return False if it has no seats
+        yet.
+        """
         if not link.is_known or not link.table.seats:
             return False
         opening, seats = link.opening, link.table.seats
@@ -232,7 +239,7 @@ class Game:
         return True
 
     def page(self, look: Look) -> Page:
-        """Return what is to be seen at this moment."""
+        """Build the current frame from the screen, its overlays and any toasts."""
         look = replace(look, focus=self.focus, hover=self.hover, shows_focus=self.shows_focus, now=self.now())
         below = look if not self.overlays else replace(look, focus="", hover="")
         page = self.screen.page(below)
@@ -249,7 +256,7 @@ class Game:
         return page
 
     def _write_toasts(self, page: Page) -> None:
-        """Show what was told, above everything, at the foot of the page; below a card, where there is one."""
+        """Add the toasts on the top layer near the bottom of the page, below the overlay if one is open."""
         page.base = TOAST_LAYERS
         y = page.look.height - (8.0 if self.overlays else 132.0)
         for told, _ in reversed(self._toasts):
@@ -267,13 +274,13 @@ class Game:
     # --- input ---
 
     def pointer(self, x: float, y: float) -> bool:
-        """The pointer moved; return whether that changed anything."""
+        """Handle a mouse move, and return True if the window needs a redraw."""
         before, self.hover = self.hover, self._page.press_at(x, y) if self._page else ""
         moved = self.top.pointed_at(x, y) if not self.overlays else False
         return moved or before != self.hover
 
     def press(self, x: float, y: float) -> None:
-        """The pointer was pressed."""
+        """Handle a mouse click at a point on the page."""
         self.shows_focus = False
         if self._page is None:
             return
@@ -290,21 +297,21 @@ class Game:
             self.top.pressed_at(x, y)
 
     def type(self, text: str) -> None:
-        """Letters were typed."""
+        """Insert typed text into the focused field."""
         field = self.top.fields.get(self.focus)
         if field is not None and not self._swallows:
             field.type(text)
 
     def released(self) -> None:
-        """A key went up: on macOS letters come before their key, so what comes now is to be typed again."""
+        """Accept typed text again after a key release. On macOS, text arrives before its key press event."""
         self._swallows = False
 
     def key(self, key: str, *, shift: bool = False, control: bool = False) -> None:
-        """A key was pressed."""
+        """Handle a key press."""
         cards = len(self.overlays)
         self._take_key(key, shift=shift, control=control)
         if len(self.overlays) > cards:
-            self.shows_focus = True  # what a key has opened, Enter answers
+            self.shows_focus = True  # show the focus, so that Enter activates the overlay's default button
 
     def _take_key(self, key: str, *, shift: bool, control: bool) -> None:
         field = self.top.fields.get(self.focus)
@@ -314,7 +321,7 @@ class Game:
         elif key == "escape":
             self._escape()
         elif field is not None and key in _EDITING:
-            pass  # see `edit`: it hears of keys that are held down, too
+            pass  # handled by `edit`, which also receives key repeats
         elif field is not None and key == "enter":
             self.top.enter(self.focus)
         elif key == "tab":
@@ -328,7 +335,7 @@ class Game:
             self._move_focus(-1 if key == "up" else 1)
 
     def _command(self, key: str) -> bool:
-        """Take a key while nothing is typed."""
+        """Handle a keyboard shortcut while no field has focus, and return True if the key was used."""
         focused = self.shows_focus and self._page is not None and self._page.box_of(self.focus) is not None
         if self.top.key(key):
             return True
@@ -367,7 +374,7 @@ class Game:
             field.clear()
 
     def edit(self, key: str) -> None:
-        """An editing key was pressed, or is held down: `backspace`, `delete`, `left`, `right`, `home`, `end`."""
+        """Handle a press or repeat of an editing key: `backspace`, `delete`, `left`, `right`, `home` or `end`."""
         field = self.top.fields.get(self.focus)
         if field is None:
             return
@@ -384,7 +391,7 @@ class Game:
                 field.end()
 
     def _move_focus(self, by: int) -> None:
-        """Move the keyboard's focus to the next thing that can be pressed."""
+        """Move keyboard focus to the next (1) or previous (-1) target in the Tab order."""
         names = [target.name for target in self._page.targets if target.in_tabs] if self._page else []
         self.shows_focus = True
         if names:

@@ -1,15 +1,15 @@
-"""A window of pyglet's in which dead keys, the compose key and input methods work on X11.
+"""A pyglet window that supports dead keys, the compose key and input methods on X11.
 
-pyglet asks an input method about every key, but in vain, for reasons that are put right here:
+pyglet passes every key to an input method, but four problems keep that from working. This module fixes them:
 
-- It has the input method watch the window, while keys arrive at the view inside it.
-- It uses the one that is built into Xlib, which knows dead keys, and none that people run, such as IBus or Fcitx.
-- When another window is made, for the full screen, the input method goes on watching the old one.
-- A word that comes in one piece, as Chinese does, raises a TypeError: it expects single letters.
+- pyglet attaches the input method to the window, but key events arrive at the view inside it.
+- pyglet uses Xlib's built-in input method, which handles dead keys, and ignores the user's, such as IBus or Fcitx.
+- When the window is recreated for full-screen mode, the input method stays attached to the old window.
+- pyglet expects single characters, and raises TypeError when a whole word is committed at once, as in Chinese.
 
-The input method hears of keys only while a line is typed into: on the board, keys are commands.
+The input method receives keys only while a text field has focus, because keys on the board are shortcuts.
 
-Windows and macOS deliver composed characters themselves (`WM_CHAR`, `NSTextView`).
+Windows and macOS deliver composed characters natively (`WM_CHAR`, `NSTextView`).
 """
 
 from __future__ import annotations
@@ -23,20 +23,22 @@ import pyglet
 from pyglet.window import key as keys
 
 TEXT_SIZE_MAX = 4_096
-"""Bytes of what an input method hands over in one piece; the rest is left out."""
+"""Maximum bytes of text that an input method can commit at once. Any excess is dropped."""
 
 
 class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
-    """`pyglet.window.Window`; on systems other than X11 it is no different."""
+    """A `pyglet.window.Window` with X11 input method support. Other platforms are unaffected."""
 
     _is_typing: bool | None = None
-    """What the input method was told last; None = something else may have been told since, or to another one."""
+    """The focus state last set on the input context, or None if it is unknown and must be set again."""
     _built_in: Any = None
-    """The context of the input method that never ends; pyglet's `_x_ic` is the one in use, and must be valid."""
+    """The input context of Xlib's built-in input method, a fallback that keeps pyglet's `_x_ic` valid at all
+    times.
+    """
     _end_told: Any = None
 
     def let_type(self, wanted: bool) -> None:
-        """Say whether a line is typed into."""
+        """Enable or disable the input method, depending on whether a text field has focus."""
         if wanted != self._is_typing:
             self._is_typing = wanted
             if context := getattr(self, "_x_ic", None):
@@ -44,7 +46,7 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
                 (xlib.XSetICFocus if wanted else xlib.XUnsetICFocus)(context)
 
     def on_activate(self) -> None:
-        """The window has the keyboard: pyglet now tells the input method to listen."""
+        """Forget the input context's focus state, because pyglet sets it whenever the window is activated."""
         self._is_typing = None
 
     def _create(self) -> None:
@@ -52,7 +54,7 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
             super()._create()
             return
         xlib = _xlib()
-        if self._window is None and self._x_ic:  # for a new window pyglet makes a new context, if there is none
+        if self._window is None and self._x_ic:  # pyglet creates a context for a new window only if none exists
             if self._x_ic is not self._built_in:
                 xlib.XDestroyIC(self._x_ic)
             xlib.XDestroyIC(self._built_in)
@@ -66,12 +68,12 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
                 self._x_ic = self._context_of_users_method(xlib) or self._built_in
 
     def _context_of_users_method(self, xlib: Any) -> Any:
-        """Return a context of the input method that the user runs; what is not there gives a null pointer."""
-        xlib.XSetLocaleModifiers(b"")  # take the one that XMODIFIERS names
+        """Return an input context for the user's input method, or None or a null pointer if it is unavailable."""
+        xlib.XSetLocaleModifiers(b"")  # use the input method named by XMODIFIERS
         method = xlib.XOpenIM(self.display._display, None, None, None)
         if not method:
             return None
-        # When its program ends, Xlib frees the context.
+        # Xlib frees the context when the input method's process exits, so switch to the built-in one then.
         self._end_told = xlib.XIMCallback(None, xlib.XIMProc(lambda *_: self._use_built_in()))
         xlib.XSetIMValues(method, b"destroyCallback", ctypes.byref(self._end_told), None)
         style = xlib.XIMPreeditNothing | xlib.XIMStatusNothing
@@ -82,8 +84,10 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
         self._x_ic, self._is_typing = self._built_in, None
 
     def _event_text_symbol(self, event: Any) -> tuple[str | None, int | None]:
-        """Return what was typed, and by which key. What an input method takes is no key, and what it gives back
-        comes from key 0."""
+        """Return the text and key symbol of a key event.
+
+        Both are None if the input method consumes the event. Text that the input method commits has keycode 0.
+        """
         xlib, letters, symbol = _xlib(), ctypes.create_string_buffer(TEXT_SIZE_MAX), ctypes.c_ulong()
         # The input method watches the view, but keys arrive at its parent while the pointer is outside the window.
         if xlib.XFilterEvent(event, self._view):
@@ -101,10 +105,10 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
 
 
 def _key(symbol: int, place: int) -> int | None:
-    """Return pyglet's name for a key; where it has none, that of the key's place on the keyboard."""
+    """Return pyglet's key symbol, or a user key based on the keycode if pyglet does not know the symbol."""
     if not place or not symbol:
         return None
-    small = symbol + 32 if 65 <= symbol <= 90 else symbol  # Shift makes capitals of the letters' names
+    small = symbol + 32 if 65 <= symbol <= 90 else symbol  # Shift turns letter keysyms into uppercase
     return small if small in keys._key_names else int(keys.user_key(place))
 
 

@@ -1,4 +1,4 @@
-"""The window itself: pyglet's events in, pages out. One object owns all handlers and forwards to the game."""
+"""The pyglet window, which forwards input events to `Game` and draws the pages that it returns."""
 
 from __future__ import annotations
 
@@ -28,13 +28,14 @@ from demo_game.window.screens.menu import Menu
 FRAME_S = 1 / 60
 ANSWER_S = 0.008
 POLL_S = 0.1
-"""How often it looks at the game though nothing woke it: the only thing that runs while a window is dragged on
-Windows."""
+"""Interval between polls of the game when nothing wakes the window. On Windows, only this timer runs while the
+window is being dragged.
+"""
 SIZE_MIN = 960, 540
 SIZE = 1280, 720
 
 _SHIFTED_TAB = keys.user_key(23)
-"""With Shift, X11 calls the same key ISO_Left_Tab, which pyglet does not know: it gives the key's place, 23."""
+"""X11 reports Shift+Tab as ISO_Left_Tab. pyglet does not know that keysym and returns the keycode, 23."""
 _KEYS = {
     keys.RETURN: "enter",
     keys.NUM_ENTER: "enter",
@@ -66,30 +67,30 @@ _MOTIONS = {
 
 @dataclass(frozen=True, slots=True)
 class Wish:
-    """How a window is started."""
+    """The options for opening a game window."""
 
     opener: Opener
     saved: Saved
     first: Callable[[Game], None]
-    """Shows the first screen; the menu if it shows none."""
+    """Opens the first screen. If it opens none, the window shows the menu."""
     size: tuple[int, int] = SIZE
     sound: bool = True
     dev: bool = False
     probe: Path | None = None
-    """Write down here what every frame shows; for tests."""
+    """File that receives a description of each frame, for tests."""
     frame_s: float = FRAME_S
-    """Between two pictures of something that moves."""
+    """Minimum time between frames, in seconds."""
     shots: Path | None = None
-    """Look here for questions for pictures; see `shots`."""
+    """Folder to watch for screenshot requests; see `drawing.screenshots`."""
     place: tuple[int, int] | None = None
-    """Where on the screen; None leaves it to the system."""
+    """Window position on the screen, or None to let the system choose."""
     title: str = "Hexhold"
     ends_with: Callable[[GameWindow], None] | None = None
-    """Called once the window is there, for callers that want to end it from outside (signals)."""
+    """Called with the new window, so that the caller can install signal handlers that close it."""
 
 
 class GameWindow(TypingWindow):
-    """The window. Draws only when there is something new to see."""
+    """The main game window, which redraws only when its content changes."""
 
     def __init__(self, wish: Wish) -> None:
         pyglet.options.dpi_scaling = dpi_scaling(in_pixels=wish.place is not None)
@@ -113,7 +114,7 @@ class GameWindow(TypingWindow):
         self.game.show(Menu(self.game))
         wish.first(self.game)
         self.set_visible(True)
-        if wish.place is not None:  # X11's window managers choose a place themselves when it is first shown
+        if wish.place is not None:  # X11 window managers choose their own position when a window is first shown
             self.set_location(*wish.place)
         self._fit()
 
@@ -127,7 +128,7 @@ class GameWindow(TypingWindow):
         )
 
     def wake(self) -> None:
-        """Look at the game soon. From any thread, as often as one likes."""
+        """Schedule a poll of the game. Safe to call from any thread; repeated calls are coalesced."""
         if not self._awake:
             self._awake = True
             pyglet.app.platform_event_loop.post_event(self, "on_wake")
@@ -135,36 +136,37 @@ class GameWindow(TypingWindow):
     _awake = False
 
     def on_wake(self) -> None:
-        """Something happened elsewhere: look at it, and show it without waiting for the next frame."""
+        """Poll the game after a background event, and redraw without waiting for the next timer tick."""
         self._awake = False
-        if self._ends:  # where drawing takes long, one wake follows the other, and nothing else has its turn
+        if self._ends:  # with slow drawing, back-to-back wake events could starve the timer that closes the window
             self.look_around(0.0)
         elif self.context is not None and self.poll():
             self._show()
 
     def look_around(self, _: float) -> None:
-        """Look at the game though nothing woke the window."""
+        """Run the periodic poll, and apply any pending close or full-screen change."""
         if self._ends:
             self._ends = False
             self.close()
         elif self.context is None:
-            return  # it was closed
+            return  # the window has been closed
         elif self.game.saved.settings.fullscreen != self.fullscreen:
-            # Not where the key is handled: X11 makes another window, which never hears that the key went up, and
-            # its next press would count for a repetition.
+            # Toggle here rather than in the key handler. X11 creates a new window, which misses the key release
+            # and would treat the next press as a repeat.
             self._change_fullscreen()
             getattr(self, "pressed_keys", set()).clear()
         elif self.poll() or (self._shots is not None and self._shots.wanted()):
             self._show()
 
     def _change_fullscreen(self) -> None:
-        if self.fullscreen and sys.platform == "darwin":  # else pyglet takes the old size in pixels for units
+        # Without a size, pyglet reads the old pixel size as points.
+        if self.fullscreen and sys.platform == "darwin":
             self.set_fullscreen(False, width=self._size[0], height=self._size[1])
         else:
             self.set_fullscreen(not self.fullscreen)
 
     def poll(self) -> bool:
-        """Let the game take in what happened; return whether there is something new to see."""
+        """Process background events, and return True if the window needs a redraw."""
         changed = self.game.step()
         self._name_window()
         self.let_type(self.game.is_typing)
@@ -178,7 +180,7 @@ class GameWindow(TypingWindow):
     _is_in_front = True
 
     def _name_window(self) -> None:
-        """Say whose window it is, for several on one machine, and first whether it waits for its player."""
+        """Set the title to the player's name, which distinguishes windows on one computer, and flag their turn."""
         name = self.game.saved.settings.name
         title = f"Hexhold · {name}" if name else "Hexhold"
         if self.game.screen.calls:
@@ -187,17 +189,16 @@ class GameWindow(TypingWindow):
             self.set_caption(title)
 
     def on_activate(self) -> None:
-        """The window is in front again: nobody has to be called any more."""
+        """Withdraw the attention request when the window comes to the foreground."""
         super().on_activate()
         self._is_in_front = True
         call_player(self, wanted=False)
 
     def on_deactivate(self) -> None:
-        """Another window is in front."""
         self._is_in_front = False
 
     def wake_to_end(self) -> None:
-        """Close the window soon; from a signal handler."""
+        """Close the window at the next poll. Safe to call from a signal handler."""
         self._ends = True
 
     _ends = False
@@ -205,7 +206,7 @@ class GameWindow(TypingWindow):
     # --- drawing ---
 
     def _show(self, in_s: float = 0.0) -> None:
-        """Draw again in this many seconds, but not within a frame's time of the last picture."""
+        """Redraw in `in_s` seconds, but no sooner than one frame interval after the previous frame."""
         self._dirty = True
         if in_s <= 0 and time.perf_counter() >= self._drawn_at + self._frame_s:
             self.draw(0.0)
@@ -231,12 +232,12 @@ class GameWindow(TypingWindow):
         self._show()
 
     def _point(self, x: float, y: float) -> tuple[float, float]:
-        """Return a point of the window as one of the page."""
+        """Convert window coordinates to page coordinates."""
         ratio, scale = self.get_framebuffer_size()[0] / max(1, self.get_size()[0]), self._painter.scale
         return x * ratio / scale, (self.get_size()[1] - y) * ratio / scale
 
     def draw(self, dt: float) -> None:
-        """Draw if something changed."""
+        """Draw a frame if anything has changed."""
         if not self._dirty:
             return
         self._dirty = False
@@ -260,10 +261,10 @@ class GameWindow(TypingWindow):
 
     _pictures = 0
     _picture: Path | None = None
-    """Where to write what is drawn next."""
+    """Path for a screenshot of the next frame, or None if the player has not requested one."""
 
     def _keep_picture(self, path: Path) -> None:
-        """Write what was just drawn, and is not yet shown: after that it is undefined."""
+        """Save the back buffer as a screenshot. Call this before the flip, which leaves the buffer undefined."""
         self._picture = None
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -276,28 +277,23 @@ class GameWindow(TypingWindow):
 
     @property
     def painter(self) -> Painter:
-        """What is on the screen."""
         return self._painter
 
     # --- events ---
 
     def on_resize(self, width: int, height: int) -> None:
-        """Lay the page out again."""
         super().on_resize(width, height)
         if hasattr(self, "_painter"):
             self._fit()
 
     def on_expose(self) -> None:
-        """What was hidden is to be seen again."""
         self._show()
 
     def on_mouse_motion(self, x: int, y: int, dx: int, dy: int) -> None:
-        """The pointer moved."""
         if self.game.pointer(*self._point(x, y)):
             self._show()
 
     def on_mouse_press(self, x: int, y: int, button: int, modifiers: int) -> None:
-        """A button of the mouse went down."""
         if button == pyglet.window.mouse.LEFT:
             self._input()
             self.game.pointer(*self._point(x, y))
@@ -305,7 +301,9 @@ class GameWindow(TypingWindow):
             self._after_input()
 
     def on_key_press(self, symbol: int | None, modifiers: int) -> None:
-        """A key went down; None on a Mac if pyglet does not know it. Esc does not close the window here."""
+        """Handle a key press without closing on Esc, as pyglet would. On macOS, `symbol` is None for unknown
+        keys.
+        """
         if symbol is None:
             return
         self._input()
@@ -321,15 +319,14 @@ class GameWindow(TypingWindow):
         self._after_input()
 
     def on_key_release(self, symbol: int | None, modifiers: int) -> None:
-        """A key went up."""
         self.game.released()
-        # pyglet takes the release for one of another key, and would take the next press for a repetition.
+        # Shift+Tab may be released as plain Tab, and pyglet would then treat the next press as a repeat.
         if symbol == keys.TAB:
             getattr(self, "pressed_keys", set()).discard(_SHIFTED_TAB)
 
     def on_text(self, text: str) -> None:
-        """Letters came from the keyboard, or from an input method."""
-        # Windows gives letters beyond the first 65,536 in two halves.
+        """Handle text from the keyboard or an input method."""
+        # Windows delivers characters above U+FFFF as two separate UTF-16 surrogates.
         if len(text) == 1 and "\ud800" <= text <= "\udbff":
             self._half = text
             return
@@ -341,14 +338,14 @@ class GameWindow(TypingWindow):
     _half = ""
 
     def on_text_motion(self, motion: int) -> None:
-        """An editing key went down, or is held down."""
+        """Handle a press or repeat of an editing key."""
         name = _MOTIONS.get(motion)
         if name is not None:
             self.game.edit(name)
             self._after_input()
 
     def on_file_drop(self, x: int, y: int, paths: list[str]) -> None:
-        """A file was dropped onto the window: a replay, if anything."""
+        """Open a file that was dropped on the menu as a replay."""
         if self.game.screen.name == "menu" and paths:
             self.game.go("replay", paths[0])
             self._after_input()
@@ -359,12 +356,11 @@ class GameWindow(TypingWindow):
 
     def _after_input(self) -> None:
         if self.context is None:
-            return  # what was pressed has closed the window
+            return  # the input closed the window
         self.poll()
-        self._show(ANSWER_S)  # an answer that comes at once is in the same picture
+        self._show(ANSWER_S)  # wait briefly so that a fast reply appears in the same frame
 
     def on_close(self) -> None:
-        """The window is closed by the system's button."""
         self.close()
 
 
@@ -372,7 +368,7 @@ GameWindow.register_event_type("on_wake")
 
 
 def run(wish: Wish) -> None:
-    """Open the window and return when it was closed, and everything has been left in good order."""
+    """Open the window, and block until it has closed and the game has shut down."""
     settings = wish.saved.settings
     window = GameWindow(wish)
     if wish.ends_with is not None:
@@ -381,8 +377,8 @@ def run(wish: Wish) -> None:
     if settings.fullscreen:
         window.set_fullscreen(True)
     try:
-        # It draws when there is something to see, and not sixty times a second. On some Macs pyglet makes a timer
-        # of this interval, and none would be one that never rests.
+        # Redraw on demand rather than at 60 Hz. On some Macs pyglet builds a timer from this interval, and None
+        # would make that timer fire continuously.
         pyglet.app.run(FRAME_S if sys.platform == "darwin" else None)
     finally:
         window.game.close()

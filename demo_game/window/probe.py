@@ -1,4 +1,6 @@
-"""Writes down what each frame shows, for tests that look at a window from outside. Off unless asked for."""
+"""Writes a JSON description of each frame, for tests that observe the window from another process. Off by
+default.
+"""
 
 from __future__ import annotations
 
@@ -23,10 +25,10 @@ ANSWERS_KEPT = 50
 
 
 class Probe:
-    """One window's.
+    """Records one window's latest frame and input latencies.
 
     Args:
-        path: the file that holds the facts of the last frame.
+        path: The JSON file that describes the latest frame.
     """
 
     def __init__(self, path: Path) -> None:
@@ -34,21 +36,21 @@ class Probe:
         self._frames = 0
         self._input: tuple[float, Table | None] | None = None
         self._answers: deque[float] = deque(maxlen=ANSWERS_KEPT)
-        """From an input to the first frame that showed another table, in ms."""
+        """Recent latencies in milliseconds, from an input to the first frame that shows an updated table."""
 
     def input_came(self, game: Game) -> None:
-        """A key or a button went down."""
+        """Record the time of a key press or click."""
         self._input = time.perf_counter(), game.link.table if game.link is not None else None
 
     def write(self, game: Game, page: Page, painter: Painter, size: tuple[int, int], drawn_s: float) -> None:
-        """Write one frame's facts, in place of the last one's.
+        """Replace the probe file with a description of the frame that was just drawn.
 
         Args:
-            game: whose window it is.
-            page: what was drawn.
-            painter: by whom.
-            size: of the window, in pixels.
-            drawn_s: how long that took.
+            game: The window's game.
+            page: The page that was drawn.
+            painter: The painter that drew the page.
+            size: The window size in pixels.
+            drawn_s: The time spent drawing, in seconds.
         """
         self._frames += 1
         table = game.link.table if game.link is not None else None
@@ -76,7 +78,7 @@ class Probe:
 
 
 def _facts(game: Game, link: Link, pixels: float) -> dict[str, Any]:
-    """Return what tests want to know about the table and the map."""
+    """Return the table and map state that tests inspect."""
     table, now = link.table, game.now()
     position = table.position
     banner = link.host_changes.banner(now, table)
@@ -114,7 +116,7 @@ def _move(change: HostChange) -> list[object]:
 
 
 def _map(game: Game, pixels: float) -> dict[str, Any]:
-    """Return where the map is on the window, in pixels, and what is pointed at on it."""
+    """Return the pixel positions of the territories and hexes, the selection and the keyboard cursor."""
     chart = getattr(game.screen, "chart", None)
     if chart is None:
         return {"spots": [], "hexes": [], "chosen": -1, "cursor": -1}

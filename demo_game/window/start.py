@@ -1,4 +1,4 @@
-"""From the command line to a window: what is opened first, and how the window comes to a table."""
+"""Opens the game window from the command-line options."""
 
 from __future__ import annotations
 
@@ -27,13 +27,14 @@ TableOf = Callable[[], "tuple[TableOpening, tuple[Command, ...]]"]
 PLAYERS = 4
 ROUNDS = 30
 AUTO_FRAME_S = 1 / 15
-"""Several windows that play by themselves share one machine; where software draws, smooth dice would cost the host
-its role."""
+"""Frame interval for autoplay windows. Several of them share one computer, and with software rendering, a full
+frame rate could starve the host enough to trigger a host migration.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Looks:
-    """How the window is to look; None leaves what the player chose before."""
+    """Display options from the command line. None keeps the player's saved setting or the default."""
 
     size: tuple[int, int] = (1280, 720)
     sound: bool = True
@@ -47,31 +48,33 @@ class Looks:
 
 @dataclass(frozen=True, slots=True)
 class First:
-    """What is opened at first: the menu, if nothing else is said."""
+    """Command-line options that select what the window opens first. The default is the menu."""
 
     founds: bool = False
     solo: bool = False
     ticket: str | None = None
     replay: Path | None = None
     data: Path | None = None
-    """A folder that was named: it goes on with the game in there, and keeps new ones there."""
+    """The data folder from the command line. The window resumes the game in it and stores new games there."""
     auto: Path | None = None
-    """It plays by itself, and keeps its settings and its list of games here: a player's own are left alone."""
+    """In autoplay mode, a separate folder for settings and the game list, so that the player's own stay
+    unchanged.
+    """
 
     @property
     def folder(self) -> Path | None:
-        """Where the game is to go on with; None if there is none."""
+        """The folder of the game to resume, or None if there is none."""
         latest = latest_game(self.data) if self.data is not None else None
         return latest if latest is not None and has_game(latest) else None
 
     @property
     def is_table(self) -> bool:
-        """Whether it begins at a table."""
+        """True if the window starts at a table rather than the menu."""
         return self.founds or self.solo or self.ticket is not None or self.folder is not None
 
 
 def there_is_a_display() -> bool:
-    """Tell whether a window can be opened at all."""
+    """Return True if pyglet is installed and a display appears to be available."""
     if find_spec("pyglet") is None:
         return False
     return sys.platform in ("win32", "darwin") or bool(
@@ -80,18 +83,19 @@ def there_is_a_display() -> bool:
 
 
 def show(looks: Looks, first: First, table: TableOf, named: str | None) -> None:
-    """Open the window; return when it was closed.
+    """Open the window and block until it closes.
 
     Args:
-        looks: how it looks.
-        first: what it opens at first.
-        table: how it comes to tables, and what is asked of the first; called when it goes to one. The menu's
-            choices replace ticket and folder.
-        named: the player's name, if it was given; else the one that was chosen before.
+        looks: The display options.
+        first: What to open first.
+        table: Returns the `Opening` that serves as the template for all tables, and the setup commands for the
+            first table. It is called when the first table is opened. Choices in the menu override its ticket and
+            folder.
+        named: The player's name from the command line, or None to use the saved name.
     """
     try:
         from demo_game.window import main  # noqa: PLC0415 - imports pyglet, which opens a display
-    except Exception as error:  # pyglet has no common ancestor for what its platforms raise
+    except Exception as error:  # pyglet's platform-specific errors have no common base class
         words = " ".join(str(error).split()) or type(error).__name__
         raise OSError(f"no window can be opened: {words}; play with --terminal, or --headless") from error
 
@@ -129,7 +133,7 @@ def show(looks: Looks, first: First, table: TableOf, named: str | None) -> None:
 
 
 class _Opener:
-    """Makes openings: the first as the command line says, the others as the menu does."""
+    """Builds each table's `Opening`, using the command-line options first and the menu's choices afterward."""
 
     def __init__(self, saved: Saved, table: TableOf, named: Path | None) -> None:
         self._saved, self._table, self._named = saved, table, named
@@ -141,7 +145,7 @@ class _Opener:
         wishes: tuple[Command, ...] = ()
         if self._template is None:
             self._template, wishes = self._table()
-        # The first folder is free as long as there is no game in it: joining in vain uses nothing up.
+        # Reuse the first folder until it holds a game, so that failed joins do not use up folders.
         first = self._template.data
         data = folder or (new_data_folder(self._named) if has_game(first) else first)
         founds = ticket is None and folder is None
@@ -159,7 +163,7 @@ class _Opener:
 
 
 def end_by_signals(end: Callable[[], None]) -> None:
-    """Let Ctrl+C, SIGTERM and a closed terminal close the window in good order; a second one ends at once."""
+    """Close the window cleanly on Ctrl+C, SIGTERM or a closed terminal. A repeated signal exits immediately."""
 
     def told(number: int, frame: object) -> None:
         del frame

@@ -1,1 +1,1 @@
-"""What pages are made of: shapes, letters, widgets; and the painter that draws them."""
+"""Shapes, text, widgets and sounds, and the painter that renders pages."""

@@ -1,4 +1,4 @@
-"""Text that is being typed: one line with a cursor."""
+"""Editing state for single-line text fields."""
 
 from __future__ import annotations
 
@@ -9,17 +9,17 @@ from demo_game.table.table import clean
 
 @dataclass(slots=True)
 class Field:
-    """One line of text and where the next letter goes."""
+    """The text and cursor position of a single-line text field."""
 
     text: str = ""
     length_max: int = 200
     cursor: int = 0
     is_refused: bool = False
-    """Whether there was no room for all that was typed or pasted last."""
+    """True if the most recent input was truncated to fit `length_max`."""
 
     def type(self, typed: str) -> None:
-        """Insert what was typed or pasted, without control characters."""
-        # `clean` drops spaces at the ends, which is right for a finished text and wrong for one being typed.
+        """Insert typed or pasted text at the cursor, dropping control characters."""
+        # `clean` strips leading and trailing spaces, which would make it impossible to type a space.
         kept = " " if typed == " " else _inside(typed)
         room = max(0, self.length_max - len(self.text))
         self.is_refused = len(kept) > room
@@ -28,35 +28,35 @@ class Field:
         self.cursor += len(kept)
 
     def backspace(self) -> None:
-        """Take away the letter before the cursor."""
+        """Delete the character before the cursor."""
         self.is_refused = False
         if self.cursor:
             self.text = self.text[: self.cursor - 1] + self.text[self.cursor :]
             self.cursor -= 1
 
     def delete(self) -> None:
-        """Take away the letter after it."""
+        """Delete the character after the cursor."""
         self.text = self.text[: self.cursor] + self.text[self.cursor + 1 :]
 
     def move(self, by: int) -> None:
-        """Move the cursor."""
+        """Move the cursor by `by` characters, staying within the text."""
         self.cursor = max(0, min(len(self.text), self.cursor + by))
 
     def home(self) -> None:
-        """Move to the beginning."""
+        """Move the cursor to the start of the text."""
         self.cursor = 0
 
     def end(self) -> None:
-        """Move to the end."""
+        """Move the cursor to the end of the text."""
         self.cursor = len(self.text)
 
     def clear(self) -> str:
-        """Empty the field; return what was in it."""
+        """Empty the field and return its previous text."""
         text, self.text, self.cursor, self.is_refused = self.text, "", 0, False
         return text
 
     def put(self, text: str) -> None:
-        """Replace what is in it."""
+        """Replace the text and move the cursor to its end."""
         self.text = text[: self.length_max]
         self.end()
 

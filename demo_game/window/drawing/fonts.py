@@ -1,8 +1,8 @@
-"""Letters: which fonts, and how wide a text is in them.
+"""Font selection and text measurement.
 
-The system's own sans-serif font, since a game that brings no font has none missing. pyglet's FreeType (Linux)
-looks no further for signs that a font lacks, so there the others that may have them are named; Windows and macOS
-look by themselves.
+The game uses the system's sans-serif font, so it does not need to ship one. On Linux, pyglet's FreeType backend
+does not search other fonts for missing glyphs, so this module lists the fallback fonts explicitly. Windows and
+macOS find fallbacks automatically.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from pyglet.font.base import Font
 from demo_game.window.drawing.text_order import displayed
 
 _FAMILIES = {
-    "win32": ("Segoe UI", "Arial", "Liberation Sans", "DejaVu Sans", "Tahoma"),  # the last three for Wine
+    "win32": ("Segoe UI", "Arial", "Liberation Sans", "DejaVu Sans", "Tahoma"),  # the last three are for Wine
     "darwin": ("Helvetica Neue", "Helvetica"),
 }
 _FAMILIES_ELSEWHERE = ("DejaVu Sans", "Noto Sans", "Liberation Sans", "FreeSans")
@@ -37,7 +37,7 @@ POINTS_PER_PIXEL = 72 / 96
 
 
 def families() -> tuple[str, ...]:
-    """Return the fonts to use, the best first."""
+    """Return this platform's font families in order of preference."""
     return _FAMILIES.get(sys.platform, _FAMILIES_ELSEWHERE)
 
 
@@ -53,7 +53,7 @@ def family() -> str:
 
 @lru_cache(maxsize=128)
 def load(pixels: float, bold: bool) -> Font:
-    """Return a font by the height of its letters in pixels."""
+    """Load the font at a size given in pixels."""
     weight = "bold" if bold else "normal"
     loaded = font.load(family(), pixels * POINTS_PER_PIXEL, weight=weight)
     if sys.platform not in _FAMILIES and not getattr(loaded, "fallbacks", None):
@@ -65,6 +65,6 @@ def load(pixels: float, bold: bool) -> Font:
 
 @lru_cache(maxsize=20_000)
 def width_px(words: str, pixels: float, bold: bool) -> float:
-    """Return how many pixels wide a line is."""
+    """Return the width of a line of text in pixels."""
     glyphs, places = load(pixels, bold).get_glyphs(displayed(words))
     return float(sum(glyph.advance + place.x_advance for glyph, place in zip(glyphs, places, strict=True)))

@@ -1,6 +1,7 @@
-"""Signs that are drawn and not written: the eight glyphs of the seats, the host's crown, dice, a few marks.
+"""Vector icons: the eight seat symbols, the host's crown, dice and a few UI marks.
 
-Shapes and no letters of a font: they look the same everywhere, and tell the seats apart where colours do not.
+The icons are meshes rather than font characters, so they look the same on every platform. The seat symbols
+identify players even when their colors are hard to distinguish.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ _PIPS: dict[int, tuple[tuple[int, int], ...]] = {
 
 @lru_cache(maxsize=4_096)
 def glyph(colour: int, x: float, y: float, size: float, shade: Ink) -> Mesh:
-    """Return the sign of a seat's colour (0 to 7), centred, `size` across."""
+    """Return the symbol for a seat color (0 to 7), `size` wide and centered on (x, y)."""
     return _DRAWN[colour](x, y, size / 2, shade)
 
 
@@ -85,7 +86,7 @@ _DRAWN = (_circle, _triangle, _square, _diamond, _star, _cross, _pentagon, _ring
 
 @lru_cache(maxsize=256)
 def crown(x: float, y: float, size: float, shade: Ink) -> Mesh:
-    """Return the sign of the host."""
+    """Return the crown icon that marks the host."""
     half, base = size / 2, size * 0.28
     low = y + base
     points = ((-half, -base), (-half / 2, base * 0.2), (0.0, -half), (half / 2, base * 0.2), (half, -base))
@@ -98,7 +99,7 @@ def crown(x: float, y: float, size: float, shade: Ink) -> Mesh:
 
 @lru_cache(maxsize=1_024)
 def die(x: float, y: float, size: float, pips: int, *, warm: bool = False, alpha: int = 255) -> Mesh:
-    """Return a die with its top left corner at a point; the defender's are warmer."""
+    """Return a die with its top-left corner at (x, y). `warm` selects the defender's warmer tint."""
     face = _FACE_WARM if warm else _FACE
     middle, step, dot = size / 2, size * 0.27, size * 0.095
     dots = [
@@ -116,7 +117,7 @@ def tick(x: float, y: float, size: float, shade: Ink) -> Mesh:
 
 @lru_cache(maxsize=64)
 def chevron(x: float, y: float, size: float, shade: Ink, *, left: bool) -> Mesh:
-    """Return an arrow head, for choices that go round."""
+    """Return a left or right arrowhead."""
     way = -1.0 if left else 1.0
     points = (
         (x - way * size * 0.25, y - size * 0.5),
@@ -128,7 +129,7 @@ def chevron(x: float, y: float, size: float, shade: Ink, *, left: bool) -> Mesh:
 
 @lru_cache(maxsize=64)
 def plug(x: float, y: float, size: float, shade: Ink) -> Mesh:
-    """Return the sign of pulling the plug."""
+    """Return a power plug icon."""
     half = size / 2
     body = rounded(x - half * 0.55, y - half * 0.3, half * 1.1, half * 0.75, half * 0.25, shade)
     prongs = [

@@ -1,4 +1,4 @@
-"""Where the land lies on a page: hexes, territories, their outlines, and which one is at a point."""
+"""Map geometry: hex positions, territory meshes and outlines, and hit testing."""
 
 from __future__ import annotations
 
@@ -12,42 +12,42 @@ from demo_game.window.drawing.page import Box
 from demo_game.window.drawing.shapes import Ink, Mesh, Point, ink, polygon, stroke, together
 
 _ROW = math.sqrt(3) / 2
-"""Half a row of hexes with a point at the top is this much of a column apart, times the square root of 3."""
+"""Distance between rows of pointy-top hexes, as a fraction of the distance between columns."""
 
 _RAILS: Colour = (96, 82, 66)
 _PLANKS: Colour = (196, 176, 146)
 
 _LIGHT = 10
-"""A hex is this much lighter at its top, and darker at its foot; in its middle it has its owner's colour."""
+"""Strength of a hex's gradient: each color channel is this much lighter at the top and darker at the bottom."""
 
 
 @dataclass(frozen=True, slots=True)
 class Chart:
-    """A land, laid out on a page."""
+    """The position and scale of a map on a page."""
 
     land: Land
     left: float
-    """Where the middle of the hex in row 0, column 0 is."""
+    """The x coordinate of the center of the hex in row 0, column 0."""
     top: float
     step: float
-    """From one hex to the next in its row."""
+    """Distance between the centers of adjacent hexes in a row."""
 
     @property
     def radius(self) -> float:
-        """From a hex's middle to its corners."""
+        """Distance from a hex's center to its corners."""
         return self.step / math.sqrt(3)
 
     def middle(self, cell: int) -> Point:
-        """Return where the middle of a hex is."""
+        """Return the center of a hex."""
         row, column = divmod(cell, self.land.size.width)
         return self.left + self.step * (column + row % 2 / 2), self.top + self.step * _ROW * row
 
     def label_at(self, territory: int) -> Point:
-        """Return where a territory's dice are shown."""
+        """Return the position of a territory's dice label."""
         return self.middle(self.land.centres[territory])
 
     def territory_at(self, x: float, y: float) -> int:
-        """Return the territory at a point of the page; `SEA` if there is none."""
+        """Return the territory at a point on the page, or `SEA` if there is none."""
         size = self.land.size
         row = round((y - self.top) / (self.step * _ROW))
         best, best_distance = SEA, self.radius
@@ -64,7 +64,7 @@ class Chart:
 
 @lru_cache(maxsize=16)
 def chart(land: Land, box: Box) -> Chart:
-    """Lay a land out as large as a box allows, in its middle."""
+    """Scale a map to fit `box`, and center it there."""
     width = land.size.width
     cells = [cell for cell, territory in enumerate(land.cells) if territory != SEA]
     spots = [(cell % width + cell // width % 2 / 2, cell // width * _ROW) for cell in cells]
@@ -76,7 +76,7 @@ def chart(land: Land, box: Box) -> Chart:
 
 
 def _corners(chart: Chart, cell: int, grow: float = 0.0) -> list[Point]:
-    """Return a hex's corners, from the top to the right."""
+    """Return a hex's corners, clockwise from the top."""
     x, y = chart.middle(cell)
     radius = chart.radius + grow
     angles = [math.tau * (k / 6 - 0.25) for k in range(6)]
@@ -85,12 +85,12 @@ def _corners(chart: Chart, cell: int, grow: float = 0.0) -> list[Point]:
 
 @lru_cache(maxsize=4_096)
 def ground(chart: Chart, territory: int, colour: Colour) -> Mesh:
-    """Return a territory's hexes; each is a little lighter at its top."""
+    """Return a territory's filled hexes, each with a slight vertical gradient."""
     red, green, blue = colour
     top = min(255, red + _LIGHT), min(255, green + _LIGHT), min(255, blue + _LIGHT), 255
     foot = max(0, red - _LIGHT), max(0, green - _LIGHT), max(0, blue - _LIGHT), 255
     hexes = [
-        # Grown by a hair, so that no line of the background shows between them.
+        # Enlarge each hex slightly so that the background does not show through the seams.
         polygon(tuple(_corners(chart, cell, 0.35)), top, foot, 0.0)
         for cell, here in enumerate(chart.land.cells)
         if here == territory
@@ -100,13 +100,13 @@ def ground(chart: Chart, territory: int, colour: Colour) -> Mesh:
 
 @lru_cache(maxsize=1_024)
 def outline(chart: Chart, territory: int, thick: float, shade: Ink) -> Mesh:
-    """Return the line round a territory."""
+    """Return a territory's outline."""
     return together(*(stroke(tuple(loop), thick, shade) for loop in loops(chart, territory)))
 
 
 @lru_cache(maxsize=16)
 def shadow(chart: Chart) -> Mesh:
-    """Return the shadow that the land throws on the sea."""
+    """Return the drop shadow of the land."""
     down = chart.step * 0.2
     moved = Chart(chart.land, chart.left, chart.top + down, chart.step)
     cells = [cell for cell, here in enumerate(chart.land.cells) if here != SEA]
@@ -116,7 +116,7 @@ def shadow(chart: Chart) -> Mesh:
 
 @lru_cache(maxsize=16)
 def bridges(chart: Chart) -> Mesh:
-    """Return the bridges between islands, from shore to shore."""
+    """Return the mesh of the bridges that connect the islands."""
     found = []
     for cells in chart.land.bridges:
         (x0, y0), (x1, y1) = chart.middle(cells[0]), chart.middle(cells[-1])
@@ -129,7 +129,7 @@ def bridges(chart: Chart) -> Mesh:
 
 @lru_cache(maxsize=64)
 def picture(chart: Chart, colours: tuple[Colour, ...]) -> Mesh:
-    """Return the whole map as one small picture, each territory in its owner's colour."""
+    """Return a thumbnail of the map, with each territory in its owner's color."""
     thick = max(0.8, chart.step * 0.14)
     grounds = [ground(chart, territory, colour) for territory, colour in enumerate(colours)]
     lines = [outline(chart, territory, thick, ink(CARD)) for territory in range(len(colours))]
@@ -138,7 +138,7 @@ def picture(chart: Chart, colours: tuple[Colour, ...]) -> Mesh:
 
 @lru_cache(maxsize=1_024)
 def loops(chart: Chart, territory: int) -> list[list[Point]]:
-    """Return the closed lines round a territory; more than one if it has a lake."""
+    """Return the closed paths that bound a territory. A territory with a lake has more than one."""
     cells = {cell for cell, here in enumerate(chart.land.cells) if here == territory}
     edges: dict[tuple[int, int], tuple[tuple[int, int], Point]] = {}
     for cell in cells:
@@ -161,18 +161,20 @@ def loops(chart: Chart, territory: int) -> list[list[Point]]:
 
 
 _KNOTS = ((0, -2), (1, -1), (1, 1), (0, 2), (-1, 1), (-1, -1))
-"""Where a hex's corners are, in half columns and half radii from its middle."""
+"""Offsets of a hex's corners from its center, in half columns and half radii."""
 
 
 def _knot(land: Land, cell: int, corner: int) -> tuple[int, int]:
-    """Return a corner's name: the same for the up to three hexes that meet in it."""
+    """Return a corner's integer coordinates, which are the same for every hex that shares the corner."""
     row, column = divmod(cell, land.size.width)
     across, down = _KNOTS[corner % 6]
     return 2 * column + row % 2 + across, 3 * row + down
 
 
 def _by_side(land: Land, cell: int) -> list[int]:
-    """Return the neighbour beyond each side; side k lies between the corners k and k + 1. -1 = off the grid."""
+    """Return the neighboring cell on each side of a hex, or -1 if off the grid. Side k joins corners k and k +
+    1.
+    """
     size = land.size
     row, column = divmod(cell, size.width)
     shift = row % 2

@@ -1,4 +1,4 @@
-"""What a scene is told about the moment: how large the page is, where the pointer and the focus are, what time."""
+"""The inputs for laying out a frame: page size, text measurement, time, hover and focus."""
 
 from __future__ import annotations
 
@@ -6,34 +6,34 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 Measure = Callable[[str, float, bool], float]
-"""Tells how wide a text is: words, size, bold. All in units of the page."""
+"""A function of (text, font size, bold) that returns the text's width. Size and width are in page units."""
 
 WIDTH_MIN, HEIGHT_MIN = 1280.0, 720.0
 
 
 @dataclass(frozen=True, slots=True)
 class Look:
-    """One moment."""
+    """The inputs that a screen needs to lay out one frame."""
 
     width: float
-    """Of the page, at least 1280; a wider window has more room, not larger letters."""
+    """Page width, at least 1280. A wider window gets more space rather than larger text."""
     height: float
-    """At least 720."""
+    """Page height, at least 720."""
     measure: Measure
     now: float = 0.0
-    """Seconds, on any clock that goes on; for animations."""
+    """The current time in seconds on a monotonic clock, for animations."""
     focus: str = ""
-    """The name of what the keyboard acts on."""
+    """Name of the target that has keyboard focus."""
     hover: str = ""
-    """The name of what the pointer is on."""
+    """Name of the target under the mouse pointer."""
     shows_focus: bool = False
-    """Whether the last input came from the keyboard."""
+    """True if the focus ring is visible, because the last input came from the keyboard."""
 
 
 def page_size(width: int, height: int) -> tuple[float, float, float]:
-    """Return the page's width and height for a window, and how many pixels a unit of the page is.
+    """Return the page width, page height and pixels per page unit for a window size.
 
-    960x540 and 1280x720 show the same page; so does any larger window of that shape, in larger letters.
+    All 16:9 windows show the same 1280x720 page, scaled to fit.
     """
     scale = max(0.0001, min(width / WIDTH_MIN, height / HEIGHT_MIN))
     return width / scale, height / scale, scale

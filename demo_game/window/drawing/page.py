@@ -1,8 +1,9 @@
-"""A page: what is on the screen as values, and the small widgets that scenes build it from.
+"""`Page`, the display list for one frame, and the widgets that screens add to it.
 
-Layers are drawn from below: all meshes of a layer in any order, then its texts, then the next layer. So what lies
-on something else has a higher layer: cards 0, rows 1, buttons and badges 2, what is on those 3. Every text has a
-room that it keeps to: what is too long ends in an ellipsis, and a test compares what was really drawn with it.
+Layers are drawn from bottom to top. Within a layer, meshes are drawn first, in no particular order, and then text.
+An item that covers another therefore needs a higher layer: cards use 0, rows 1, buttons and badges 2, and their
+labels 3. Every line of text has a maximum width, called `room`. Longer text is truncated with an ellipsis, and a
+test checks the rendered widths against that limit.
 """
 
 from __future__ import annotations
@@ -32,12 +33,12 @@ from demo_game.window.drawing.shapes import Ink, Mesh, ink, mixed
 RADIUS = 10.0
 BLINK_S = 0.53
 NAME_LEAST = 4
-"""No name is made shorter than this, its ellipsis included."""
+"""Minimum length of a shortened name, including the ellipsis."""
 
 
 @dataclass(frozen=True, slots=True)
 class Box:
-    """A rectangle; its left top corner, y down."""
+    """A rectangle whose top-left corner is (x, y). The y axis points down."""
 
     x: float
     y: float
@@ -46,32 +47,30 @@ class Box:
 
     @property
     def right(self) -> float:
-        """The right edge."""
         return self.x + self.width
 
     @property
     def bottom(self) -> float:
-        """The lower edge."""
         return self.y + self.height
 
     @property
     def middle(self) -> tuple[float, float]:
-        """The point in its middle."""
+        """The center point."""
         return self.x + self.width / 2, self.y + self.height / 2
 
     def inset(self, by: float, down: float | None = None) -> Box:
-        """Return the box made smaller at each side."""
+        """Return the box shrunk by `by` on every side. `down` overrides the vertical inset."""
         down = by if down is None else down
         return Box(self.x + by, self.y + down, self.width - 2 * by, self.height - 2 * down)
 
     def holds(self, x: float, y: float) -> bool:
-        """Tell whether a point is in it."""
+        """Return True if the point is inside the box."""
         return self.x <= x < self.right and self.y <= y < self.bottom
 
 
 @dataclass(frozen=True, slots=True)
 class Shape:
-    """A mesh on a layer."""
+    """A mesh and the layer on which it is drawn."""
 
     layer: int
     mesh: Mesh
@@ -79,54 +78,53 @@ class Shape:
 
 @dataclass(frozen=True, slots=True)
 class Text:
-    """One line of text."""
+    """A positioned, styled line of text."""
 
     layer: int
     words: str
     x: float
-    """Left edge, middle or right edge, as `anchor` says."""
+    """The x coordinate of the text's left edge, center or right edge, depending on `anchor`."""
     y: float
-    """The middle of its small letters' height."""
+    """The y coordinate of the vertical center of the lowercase letters."""
     size: float
     ink: Ink
     bold: bool
     anchor: str
     room: float
-    """It is never wider than this."""
+    """Maximum width of the text, in page units."""
 
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """Something that can be pressed: by a click, or by Enter where the keyboard's focus is."""
+    """A named area that the player activates by clicking, or by pressing Enter while it has focus."""
 
     name: str
     box: Box
     is_field: bool = False
     in_tabs: bool = True
-    """Whether the Tab key comes by."""
+    """True if the target is part of the Tab order."""
 
 
 @dataclass(slots=True)
 class Page:
-    """What a scene draws itself into."""
+    """The display list for one frame: shapes, text and clickable targets."""
 
     look: Look
     items: list[Shape | Text] = field(default_factory=list)
     targets: list[Target] = field(default_factory=list)
-    """The later ones lie above the earlier."""
+    """Clickable areas. Later targets are on top of earlier ones."""
     again_s: float | None = None
-    """In how many seconds the picture will differ though nothing happens; None = not by itself."""
+    """Seconds until an animation needs the next redraw, or None if the page is static."""
     base: int = 0
-    """Added to every layer: overlays draw themselves above what is there."""
+    """Offset added to the layer of each new item, so that overlays appear above existing content."""
 
     def again(self, in_s: float) -> None:
-        """Say that the picture will differ in this many seconds; 0 = in every picture."""
+        """Request a redraw within `in_s` seconds. Zero requests the next frame."""
         self.again_s = in_s if self.again_s is None else min(self.again_s, in_s)
 
-    # --- shapes and texts ---
+    # --- shapes and text ---
 
     def draw(self, mesh: Mesh, layer: int = 1) -> None:
-        """Add a mesh."""
         self.items.append(Shape(self.base + layer, mesh))
 
     def write(
@@ -143,19 +141,19 @@ class Page:
         layer: int = 1,
         alpha: int = 255,
     ) -> float:
-        """Add a line of text, cut to its room; return how wide it is.
+        """Add a line of text, truncated to fit `room`, and return its width.
 
         Args:
-            words: one line.
-            x: its left edge, middle or right edge (`anchor`).
-            y: its middle.
-            size: of the letters.
-            colour: of the letters.
-            room: its greatest width.
-            bold: whether the letters are.
+            words: The text, without line breaks.
+            x: The left edge, center or right edge, depending on `anchor`.
+            y: The vertical center.
+            size: The font size.
+            colour: The text color.
+            room: The maximum width.
+            bold: Whether to use the bold font.
             anchor: `left`, `center` or `right`.
-            layer: where it lies.
-            alpha: 255 = not transparent.
+            layer: The layer to draw on.
+            alpha: Opacity, from 0 (transparent) to 255 (opaque).
         """
         words = self.fitted(words, size, room, bold=bold)
         if words:
@@ -164,7 +162,7 @@ class Page:
         return self.look.measure(words, size, bold)
 
     def fitted(self, words: str, size: float, room: float, *, bold: bool = False) -> str:
-        """Return words that fit into a room, with an ellipsis if some are missing."""
+        """Return the text, truncated with an ellipsis if it is wider than `room`."""
         measure = self.look.measure
         if measure(words, size, bold) <= room:
             return words
@@ -178,7 +176,7 @@ class Page:
         return words[:low].rstrip() + "…" if low else ""
 
     def filled(self, message: str, names: tuple[str, ...], size: float, room: float, *, bold: bool = False) -> str:
-        """Return a message with its names, the longest of them shortened until all fits."""
+        """Format `message` with `names`, shortening the longest name until the result fits `room`."""
         shown = list(names)
         while self.look.measure(message.format(*shown), size, bold) > room:
             place = max(range(len(shown)), key=lambda k: len(shown[k]), default=0)
@@ -188,7 +186,7 @@ class Page:
         return message.format(*shown)
 
     def wrapped(self, words: str, size: float, room: float) -> list[str]:
-        """Break a text into lines that fit; a word longer than a line is broken, too."""
+        """Wrap text into lines no wider than `room`, splitting any word that is too long for a line."""
         lines = [""]
         for word in words.split(" "):
             longer = f"{lines[-1]} {word}" if lines[-1] else word
@@ -212,7 +210,7 @@ class Page:
     def prose(
         self, words: str, box: Box, size: float = 16.0, colour: Colour = TEXT, *, gap: float = 1.45, layer: int = 1
     ) -> float:
-        """Write a text of several lines; return where the next would begin. An ellipsis stands for the rest."""
+        """Add wrapped text and return the y coordinate below it. Text that overflows `box` ends in an ellipsis."""
         y = box.y
         lines = self.wrapped(words, size, box.width)
         fit = max(1, int((box.height + 1) // (size * gap)))
@@ -224,7 +222,7 @@ class Page:
         return y
 
     def title(self, x: float, y: float) -> None:
-        """Write the game's name."""
+        """Add the game's title and tagline."""
         self.write("HEXHOLD", x, y, 58.0, room=420, bold=True)
         self.write("a hex dice war that outlives its host", x + 3, y + 46, 18.0, QUIET, room=460)
 
@@ -233,15 +231,15 @@ class Page:
     def panel(
         self, box: Box, colour: Colour = CARD, *, radius: float = RADIUS, layer: int = 1, alpha: int = 255
     ) -> None:
-        """Add a rectangle with round corners, for other things to lie on."""
+        """Add a rounded rectangle as a background."""
         self.draw(shapes.rounded(box.x, box.y, box.width, box.height, radius, ink(colour, alpha)), layer)
 
     def card(self, box: Box) -> None:
-        """Add a card: below everything else on it."""
+        """Add a background panel on the bottom layer."""
         self.panel(box, layer=0)
 
     def target(self, name: str, box: Box, *, is_field: bool = False, in_tabs: bool = True) -> bool:
-        """Add something to press; return whether it is looked at, by pointer or focus."""
+        """Register a clickable area, and return True if it is hovered or has visible focus."""
         self.targets.append(Target(name, box, is_field, in_tabs))
         if self.has_focus(name):
             ring = box.inset(-3)
@@ -250,7 +248,7 @@ class Page:
         return self.look.hover == name or self.has_focus(name)
 
     def has_focus(self, name: str) -> bool:
-        """Whether the keyboard acts on this, and it should be seen."""
+        """Return True if the named target has keyboard focus and the focus ring is visible."""
         return self.look.shows_focus and self.look.focus == name
 
     def button(
@@ -267,18 +265,18 @@ class Page:
         """Add a button.
 
         Args:
-            name: what the scene is told when it is pressed.
-            box: where.
-            words: on it.
-            under: smaller, below them: a key, a consequence.
-            kind: `main` (what one is meant to press), `quiet`, `danger`, `on` (a choice that is made).
-            enabled: a button that is not does nothing.
-            size: of the words.
+            name: The action name passed to `Screen.act` when the button is pressed.
+            box: The button's bounds.
+            words: The label.
+            under: A smaller second line, such as a keyboard shortcut or an explanation.
+            kind: The style: `main` (primary action), `quiet`, `danger` or `on` (selected).
+            enabled: False grays out the button and ignores presses.
+            size: The label's font size.
         """
         ground = {"main": LEAF, "quiet": ROW, "danger": (128, 44, 40), "on": (30, 84, 122)}[kind]
         letters, small = (TEXT, QUIET) if kind == "quiet" else (WHITE, WHITE)
         if not enabled:
-            ground, letters, small = mixed(ROW, CARD, 50), QUIET, TEXT  # the small line says why
+            ground, letters, small = mixed(ROW, CARD, 50), QUIET, TEXT  # the second line gives the reason
         elif self.target(name, box):
             ground = mixed(ground, (255, 255, 255), 14)
         self.panel(box, ground, layer=2)
@@ -292,7 +290,7 @@ class Page:
             self.write(words, x, y, size, letters, room=room, bold=bold, anchor="center", layer=3)
 
     def field(self, name: str, box: Box, typed: Field, placeholder: str, *, size: float = 17.0) -> None:
-        """Add a line to type into; its end stays in sight while the cursor is there."""
+        """Add a text field that scrolls horizontally to keep the cursor visible."""
         focused = self.look.focus == name
         self.target(name, box, is_field=True)
         self.panel(box, mixed(BACKGROUND, ROW, 35), radius=8.0, layer=2)
@@ -317,7 +315,7 @@ class Page:
                 self.draw(shapes.rectangle(x, y - size * 0.7, 1.5, size * 1.4, ink(TEXT)), 4)
 
     def choice(self, name: str, box: Box, label: str, value: str, *, enabled: bool = True) -> None:
-        """Add a row with a value that one steps through: `NAME -` and `NAME +` are pressed at its ends."""
+        """Add a labeled stepper. Its left and right arrows are the targets `NAME -` and `NAME +`."""
         y = box.middle[1]
         value_width = min(250.0, box.width * 0.66)
         self.write(label, box.x, y, 16.0, QUIET, room=box.width - value_width - 12)
@@ -337,20 +335,20 @@ class Page:
         self.write(value, *middle.middle, 16.0, TEXT, room=middle.width - 4, anchor="center", layer=2)
 
     def badge(self, colour: int, box: Box, shade: Colour) -> None:
-        """Add a seat's colour with its sign."""
+        """Add a badge with a seat's color and symbol."""
         self.panel(box, shade, radius=box.width * 0.22, layer=2)
         self.draw(glyphs.glyph(colour, *box.middle, box.width * 0.56, ink((10, 14, 20))), 3)
 
     def dim(self, alpha: int = 170) -> None:
-        """Darken everything below, for an overlay."""
+        """Dim the page behind an overlay."""
         self.draw(shapes.rectangle(0, 0, self.look.width, self.look.height, ink((6, 8, 12), alpha)), -1)
 
     def press_at(self, x: float, y: float) -> str:
-        """Return the name of what lies uppermost at a point; empty if nothing does."""
+        """Return the name of the topmost target at a point, or "" if there is none."""
         return next((target.name for target in reversed(self.targets) if target.box.holds(x, y)), "")
 
     def box_of(self, name: str) -> Box | None:
-        """Return where a target is."""
+        """Return the bounds of the named target, or None if it is not on the page."""
         return next((target.box for target in self.targets if target.name == name), None)
 
 

@@ -1,4 +1,4 @@
-"""Draws pages: keeps what is on the screen, and touches only what changed since the last page."""
+"""Renders pages with OpenGL, rebuilding only the items that changed since the previous page."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ _FRAGMENT = """#version 150 core
     void main() { final_color = shade; }
 """
 _BASELINE = 0.36
-"""Where the line that letters stand on lies below the middle of the small ones, in sizes."""
+"""Distance from the vertical center of lowercase letters down to the baseline, as a fraction of the font size."""
 
 
 class _Meshes(Group):
-    """Draws meshes in units of the page."""
+    """A pyglet group that draws meshes in page coordinates."""
 
     def __init__(self, program: ShaderProgram, order: int) -> None:
         super().__init__(order=order)
@@ -56,7 +56,7 @@ class _Meshes(Group):
 
 
 class Painter:
-    """What is on the screen of one window. Needs its OpenGL context."""
+    """Holds the vertex lists and labels of one window. The window's OpenGL context must be current."""
 
     def __init__(self) -> None:
         self._batch = Batch()
@@ -67,11 +67,13 @@ class Painter:
         self.scale = 1.0
 
     def measure(self, words: str, size: float, bold: bool) -> float:
-        """Tell how wide a text is, in units of the page."""
+        """Return the width of a line of text in page units."""
         return fonts.width_px(words, size * self.scale, bold) / self.scale
 
     def resize(self, width: float, height: float, scale: float) -> None:
-        """Take over the page's size and the pixels in a unit of it. All texts are made again."""
+        """Set the page size and the pixels per page unit. A change discards all labels so that they are
+        rebuilt.
+        """
         if (width, height, scale) != self._size:
             self._size, self.scale = (width, height, scale), scale
             for item in [item for item in self._shown if isinstance(item, Text)]:
@@ -79,7 +81,7 @@ class Painter:
             self._program["page"] = (width, height)
 
     def show(self, page: Page) -> None:
-        """Make the screen's content equal to a page, and draw it."""
+        """Update the batch to match `page`, and draw it."""
         wanted = dict.fromkeys(page.items)
         for item in [item for item in self._shown if item not in wanted]:
             self._shown.pop(item).delete()
@@ -89,7 +91,7 @@ class Painter:
         self._batch.draw()
 
     def widths(self) -> list[tuple[Text, float]]:
-        """Return every text with the width that it really has, in units of the page; for tests."""
+        """Return each text item with its rendered width in page units, for tests."""
         return [
             (item, shown.content_width / self.scale)
             for item, shown in self._shown.items()
@@ -108,7 +110,7 @@ class Painter:
                 colors=("Bn", mesh.inks),
             )
         _, height, scale = self._size
-        fonts.load(item.size * scale, item.bold)  # before pyglet does: with its fallbacks
+        fonts.load(item.size * scale, item.bold)  # load the font before pyglet does, to add its fallbacks
         return pyglet.text.Label(
             displayed(item.words),
             x=round(item.x * scale),

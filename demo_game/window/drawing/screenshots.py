@@ -1,6 +1,7 @@
-"""Pictures that are asked for by file, so that a program can have them from a window of another process.
+"""Screenshots, which another process can request through the file system.
 
-A program that makes `NAME.ask` in the folder gets `NAME.png`, whole or not at all; `NAME.ask` is then gone.
+To request a screenshot, create `NAME.ask` in the window's screenshot folder. The window writes `NAME.png`
+atomically and then deletes `NAME.ask`.
 """
 
 from __future__ import annotations
@@ -16,10 +17,10 @@ from demo_game.portability import replace_file
 
 
 class ScreenshotRequests:
-    """The folder of one window.
+    """Serves the screenshot requests of one window.
 
     Args:
-        folder: made if it is not there.
+        folder: The folder to watch for requests. It is created if necessary.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -27,11 +28,13 @@ class ScreenshotRequests:
         self._folder = folder
 
     def wanted(self) -> bool:
-        """Tell whether somebody asks."""
+        """Return True if a screenshot request is pending."""
         return any(name.endswith(".ask") for name in os.listdir(self._folder))
 
     def take(self) -> None:
-        """Answer every question with what was just drawn, and is not yet shown: after that it is undefined."""
+        """Save the back buffer for each pending request. Call this before the flip, which leaves the buffer
+        undefined.
+        """
         for question in sorted(self._folder.glob("*.ask")):
             beside = question.with_suffix(".part.png")
             save(beside)
@@ -40,21 +43,21 @@ class ScreenshotRequests:
 
 
 def save(path: Path) -> None:
-    """Write what the present context has drawn to a PNG file."""
+    """Save the current OpenGL context's color buffer as a PNG file."""
     drawn = pyglet.image.get_buffer_manager().get_color_buffer().get_image_data()  # type: ignore[no-untyped-call]
     path.write_bytes(png(drawn.width, drawn.height, drawn.get_bytes("RGBA", drawn.width * 4)))
 
 
 def png(width: int, height: int, pixels: bytes) -> bytes:
-    """Return a picture as a PNG file (ISO 15948: signature, header, one compressed run of rows, end).
+    """Encode an image as PNG (ISO 15948): signature, header, one compressed data chunk and end chunk.
 
-    pyglet's own encoder takes seconds for a window, in which that window stands still. Transparency is left out:
-    blending leaves holes in a screen's alpha channel, which nobody sees there, and everybody would in the file.
+    pyglet's encoder would freeze the window for seconds. The alpha channel is dropped, because blending leaves
+    holes in it that are invisible on screen but would show in the file.
 
     Args:
-        width: in pixels.
-        height: in pixels.
-        pixels: red, green, blue and alpha of each, the lowest row first, as OpenGL has them.
+        width: The image width in pixels.
+        height: The image height in pixels.
+        pixels: RGBA bytes with the bottom row first, as OpenGL returns them.
     """
     opaque = bytearray(3 * width * height)
     for channel in range(3):

@@ -1,7 +1,7 @@
-"""Meshes: coloured triangles, made by pure functions and kept, so that equal shapes are one object.
+"""Builds meshes of colored triangles. The functions are pure and cached, so equal shapes are the same object.
 
-Lengths are those of a page, y points down. Edges fade out over about a pixel (`FEATHER`), since a window without
-multisampling has no other way to smooth them. Colours have an alpha, 0 to 255.
+Lengths are in page units, and the y axis points down. The window has no multisampling, so edges are antialiased by
+fading them out over about one pixel (`FEATHER`). Colors include an alpha from 0 to 255.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from demo_game.rules.palette import Colour
 
 FEATHER = 1.0
 _KEPT = 8_192
-"""Shapes that are remembered; a board in play uses about 700."""
+"""Number of meshes that each function caches. A board uses about 700 during play."""
 
 Point = tuple[float, float]
 Ink = tuple[int, int, int, int]
@@ -23,24 +23,26 @@ Ink = tuple[int, int, int, int]
 
 
 class Mesh:
-    """Triangles. Two meshes are equal if they are the same object: the functions below remember what they made."""
+    """A list of triangles. Meshes compare by identity, which works because the functions that build them are
+    cached.
+    """
 
     __slots__ = ("inks", "points")
 
     def __init__(self, points: Sequence[float], inks: Sequence[int]) -> None:
         self.points = tuple(points)
-        """x, y of each corner, three corners a triangle."""
+        """The x and y of each vertex, with three vertices per triangle."""
         self.inks = tuple(inks)
-        """Red, green, blue, alpha of each corner."""
+        """The red, green, blue and alpha of each vertex."""
 
 
 def ink(colour: Colour, alpha: int = 255) -> Ink:
-    """Return a colour with an alpha."""
+    """Combine an RGB color with an alpha value."""
     return (*colour, alpha)
 
 
 def mixed(one: Colour, other: Colour, percent: int) -> Colour:
-    """Return a colour between two: 0 is the one, 100 the other."""
+    """Blend two colors: 0 percent gives `one`, and 100 percent gives `other`."""
     red, green, blue = ((a * (100 - percent) + b * percent) // 100 for a, b in zip(one, other, strict=True))
     return red, green, blue
 
@@ -70,7 +72,7 @@ def _clear(shade: Ink) -> Ink:
 
 
 def _outwards(corners: Sequence[Point], by: float) -> list[Point]:
-    """Move a closed outline outwards (inwards if negative), keeping its edges parallel."""
+    """Offset a closed outline outward by `by` (inward if negative), keeping its edges parallel."""
     area = sum(x0 * y1 - x1 * y0 for (x0, y0), (x1, y1) in pairwise((*corners, corners[0])))
     sign = 1.0 if area > 0 else -1.0
     moved = []
@@ -79,7 +81,7 @@ def _outwards(corners: Sequence[Point], by: float) -> list[Point]:
         n0 = _normal(x0, y0, x, y, sign)
         n1 = _normal(x, y, x1, y1, sign)
         mx, my = n0[0] + n1[0], n0[1] + n1[1]
-        scale = 2.0 / max(0.5, mx * mx + my * my)  # longer at corners, but no spikes
+        scale = 2.0 / max(0.5, mx * mx + my * my)  # miter the corner, with a limit to avoid spikes
         moved.append((x + mx * scale * by, y + my * scale * by))
     return moved
 
@@ -91,7 +93,7 @@ def _normal(x0: float, y0: float, x1: float, y1: float, sign: float) -> Point:
 
 
 def _fill(builder: _Builder, corners: Sequence[Point], inks: Sequence[Ink], feather: float) -> None:
-    """Fill a convex outline, with an edge that fades out."""
+    """Fill a convex polygon and feather its edge."""
     inner = _outwards(corners, -feather / 2) if feather else list(corners)
     for place in range(1, len(inner) - 1):
         triple = (0, place, place + 1)
@@ -107,7 +109,7 @@ def _fill(builder: _Builder, corners: Sequence[Point], inks: Sequence[Ink], feat
 
 @lru_cache(maxsize=_KEPT)
 def polygon(corners: tuple[Point, ...], shade: Ink, to: Ink | None = None, feather: float = FEATHER) -> Mesh:
-    """Return a filled convex polygon; with `to`, its colour changes from top to bottom."""
+    """Return a filled convex polygon. With `to`, the fill is a vertical gradient from `shade` to `to`."""
     builder = _Builder()
     _fill(builder, corners, _gradient(corners, shade, to), feather)
     return builder.mesh()
@@ -127,7 +129,7 @@ def _between(one: Ink, other: Ink, part: float) -> Ink:
 
 
 def arc(x: float, y: float, radius: float, first: float, last: float, steps: int) -> list[Point]:
-    """Return points on a circle, from one angle to another, in turns of a whole circle; 0 is at the right."""
+    """Return points along a circular arc. Angles are fractions of a full turn, and 0 points right."""
     angles = [math.tau * (first + (last - first) * step / steps) for step in range(steps + 1)]
     return [(x + radius * math.cos(angle), y + radius * math.sin(angle)) for angle in angles]
 
@@ -148,13 +150,13 @@ def _rounded_corners(x: float, y: float, width: float, height: float, radius: fl
 def rounded(
     x: float, y: float, width: float, height: float, radius: float, shade: Ink, to: Ink | None = None
 ) -> Mesh:
-    """Return a rectangle with round corners."""
+    """Return a filled rounded rectangle."""
     return polygon(_rounded_corners(x, y, width, height, radius), shade, to)
 
 
 @lru_cache(maxsize=_KEPT)
 def frame(x: float, y: float, width: float, height: float, radius: float, thick: float, shade: Ink) -> Mesh:
-    """Return the outline of such a rectangle, drawn inside it."""
+    """Return the border of a rounded rectangle, drawn inside its bounds."""
     half = thick / 2
     corners = _rounded_corners(x + half, y + half, width - thick, height - thick, radius - half)
     return stroke(corners, thick, shade)
@@ -162,7 +164,7 @@ def frame(x: float, y: float, width: float, height: float, radius: float, thick:
 
 @lru_cache(maxsize=_KEPT)
 def rectangle(x: float, y: float, width: float, height: float, shade: Ink, to: Ink | None = None) -> Mesh:
-    """Return a rectangle with sharp corners."""
+    """Return a filled rectangle with square corners."""
     return polygon(((x, y), (x + width, y), (x + width, y + height), (x, y + height)), shade, to, 0.0)
 
 
@@ -174,7 +176,7 @@ def disc(x: float, y: float, radius: float, shade: Ink) -> Mesh:
 
 @lru_cache(maxsize=_KEPT)
 def stroke(corners: tuple[Point, ...], thick: float, shade: Ink, closed: bool = True) -> Mesh:
-    """Return a line along points, as thick as given, half of it at either side."""
+    """Return a line of width `thick`, centered on the path through `corners`."""
     builder = _Builder()
     if closed:
         ways = [_outwards(corners, by) for by in _depths(thick)]
@@ -205,7 +207,7 @@ def _beside(points: Sequence[Point], by: float) -> list[Point]:
 
 @lru_cache(maxsize=_KEPT)
 def together(*meshes: Mesh) -> Mesh:
-    """Return several meshes as one, drawn in this order."""
+    """Merge several meshes into one, preserving their drawing order."""
     points: list[float] = []
     inks: list[int] = []
     for mesh in meshes:

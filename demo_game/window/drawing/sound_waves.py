@@ -1,4 +1,4 @@
-"""What the game sounds like: waves made of sines and a little noise. Pure."""
+"""Synthesizes the sound effects from sine waves and noise, without any I/O."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from functools import lru_cache
 RATE = 22_050
 LOUDNESS = 0.22
 
-# Notes: (frequency in Hz, start in s, length in s). 0 Hz = noise.
+# Each note is (frequency in Hz, start in s, length in s). A frequency of 0 means noise.
 _NOTES: dict[str, tuple[tuple[float, float, float], ...]] = {
     "press": ((880.0, 0.0, 0.03),),
     "choose": ((587.0, 0.0, 0.06),),
@@ -29,7 +29,7 @@ NAMES = tuple(_NOTES)
 
 @lru_cache(maxsize=len(_NOTES))
 def wave(name: str) -> bytes:
-    """Return a sound as 16-bit samples, one channel, 22,050 a second; the same bytes every time."""
+    """Return a sound effect as 16-bit mono samples at 22,050 Hz. The output is deterministic."""
     notes = _NOTES[name]
     samples = [0.0] * int(RATE * max(start + length for _, start, length in notes))
     hiss = random.Random(7)

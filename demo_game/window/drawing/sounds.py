@@ -1,4 +1,4 @@
-"""Plays sounds. Without a sound device there are none, and no error."""
+"""Plays sound effects. Without an audio device, the game runs silently."""
 
 from __future__ import annotations
 
@@ -12,21 +12,21 @@ log = logging.getLogger("demo_game")
 
 
 class Sounds:
-    """Plays them, as long as that works."""
+    """Plays sound effects, and disables itself after the first audio error."""
 
     def __init__(self, *, on: bool = True) -> None:
         self._on = on
         self._sources: dict[str, pyglet.media.StaticSource] = {}
 
     def play(self, name: str, volume: float) -> None:
-        """Play a sound, as loud as 0 to 1 says; returns at once."""
+        """Start playing a sound at a volume from 0 to 1, without blocking."""
         if not self._on:
             return
         try:
             if name not in self._sources:
                 self._sources[name] = _source(wave(name))
             self._sources[name].play().volume = volume
-        except Exception as error:  # drivers raise what they like, and a game without sound is a game
+        except Exception as error:  # audio drivers raise arbitrary exceptions, and sound is optional
             log.info("no sound: %s", error)
             self._on = False
 
@@ -35,7 +35,7 @@ def _source(samples: bytes) -> pyglet.media.StaticSource:
     from pyglet.media.codecs.base import AudioData, AudioFormat, Source, StaticSource  # noqa: PLC0415
 
     class _Samples(Source):
-        """Hands the samples out once."""
+        """A pyglet audio source that yields the samples once."""
 
         def __init__(self) -> None:
             self.audio_format = AudioFormat(1, 16, RATE)  # type: ignore[assignment]

@@ -1,8 +1,8 @@
-"""Letters in the order and the form in which they are drawn, for scripts that run from right to left.
+"""Reorders and shapes right-to-left text for drawing.
 
-pyglet draws one sign after the other from left to right, on all systems. On Linux and macOS it asks for them one
-by one (font/freetype.py, font/quartz.py); on Windows it gets them in the order of reading, and takes no notice of
-the direction (font/dwrite, DrawGlyphRun). So names in Hebrew would be backwards, and letters in Arabic apart.
+pyglet draws glyphs from left to right on every platform. On Linux and macOS it fetches them one at a time
+(font/freetype.py, font/quartz.py). On Windows it receives them in logical order and ignores their direction
+(font/dwrite, DrawGlyphRun). Without this module, Hebrew would be drawn backward and Arabic letters would not join.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from operator import itemgetter
 
 _RIGHT_TO_LEFT = (
     (0x0590, 0x08FF),  # Hebrew, Arabic, Syriac, Thaana, N'Ko, Samaritan, Mandaic
-    (0xFB1D, 0xFDFF),  # their presentation forms
+    (0xFB1D, 0xFDFF),  # Hebrew and Arabic presentation forms
     (0xFE70, 0xFEFF),
     (0x10800, 0x10FFF),
     (0x1E800, 0x1EFFF),
@@ -26,13 +26,13 @@ _MIRRORED = str.maketrans("()[]{}<>", ")(][}{><")
 
 
 def runs_left(words: str) -> bool:
-    """Tell whether a text has letters of a script that runs from right to left."""
+    """Return True if the text contains characters from a right-to-left script."""
     return any(first <= ord(sign) <= last for sign in words for first, last in _RIGHT_TO_LEFT)
 
 
 @lru_cache(maxsize=2_000)
 def displayed(words: str) -> str:
-    """Return a line as it is to be drawn, from left to right."""
+    """Return a line of text in visual (left-to-right) order, with Arabic letters joined."""
     if words.isascii() or not runs_left(words):
         return words
     from arabic_reshaper import reshape  # noqa: PLC0415 - most players never need it
@@ -56,7 +56,7 @@ def _reorder(line: str) -> str:
     directions, last = [], base
     for kind in kinds:
         last = kind if kind in "LR" else last
-        directions.append(last if kind == "N" else kind)  # a number belongs to the text before it
+        directions.append(last if kind == "N" else kind)  # a number takes the direction of the preceding text
     padded = base + "".join(directions) + base
     resolved = re.sub(
         r"(?<=(\S)) +(?=(\S))", lambda gap: (gap[1] if gap[1] == gap[2] else base) * len(gap[0]), padded

@@ -1,7 +1,7 @@
-"""How large a window is on a screen whose pixels are so small that the system enlarges everything.
+"""Window sizing on high-DPI displays.
 
-pyglet's `dpi_scaling="real"` takes sizes for pixels: a window is half as wide and high on a Retina screen. With
-"scaled" it is as large as those of other programs. X11 has no rule that all programs keep.
+With `dpi_scaling="real"`, pyglet treats sizes as physical pixels, so a window is half as wide and tall on a Retina
+display. With "scaled", it matches the windows of other applications. X11 has no common scaling convention.
 """
 
 from __future__ import annotations
@@ -10,21 +10,23 @@ import sys
 from typing import Any, Literal
 
 ROOM = 0.85
-"""As much of the screen a new window takes at most, in both directions: there are bars, too."""
+"""Largest fraction of the screen's width and height that a new window may take, leaving space for taskbars."""
 
 
 def dpi_scaling(*, in_pixels: bool = False) -> Literal["real", "scaled"]:
-    """Return the value for pyglet's option of this name.
+    """Return the value for pyglet's `dpi_scaling` option.
 
     Args:
-        in_pixels: the window's place and size come from `screen.width` and the like. On macOS these are no pixels,
-            but the units of the system.
+        in_pixels: True if the window's position and size are derived from pyglet's screen geometry, such as
+            `screen.width`. On macOS that geometry is in points rather than pixels.
     """
     return "scaled" if sys.platform == "darwin" or (sys.platform == "win32" and not in_pixels) else "real"
 
 
 def fitting(size: tuple[int, int], screen: Any) -> tuple[int, int]:
-    """Return the size, or a smaller one of the same shape if Windows would enlarge it beyond the screen."""
+    """Return `size`, shrunk proportionally if Windows display scaling would make the window too large for the
+    screen.
+    """
     scale = float(screen.get_scale()) if sys.platform == "win32" else 1.0
     if scale <= 1.0:
         return size
