@@ -41,7 +41,7 @@ def call_player(window: Any, *, wanted: bool) -> None:
             ctypes.windll.user32.FlashWindowEx(ctypes.byref(info))
     elif sys.platform == "darwin":
         if wanted:
-            from pyglet.libs.darwin import cocoapy  # noqa: PLC0415 - only there
+            from pyglet.libs.darwin import cocoapy  # noqa: PLC0415 - macOS only
 
             cocoapy.ObjCClass("NSApplication").sharedApplication().requestUserAttention_(_ONCE)
     else:
@@ -49,7 +49,7 @@ def call_player(window: Any, *, wanted: bool) -> None:
 
 
 def _hint(window: Any, wanted: bool) -> None:
-    from pyglet.libs.x11 import xlib  # noqa: PLC0415 - only there
+    from pyglet.libs.x11 import xlib  # noqa: PLC0415 - X11 only
 
     display = window._x_display
     hints = xlib.XGetWMHints(display, window._window) or xlib.XAllocWMHints()

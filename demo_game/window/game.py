@@ -146,7 +146,7 @@ class Game:
 
     def open_table(self, *, ticket: str | None = None, solo: bool = False, folder: Path | None = None) -> None:
         """Create, join or resume a table, and show the loading screen."""
-        from demo_game.window.member.link import Link  # noqa: PLC0415 - needs the library, too
+        from demo_game.window.member.link import Link  # noqa: PLC0415 - imports the failover library
 
         self._close_table(for_good=False)  # a window is at only one table at a time
         self.typed = ticket or ""
@@ -346,7 +346,7 @@ class Game:
             self._move_focus(-1 if key in ("up", "left") else 1)
         elif key == "m":
             self.saved.change(sound=not self.saved.settings.sound)
-            self.toast("Sounds on." if self.saved.settings.sound else "Sounds off.")
+            self.toast("Sound on." if self.saved.settings.sound else "Sound off.")
         elif key == "a":
             speed = ANIMATIONS[(ANIMATIONS.index(self.saved.settings.animation) + 1) % len(ANIMATIONS)]
             self.saved.change(animation=speed)

@@ -113,6 +113,6 @@ def _key(symbol: int, place: int) -> int | None:
 
 
 def _xlib() -> Any:
-    from pyglet.libs.x11 import xlib  # noqa: PLC0415 - only there
+    from pyglet.libs.x11 import xlib  # noqa: PLC0415 - X11 only
 
     return xlib

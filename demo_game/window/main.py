@@ -270,9 +270,9 @@ class GameWindow(TypingWindow):
             path.parent.mkdir(parents=True, exist_ok=True)
             save(path)
         except OSError as error:
-            self.game.toast(f"No screenshot: {error.strerror}.")
+            self.game.toast(f"Could not save the screenshot: {error.strerror}.")
         else:
-            self.game.toast(f"Screenshot: {path}")
+            self.game.toast(f"Screenshot saved to {path}")
         self._plan(0.0)
 
     @property

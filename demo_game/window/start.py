@@ -97,7 +97,7 @@ def show(looks: Looks, first: First, table: TableOf, named: str | None) -> None:
         from demo_game.window import main  # noqa: PLC0415 - imports pyglet, which opens a display
     except Exception as error:  # pyglet's platform-specific errors have no common base class
         words = " ".join(str(error).split()) or type(error).__name__
-        raise OSError(f"no window can be opened: {words}; play with --terminal, or --headless") from error
+        raise OSError(f"cannot open a window: {words}; use --terminal or --headless") from error
 
     saved = Saved(first.auto)
     saved.settings = replace(
@@ -153,7 +153,7 @@ class _Opener:
         return opening, (wishes or self._from_menu(solo)) if founds else ()
 
     def _from_menu(self, solo: bool) -> tuple[Command, ...]:
-        from demo_game.play.session import wishes_of  # noqa: PLC0415 - as above
+        from demo_game.play.session import wishes_of  # noqa: PLC0415 - imports the failover library
 
         settings = self._saved.settings
         if solo:

@@ -224,7 +224,7 @@ class Page:
     def title(self, x: float, y: float) -> None:
         """Add the game's title and tagline."""
         self.write("HEXHOLD", x, y, 58.0, room=420, bold=True)
-        self.write("a hex dice war that outlives its host", x + 3, y + 46, 18.0, QUIET, room=460)
+        self.write("A hex dice war that outlives its host", x + 3, y + 46, 18.0, QUIET, room=460)
 
     # --- widgets ---
 

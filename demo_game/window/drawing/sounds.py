@@ -27,7 +27,7 @@ class Sounds:
                 self._sources[name] = _source(wave(name))
             self._sources[name].play().volume = volume
         except Exception as error:  # audio drivers raise arbitrary exceptions, and sound is optional
-            log.info("no sound: %s", error)
+            log.info("sound disabled: %s", error)
             self._on = False
 
 
