@@ -1,1 +1,1 @@
-"""The member behind the window: requests, invitations, changes of host, what is remembered."""
+"""Connects the window to its cluster member: requests, invites, host migrations and saved data."""

@@ -1,7 +1,7 @@
-"""The tables right after attacks, and where new dice fell, for the picture.
+"""Queues attacks and end-of-turn reinforcements for animation.
 
-`Member.state` is the newest table; of several moves between two pictures it would show only the last. A few are
-kept: the picture skips when it lags.
+`Member.state` holds only the latest table, so of several moves between two frames, only the last would be visible.
+The queues are bounded: if drawing falls behind, the oldest moves are skipped.
 """
 
 from __future__ import annotations
@@ -21,18 +21,18 @@ ATTACKS_MAX = 16
 
 @dataclass(frozen=True, slots=True)
 class NewDice:
-    """The dice that the end of a turn brought."""
+    """The reinforcement dice that a seat received at the end of its turn."""
 
     seat: int
     dice: tuple[tuple[int, int], ...]
-    """Territories, and how many fell on each."""
+    """Pairs of (territory, number of dice added)."""
 
 
 class AttackQueue(Observer):
-    """Filled in the member's thread, emptied in the window's.
+    """Passes attacks and reinforcements from the member's thread to the window's thread.
 
     Args:
-        wake: called after every change of the table; must not block.
+        wake: Called after each change to the table. Must not block.
     """
 
     def __init__(self, wake: Callable[[], None]) -> None:
@@ -41,7 +41,7 @@ class AttackQueue(Observer):
         self._ends: deque[NewDice] = deque(maxlen=ATTACKS_MAX)
 
     def applied(self, entry: Applied) -> None:
-        """Keep the table after an attack, and what a turn's end brought; wake the window if anything changed."""
+        """Queue any attack or reinforcements in the entry, and wake the window if the table changed."""
         before, after = entry.before, entry.after
         if after.battle is not None and after.battle is not before.battle:
             self._tables.append(after)
@@ -53,15 +53,15 @@ class AttackQueue(Observer):
             self._wake()
 
     def restored(self, table: Table) -> None:
-        """Wake the window."""
+        """Wake the window after a snapshot is restored."""
         self._wake()
 
     def taken(self) -> list[Table]:
-        """Take the tables out, the oldest first."""
+        """Remove and return the table after each queued attack, oldest first."""
         return _emptied(self._tables)
 
     def ends(self) -> list[NewDice]:
-        """Take the new dice out, the oldest first."""
+        """Remove and return the queued reinforcements, oldest first."""
         return _emptied(self._ends)
 
 

@@ -1,7 +1,7 @@
-"""A window that plays its own seat, for shows and for tests: what it asks for, and when, is a headless player's.
+"""Autoplay: plays a window's seat with the headless player's logic, for the showcase and tests.
 
-It plays in the member's thread, beside the window: what is drawn never delays it, so what its journal says about
-outages is what a player without a window would have written.
+Autoplay runs in the member's thread, so drawing never delays it. The outages in its journal therefore match those
+that a headless player would record.
 """
 
 from __future__ import annotations
@@ -12,6 +12,8 @@ from demo_game.play.player import Player, play
 
 
 async def play_seat(member: failover.Member, player: Player, journal: Journal) -> None:
-    """Play until the member closes; for `MemberThread.run`. Seat, nonce and rematch are asked for here, too."""
-    await member.read_barrier()  # a returning player sees the present table, not an empty one
+    """Play until the member closes, including joining, revealing nonces and rematches. Pass to
+    `MemberThread.run`.
+    """
+    await member.read_barrier()  # catch up, so that a returning player does not act on an empty table
     await play(member, player, journal)

@@ -1,4 +1,4 @@
-"""Looks for open games on the local network while the menu is shown, in a thread of its own."""
+"""Discovers open games on the local network in a background thread while the menu is visible."""
 
 from __future__ import annotations
 
@@ -14,29 +14,29 @@ PAUSE_S = 1.0
 
 
 class Browser:
-    """The list of games; empty until somebody answered.
+    """Maintains the list of open games on the local network.
 
     Args:
-        wake: called from its thread when the list changed.
+        wake: Called from the discovery thread when the list changes.
     """
 
     def __init__(self, wake: Callable[[], None]) -> None:
         self.games: tuple[failover.ListedGame, ...] = ()
         self.trouble = ""
-        """Why there is no list, such as a machine without a network."""
+        """The error from the last search, such as having no network, or "" if the search succeeded."""
         self._wake = wake
         self._ended = threading.Event()
         self._thread: threading.Thread | None = None
 
     def start(self) -> None:
-        """Begin to look."""
+        """Start the discovery thread if it is not running."""
         if self._thread is None:
-            self._ended = threading.Event()  # a thread that is still ending has its own
+            self._ended = threading.Event()  # a previous thread that is still stopping keeps its own event
             self._thread = threading.Thread(target=self._look, name="hexhold browser", daemon=True)
             self._thread.start()
 
     def stop(self) -> None:
-        """Stop looking; returns at once."""
+        """Stop discovery without waiting for the thread to exit."""
         self._ended.set()
         self._thread = None
 

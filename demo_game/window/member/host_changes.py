@@ -1,4 +1,4 @@
-"""What this machine saw of changes of host: the banner, the milliseconds, the seals. No clock of its own."""
+"""Tracks host migrations as seen by this member: timings, dice seals and banners. Callers supply the time."""
 
 from __future__ import annotations
 
@@ -13,31 +13,31 @@ from demo_game.table.table import Line, LineKind, Phase, Table
 
 BANNER_S = 6.0
 SILENT_FROM_S = 0.15
-"""A host silent for this long is worth a banner; most changes are over before."""
+"""Seconds without a host before a banner appears. Most host migrations finish sooner."""
 MOVES_MAX = 8
 
 
 @dataclass(frozen=True, slots=True)
 class Banner:
-    """The line across the top."""
+    """A status message at the top of the screen."""
 
     tone: str
-    """`silent` (amber), `moved` (green) or `alone` (red)."""
+    """The banner's style: `silent` (amber), `moved` (green) or `alone` (red)."""
     message: str
-    """With `{}` for each name: where there is little room, names are shortened, and the message never is."""
+    """A format string with `{}` for each name. When space is tight, only the names are shortened."""
     names: tuple[str, ...] = ()
     actions: tuple[tuple[str, str], ...] = ()
-    """Buttons: what the scene is told, and the words on them."""
+    """The banner's buttons, as (action name, label) pairs."""
 
     @property
     def words(self) -> str:
-        """All of it."""
+        """The full message with the names filled in."""
         return self.message.format(*self.names)
 
 
 @dataclass(frozen=True, slots=True)
 class HostChange:
-    """One change of host, as measured on this machine."""
+    """One host migration, as measured by this member."""
 
     at: float
     source: str
@@ -48,67 +48,69 @@ class HostChange:
     silence_ms: float
     election_ms: float
     first_commit_ms: float | None
-    """From the first entry of the new host to its first command applied here; None until then."""
+    """Time from the new host's first log entry until its first command was applied here, or None until then."""
     seal_before: bytes
-    """Of the next attack's dice, as they were last seen before the change."""
+    """The seal (fingerprint) of the next attack's dice, as last seen before the migration."""
     seal_after: bytes
-    """Of the same draw, as the new host has it. Empty where no game runs, or until the first command."""
+    """The seal of the same attack under the new host. Empty outside a game and until the new host's first
+    command.
+    """
     game: int
-    """In which of the table's games it was."""
+    """The number of the table's game in which the migration happened."""
     new_host: bytes = b""
 
     @property
     def gap_ms(self) -> float:
-        """From the old host's last heartbeat to the first entry of the new one."""
+        """Time from the old host's last heartbeat to the new host's first log entry."""
         return self.silence_ms + self.election_ms
 
     @property
     def seals(self) -> tuple[bytes, bytes]:
-        """Before and after."""
+        """The dice seals before and after the migration."""
         return self.seal_before, self.seal_after
 
     @property
     def same_dice(self) -> bool:
-        """Whether the next attack has the dice that it had before."""
+        """True if the migration left the next attack's dice unchanged."""
         return bool(self.seal_before) and self.seal_before == self.seal_after
 
 
 class HostChanges:
-    """Hears the events of the member, looks at its tables, and tells what to show."""
+    """Records host migrations and quorum loss from the member's events, and chooses the banner to show."""
 
     def __init__(self) -> None:
         self.me = b""
-        """This member, once it is known: its player reads "you"."""
+        """This member's ID, or empty until it is known. Banners refer to this member as "you"."""
         self.recent: deque[HostChange] = deque(maxlen=MOVES_MAX)
         self.quorum: failover.QuorumLost | None = None
         self.note = ""
-        """Of the game itself, such as a member that has another state; shown until something better comes."""
+        """A lasting warning, such as state divergence, that is shown whenever no other banner applies."""
         self._silent_since: float | None = None
         self._shown_until = 0.0
         self._waits = False
-        """Whether a change was heard of, and its first command is still to come."""
+        """True after a host migration, until the new host's first command is applied."""
         self._waits_alone = False
-        """Whether somebody decided to wait: the red banner then does not offer it again."""
+        """True once the player has chosen to wait for a quorum, which hides the banner's Wait button."""
         self._gaps: dict[tuple[int, str], float] = {}
         self._last = Table()
         self._names: dict[bytes, str] = {}
-        """The machines' names: those of spectators are not in the table."""
+        """Member names by ID. Spectators have no seat, so their names are not in the table."""
         self._heard = b""
-        """The host that was heard of last."""
+        """The ID of the host from the most recent `HostChanged` event."""
         self._draw = (0, 0)
-        """The turn and the attack that `seal_before` is about."""
+        """The (turn, attack number) that `seal_before` refers to."""
 
     def know(self, members: Sequence[failover.MemberStatus]) -> None:
         """Record the members' current names."""
         self._names = {each.member: each.name for each in members}
 
     def name_of(self, member: bytes, table: Table) -> str:
-        """Return what to call a machine: its seat's name, or else its own."""
+        """Return a member's display name: its seat's name if it has a seat, or else its member name."""
         name = table.name_of(member)
         return self._names.get(member, name) if name == member.hex()[:8] else name
 
     def heard(self, event: failover.Event, table: Table, now: float) -> None:
-        """Take an event of the member."""
+        """Update the migration and quorum state from a member event."""
         match event:
             case failover.HostChanged():
                 self._silent_since = None
@@ -126,7 +128,7 @@ class HostChanges:
 
     def _changed(self, event: failover.HostChanged, table: Table, now: float) -> None:
         self.quorum = None
-        # Two changes may follow each other before the first of the two said anything at the table.
+        # Prefer the host from the last event: a short-lived host may never have written to the table.
         old = self._heard or self._last.host
         source = self.name_of(old, self._last) if old else "the host"
         change = HostChange(
@@ -144,19 +146,19 @@ class HostChanges:
             new_host=event.host,
         )
         if self._last.position is not None:
-            # An attack that was on its way may be carried out by the new host: its dice are those sealed before.
+            # The new host may apply an attack that was in flight, so remember which attack was sealed.
             self._draw = self._last.position.turn, self._last.position.attacks
         self.recent.append(change)
         self._waits, self._shown_until = True, now + BANNER_S
 
     def seen(self, table: Table, now: float) -> None:
-        """Take the table that is shown now."""
+        """Record the latest table, and complete the pending migration once the new host appears in it."""
         if self._waits and table.hosts > self._last.hosts:
             self._waits = False
             change = replace(
                 self.recent[-1],
                 target=self.name_of(table.host, table),
-                new_host=table.host,  # the role may have moved on before the first one spoke
+                new_host=table.host,  # the host may have changed again before any command was applied
                 first_commit_ms=(now - self.recent[-1].at) * 1_000,
                 seal_after=_sealed(table, self._draw),
             )
@@ -168,18 +170,18 @@ class HostChanges:
         self._last = table
 
     def host_is(self, known: bool, now: float) -> None:
-        """Take whether there is a host, as far as the member knows."""
+        """Record whether the member currently knows of a host."""
         if known:
             self._silent_since = None
         elif self._silent_since is None:
             self._silent_since = now
 
     def wait(self) -> None:
-        """Somebody decided to wait for the others."""
+        """Record that the player chose to wait for the other players."""
         self._waits_alone = True
 
     def banner(self, now: float, table: Table) -> Banner | None:
-        """Return the line across the top; None most of the time."""
+        """Return the banner to show, or None if there is nothing to report."""
         if self.quorum is not None:
             missing = self.quorum.missing
             alone = ("alone", "Continue alone (C)")
@@ -197,7 +199,7 @@ class HostChanges:
         return Banner("alone", "{}", (self.note,)) if self.note else None
 
     def told_of(self, change: HostChange, table: Table) -> Banner:
-        """Return what the banner says of one change of host."""
+        """Return the banner that announces a completed host migration."""
         dice = " Same dice." if change.same_dice and table.phase is Phase.PLAY else ""
         again = " again" if change.source == change.target else " now"
         mine = bool(self.me) and change.new_host == self.me
@@ -211,7 +213,9 @@ class HostChanges:
         return Banner("moved", f"{{}} {verb}. {message}", (change.source, *names))
 
     def told(self, line: Line) -> str:
-        """Return a line of the chat's story, with the milliseconds where this machine measured them."""
+        """Return a chat log line with member IDs replaced by names, plus the migration time if it was measured
+        here.
+        """
         gap = self._gaps.get((line.time_ms, line.text))
         text = line.shown
         for member, name in self._names.items():
@@ -220,10 +224,10 @@ class HostChanges:
 
     @property
     def x(self) -> bool:
-        """Whether a change of host waits for its first command."""
+        """True after a host migration, until the new host's first command is applied."""
         return self._waits
 
 
 def _sealed(table: Table, draw: tuple[int, int]) -> bytes:
-    """Return the seal of a draw, from what this table has it made of."""
+    """Compute the seal of the attack `draw`, a (turn, attack number) pair, from the table's seed."""
     return luck.seal(table.position.seed, *draw) if table.position is not None else b""

@@ -1,4 +1,4 @@
-"""The button "Pull the plug on the host", with `--dev`: the host's process ends as in a crash."""
+"""Simulates a host crash for the "Pull the plug on the host" button, which `--dev` enables."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import os
 import signal
 
 CRASH = b"p"
-"""Sent to the host as an unreliable message; a host with `--dev` then crashes."""
+"""The unreliable message that makes a host crash, provided that the host runs with `--dev`."""
 
 
 def crash() -> None:
-    """End this process at once, as a crash would: nothing is handed over, nothing is said."""
+    """Kill this process immediately, without handing over or notifying the other members."""
     if hasattr(signal, "SIGKILL"):
         os.kill(os.getpid(), signal.SIGKILL)
     os._exit(1)

@@ -1,4 +1,4 @@
-"""How others get to the table: the ticket, the short code, and the title in the list of games on the network."""
+"""Manages the ways to join a table: the ticket, the short code and the listing on the local network."""
 
 from __future__ import annotations
 
@@ -16,22 +16,23 @@ RENEW_S = 60.0
 
 
 class Invitation:
-    """One window's own ticket and code.
+    """The ticket and short code that one window has issued.
 
-    Whoever hosts first has a code open as long as the lobby lasts, also after the role has moved: people have read
-    it aloud. Another host opens one only where those before it are gone, and their codes with them.
+    The first host keeps its code open for as long as the lobby lasts, even after a host migration, because players
+    may already have shared it. A later host opens a code only after all earlier hosts have disconnected, taking
+    their codes with them.
 
     Args:
-        name: of this player, for the title.
-        journal: gets ticket and code, for tests.
-        watched: makes a future wake the window when it is done.
+        name: The player's name, used in the listing's title.
+        journal: Records the ticket and code, for tests.
+        watched: Makes a future wake the window when it completes, and returns that future.
     """
 
     def __init__(self, name: str, journal: Journal, watched: Callable[[Future[str]], Future[str]]) -> None:
         self.ticket = ""
         self.code = ""
         self.trouble = ""
-        """Why there is no code; one line."""
+        """A one-line error if the short code could not be opened, or "" otherwise."""
         self._name, self._journal, self._watched = name, journal, watched
         self._invited: Future[str] | None = None
         self._coded: Future[str] | None = None
@@ -39,14 +40,14 @@ class Invitation:
         self._asked_at = 0.0
         self._phase = Phase.OVER
         self._is_void = False
-        """Whether ticket and code let nobody in any more."""
+        """True if the ticket and code have been revoked and need replacing."""
         self._ending: set[bytes] = set()
-        """Invites of the lobby, to be closed by whoever hosts."""
+        """IDs of the lobby's invites, which this member must close if it is or becomes the host."""
         self._lobby_hosts: set[failover.MemberId] = set()
-        """Who hosted in this lobby, and is there."""
+        """The members that have hosted this lobby and are still connected."""
 
     def ask(self, member: failover.MemberThread, table: Table) -> None:
-        """Get a ticket and a code of this machine's own."""
+        """Request a new ticket and short code from this member."""
         self.trouble, self._asked_at = "", time.monotonic()
         self._titled = self._title(table)
         self._invited = self._watched(member.invite(uses=INVITE_USES))
@@ -54,19 +55,21 @@ class Invitation:
         self._coded = self._watched(code)
 
     def close(self, member: failover.MemberThread) -> None:
-        """From now on nobody joins by the code, or finds the game in a list."""
+        """Close the short code, which also removes the game from the local network's list."""
         if self.code:
             member.close_short_code()
             self.code = ""
 
     def void(self) -> None:
-        """A member was removed, and knew the ticket: in the lobby there is a new one."""
+        """Mark the ticket and code as revoked after a member's removal, so that the lobby issues new ones."""
         self._is_void = bool(self.ticket or self.code)
 
     def attend(
         self, member: failover.MemberThread, table: Table, status: failover.Status | None, *, solo: bool
     ) -> None:
-        """Take in what came, and do what is due: a code while there is a lobby, a title that is true."""
+        """Collect finished requests, keep a code open while the lobby lasts, and keep the listing's title
+        current.
+        """
         self._take()
         self._end_lobby(member, table)
         self._note_host(table, status)
@@ -83,7 +86,7 @@ class Invitation:
             member.relist(self._titled)
 
     def _end_lobby(self, member: failover.MemberThread, table: Table) -> None:
-        """Close the lobby's invites when the game begins; those that somebody opens during the game stay."""
+        """Close the lobby's invites when the game starts. Invites created during the game stay open."""
         if table.phase is Phase.PLAY and self._phase in (Phase.LOBBY, Phase.REVEAL):
             self.ticket = ""
             self._ending = {each.id for each in member.invites()}

@@ -1,7 +1,7 @@
-"""The member behind the window, over `failover.start_member`: it never blocks the window's thread.
+"""A wrapper around `failover.MemberThread` that never blocks the window's thread.
 
-Opening, leaving and closing take up to seconds, so they run in threads of their own; what they come to is looked
-at by `poll`, like the answers to requests, the member's events, and what the other windows say.
+Opening, leaving and closing can take seconds, so they run in background threads. `Link.poll` collects their
+results, along with replies to requests, member events and unreliable messages from other players.
 """
 
 from __future__ import annotations
@@ -39,20 +39,21 @@ from demo_game.window.member.status_poll import StatusPoll
 T = TypeVar("T")
 
 DUTY_S = 1.0
-"""Between two tries at the same thing that needs no decision, such as taking the seat."""
+"""Seconds between retries of an automatic command, such as taking a seat."""
 
 
 class Link:
-    """One member, from opening to closing.
+    """The window's connection to a table, which owns one cluster member from opening to closing.
 
     Args:
-        opening: how it comes to its table.
-        wake: called from any thread when there is something to look at.
-        wishes: what the founder asks of the lobby.
-        solo: whether it plays alone against bots: it begins by itself, and invites nobody.
-        dev: whether it crashes as host when asked to.
-        after: links that are being closed: the same storage or port may be theirs for a moment yet.
-        clock: seconds, for everything that is timed here.
+        opening: The options for creating, joining or resuming the table.
+        wake: Called from any thread when `poll` has work to do.
+        wishes: Commands that set up the lobby of a newly created table.
+        solo: True for a game against bots, which starts automatically and creates no invites.
+        dev: True if this member, as host, should crash on request.
+        after: Links that are still closing. Opening waits for them, because they may hold the same storage or
+            port.
+        clock: Returns the current time in seconds.
     """
 
     def __init__(
@@ -68,18 +69,18 @@ class Link:
     ) -> None:
         self.opening = opening
         self.error = ""
-        """Why it could not be opened, or ended by itself; one line."""
+        """A one-line error if the member failed to open or stopped unexpectedly, or "" otherwise."""
         self.was_removed = False
-        """Whether the others ended this membership."""
+        """True if another member removed this one from the cluster."""
         self.is_closed = False
         self.host_changes = HostChanges()
         self._status_poll = StatusPoll()
         self.toasts: list[str] = []
-        """Words for the player, to be taken out."""
+        """Messages for the player. The window removes each one as it shows it."""
         self.spectates = False
-        """Whether there was no seat for this player; it watches."""
+        """True if the player was refused a seat or lost it, and is spectating."""
         self.is_paused = False
-        """Whether the bots wait, if one person plays."""
+        """True to pause the bots. This applies only when there is a single human player."""
         self.solo, self._after = solo, after
         self._wake, self._dev, self._clock = wake, dev, clock
         self._wishes = wishes
@@ -123,7 +124,7 @@ class Link:
         for link in self._after:
             link.join(5.0)
         self._after = ()
-        # What a machine is called has at most 64 bytes; the seat keeps the whole name.
+        # Member names are limited to 64 bytes. The seat keeps the player's full name.
         called = opening.name.encode()[:64].decode("utf-8", "ignore") or "player"
         options = {
             "storage": opening.data / STORAGE,
@@ -143,10 +144,10 @@ class Link:
             if self.is_closed:
                 self._in_thread(member.close)
             member.start()
-        except Exception as error:  # whatever it is, a player is told, and can go back to the menu
+        except Exception as error:  # show any error to the player, who then returns to the menu
             was_unused = is_new and not isinstance(error, failover.StorageInUse)
             if was_unused or isinstance(error, failover.StorageMissing):
-                remove_game(opening.data)  # it never was at a table: the next try finds the folder as it was
+                remove_game(opening.data)  # never joined a table, so leave the folder clean for the next attempt
             self.error = opening_error(error)
         else:
             member.run(note)
@@ -161,22 +162,22 @@ class Link:
 
     @property
     def is_open(self) -> bool:
-        """Whether there is a table to look at."""
+        """True if the member has started and has not been closed."""
         return self._member is not None and not self.is_closed
 
     def close(self) -> None:
-        """Hand over, keep the seat, and go; returns at once, `join` waits for the end."""
+        """Close the member in the background, handing over if it is the host and keeping the seat. See `join`."""
         if not self.is_closed:
             self.is_closed = True
             if self.opening.save_replay is not None and self.table.phase is Phase.PLAY:
                 self._save(self.opening.save_replay)
-            # Also one that is still looking for its table: that may take long, and nobody wants it any more.
+            # Also close a member that is still connecting, which could otherwise take a long time.
             member = self._member or self._opening_member
             if member is not None:
                 self._in_thread(member.close)
 
     def leave(self) -> None:
-        """Give up the seat, end the membership, and delete the game here, for good; returns at once."""
+        """Give up the seat, leave the cluster and delete the local game data, all in the background."""
         member = self._member
         if member is None or self.is_closed:
             self.close()
@@ -186,7 +187,8 @@ class Link:
         self.is_closed = True
 
         def work() -> None:
-            with suppress(failover.FailoverError, TimeoutError):  # the only one, or nobody to say it to: it goes
+            # Close even if this is the last member or the others are unreachable.
+            with suppress(failover.FailoverError, TimeoutError):
                 member.leave().result(timeout=8.0)
             member.close()
             remove_game(self.opening.data)
@@ -194,64 +196,65 @@ class Link:
         self._in_thread(work)
 
     def join(self, at_most_s: float = 10.0) -> None:
-        """Wait until all is closed; blocks."""
+        """Block until the background threads have finished, for up to `at_most_s` seconds."""
         deadline = time.monotonic() + at_most_s
         for thread in self._threads:
             thread.join(max(0.0, deadline - time.monotonic()))
 
-    # --- looking ---
+    # --- current state ---
 
     @property
     def status(self) -> failover.Status | None:
-        """How the member stands; None before that is known."""
+        """The member's latest status, or None before the first status arrives."""
         return self._status_poll.status
 
     @property
     def agreement(self) -> Agreement:
-        """Who has the same table."""
+        """The tracker that compares state digests with the other members."""
         return self._status_poll.agreement
 
     @property
     def table(self) -> Table:
-        """The newest table; while it is opened again the last one, and before there was any an empty one."""
+        """The latest table. It is empty before the member opens, and stays unchanged while the member reopens."""
         if self._member is not None and isinstance(state := self._member.state, Table):
             self._last = state
         return self._last
 
     @property
     def is_known(self) -> bool:
-        """Whether a table was seen at all, and not only an empty one."""
+        """True once the replicated table has arrived and replaced the initial empty one."""
         return self.table.hosts > 0
 
     @property
     def me(self) -> bytes:
-        """This member; empty while there is none."""
+        """This member's ID, or empty while the member is not open."""
         return self._member.id if self._member is not None else b""
 
     @property
     def place(self) -> int:
-        """This player's place at the table; -1 for a spectator."""
+        """The index of this player's seat, or -1 for a spectator."""
         return self.table.seat_of(self.me, 0) if self._member is not None else -1
 
     @property
     def is_host(self) -> bool:
-        """Whether this very machine hosts."""
+        """True if this member is the host."""
         return self._member is not None and self._member.is_host
 
     @property
     def pending(self) -> Command | None:
-        """The oldest request that waits for its answer, if it was asked for by the player."""
+        """The oldest player-initiated command that is awaiting a reply, or None."""
         return self._requests.pending
 
     @property
     def pending_s(self) -> float:
-        """For how long it has been waiting."""
+        """Seconds that the `pending` command has been waiting, or 0 if there is none."""
         return self._requests.pending_s
 
     def used_ms(self, now: float) -> int:
-        """Return how much of the turn is used, for the clock bar: what was committed and what went by since.
+        """Return the elapsed turn time for the clock bar: the committed time plus the local time since that
+        commit.
 
-        Cluster time stands still while there is no host, so this does, too.
+        Cluster time stops while there is no host, so this clock stops too.
         """
         clock = self.table.clock
         key = (clock.epoch, clock.used_ms, clock.mark_ms)
@@ -263,83 +266,83 @@ class Link:
         return clock.used_ms + int((now - self._mark[3]) * 1_000)
 
     def battles(self) -> list[Table]:
-        """Take out the tables right after attacks since the last call."""
+        """Return the table after each attack since the previous call."""
         return self._attacks.taken()
 
     def new_dice(self) -> list[NewDice]:
-        """Take out where dice fell since the last call."""
+        """Return the reinforcements placed since the previous call."""
         return self._attacks.ends()
 
-    # --- asking ---
+    # --- requests ---
 
     def ask(self, command: Command, then: Callable[[Reply], None] | None = None, *, quiet: bool = False) -> None:
-        """Ask for something. A refusal becomes a toast, unless `quiet`; `then` gets every answer."""
+        """Send a command and pass its reply to `then`. A refusal also shows a toast, unless `quiet` is set."""
         if self._member is None or self.is_closed:
             self.toasts.append("You are not at a table.")
             return
         self._requests.ask(self._member, command, then, quiet=quiet)
 
     def ready(self) -> Command:
-        """Return the command that gets this player ready, with its nonce."""
+        """Return the command that marks this player as ready and commits to their nonce."""
         assert self._player is not None
         return self._player.ready(self.table)
 
     def sit_down(self) -> None:
-        """Take a seat after all."""
+        """Stop spectating, so that the next poll requests a seat."""
         self.spectates = False
         self._duty_at = -1e9
 
     def say(self, text: str) -> None:
-        """Say something in the chat."""
+        """Send a chat message."""
         self.ask(Chat(text))
 
     @property
     def ticket(self) -> str:
-        """This machine's ticket; empty until it has one."""
+        """The ticket that this member issued, or "" if there is none."""
         return self._invitation.ticket
 
     @property
     def code(self) -> str:
-        """The short code that this machine has open; empty without one."""
+        """The short code that this member has open, or "" if there is none."""
         return self._invitation.code
 
     @property
     def code_trouble(self) -> str:
-        """Why there is no short code; one line."""
+        """A one-line error if the short code could not be opened, or "" otherwise."""
         return self._invitation.trouble
 
     def invite(self) -> None:
-        """Get a ticket and a short code of this machine's own."""
+        """Request a new ticket and short code from this member."""
         if self._member is not None and not self.is_closed:
             self._invitation.ask(self._member, self.table)
 
     def late_ticket(self) -> Future[str] | None:
-        """Ask for a ticket for one more, such as a witness, also during a game."""
+        """Request a single-use ticket, for example for a witness. This also works during a game."""
         if self._member is None or self.is_closed:
             return None
         return self._woken(self._member.invite(expires_s=CODE_VALID_S))
 
     def loss(self) -> Future[failover.Loss] | None:
-        """Ask what going on alone would give up."""
+        """Request a report of the entries that continuing alone would lose."""
         return self._woken(self._member.loss()) if self._member is not None and not self.is_closed else None
 
     def continue_alone(self) -> None:
-        """Go on alone, whatever is lost: the player has been told."""
+        """Continue without a quorum, accepting any data loss. The caller must have warned the player."""
         if self._member is not None and not self.is_closed:
             self._noting(self._member.continue_alone(accept_loss=True))
 
     def remove(self, member: failover.MemberId) -> None:
-        """End the membership of another machine for good."""
+        """Permanently remove another member from the cluster."""
         if self._member is not None and not self.is_closed:
             self._noting(self._member.remove(member))
 
     def hand_over(self) -> None:
-        """Let another member host."""
+        """Transfer the host role to another member."""
         if self._member is not None and not self.is_closed:
             self._noting(self._member.hand_over())
 
     def crash_host(self) -> None:
-        """Kill the host's process, whichever it is, if it was started with `--dev`."""
+        """Kill the current host's process. A remote host complies only if it runs with `--dev`."""
         if self._member is not None and not self.is_closed:
             if self.is_host:
                 crash()
@@ -359,21 +362,21 @@ class Link:
 
         future.add_done_callback(done)
 
-    # --- what happened meanwhile ---
+    # --- polling ---
 
     def poll(self) -> bool:
-        """Take in everything that happened since the last call; return whether anything did."""
+        """Process events, replies and messages since the previous call, and return True if anything changed."""
         now = self._clock()
         if self._member is None or self.is_closed:
             return bool(self.error)
         changed = False
-        # The table first: whatever has changed it by now, its event is among those that are read after.
+        # Read the table first, so that the events read next include every event that led to this table.
         table = self.table
         for event in self._member.poll():
             self._heard(event, now)
             changed = True
         if self._member is None:
-            return True  # it is being opened again
+            return True  # the member is being reopened
         self.host_changes.seen(table, now)
         words = self._requests.answers()
         self.toasts += words or []
@@ -408,7 +411,7 @@ class Link:
                 pass
 
     def _reopen(self) -> None:
-        """Open the storage again: it joins the game that the others went on with."""
+        """Reopen the storage in order to join the game that the other members continued."""
         member, self._member = self._member, None
         self.opening = replace(self.opening, found=False, ticket=None)
         self.host_changes, self._requests = HostChanges(), Requests(self.opening.journal, self._wake)
@@ -424,14 +427,14 @@ class Link:
         self._in_thread(work)
 
     def _unreliable_messages(self, member: failover.MemberThread, now: float) -> None:
-        """Hear which digests the others have, and whether this host is to crash."""
+        """Process other members' state digests and any request to crash the host."""
         for said in member.poll_unreliable():
             if said.body == CRASH and self._dev and self.is_host:
                 crash()
             self.agreement.heard_untrusted(said.sender, said.body, now)
 
     def _keep_replay(self, table: Table) -> None:
-        """Save the game where the command line said, once it is over."""
+        """Save a finished game's replay to the path from the command line, if one was given."""
         path = self.opening.save_replay
         if path is None or table.phase is not Phase.OVER or table.game == self._saved_game:
             return
@@ -450,22 +453,21 @@ class Link:
             self.toasts.append(f"The replay was not saved: {one_line(error)}")
 
     def store_replay(self, store: Callable[[Replay], None]) -> None:
-        """Hand the replay of the present game to what stores it, in a thread of its own."""
+        """Pass the current game's replay to `store` in a background thread."""
         self._in_thread(lambda: self._stored(store))
 
     def _duty(self, now: float) -> None:
-        """Do what needs no decision of the player's."""
+        """Send the commands that need no player input, such as setting up the lobby and taking a seat."""
         table = self.table
         if self._wishes and self.place >= 0:
             wishes, self._wishes = self._wishes, ()
-            for wish in wishes if table.hosts == 1 else ():  # an old table has been set as people wanted it
+            for wish in wishes if table.hosts == 1 else ():  # a resumed table keeps its existing settings
                 self.ask(wish, quiet=True)
         command = None
         if self._player is not None and table.host and self.opening.plays is None:
             command = owed(self._player, table, wants_seat=not self.spectates, solo=self.solo)
         if self._sat and self.place < 0 and table.phase is Phase.LOBBY:
-            # Only the player at the hosting machine can have done that: do not take the seat again without being
-            # asked.
+            # The player was kicked, so do not take a seat again until they ask for one.
             self.spectates, command = True, None
             self.toasts.append("You were asked to leave your seat. You are watching.")
         self._sat = self.place >= 0

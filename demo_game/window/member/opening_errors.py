@@ -1,4 +1,4 @@
-"""Why a table could not be opened, in words for players: the library's are for those who write programs."""
+"""Translates the library's errors on opening a table into messages for players."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ _NO_CODE = "nobody on this network has this short code open"
 
 
 def opening_error(error: Exception) -> str:
-    """Return one or two sentences: what is wrong, and what to do."""
+    """Return one or two sentences that tell the player what went wrong and what to do."""
     match error:
         case failover.StorageMissing():
             return "There was no game to go on with."

@@ -1,6 +1,6 @@
-"""The games that were played on this machine: how they ended, for statistics, and the replays of the last ones.
+"""The local game history: results for the statistics screen, and replays of recent games.
 
-Both have a bound. Replays that a player saved on purpose lie in the folder above, and are never deleted.
+Both are limited in size. Replays that the player saves explicitly are in the parent folder and are never deleted.
 """
 
 from __future__ import annotations
@@ -27,44 +27,46 @@ _FILE = "played.json"
 
 @dataclass(frozen=True, slots=True)
 class PlayedGame:
-    """How one game ended for the person at this machine."""
+    """The local player's result in one game."""
 
     game: str
-    """Of the seed: no two games have the same."""
+    """A unique game ID, taken from the game's seed."""
     at: float
-    """Seconds since 1970."""
+    """When the game ended, as a Unix timestamp."""
     rank: int
-    """1 = won. Who gave up is last, whatever the bot made of the seat."""
+    """The finishing position, where 1 is a win. A player who gave up ranks last, however well the bot then
+    played.
+    """
     players: int
     skill: int
-    """Of the best bot; 0 = there was another person."""
+    """The skill level of the strongest bot, or 0 if there was a human opponent."""
 
 
 @dataclass(frozen=True, slots=True)
 class Statistics:
-    """What many games came to."""
+    """Totals over the local player's game history."""
 
     games: int
     wins: int
     streak: int
-    """Games won in a row, up to the last one."""
+    """The current winning streak, in games."""
     best_streak: int
     by_skill: dict[int, tuple[int, int]]
-    """Games and wins against the best bot's skill; 0 = against people."""
+    """(games, wins) by the strongest bot's skill level. The key 0 counts games against human opponents."""
     last: tuple[int, ...]
-    """The ranks of the last games, the newest at the end."""
+    """The player's ranks in the most recent games, oldest first."""
 
 
 class PlayedGames:
-    """The file of results and the folder of replays."""
+    """Reads and writes the results file and the replay folders."""
 
     def __init__(self, saved: Saved) -> None:
         self._saved = saved
         self.replays = saved.folder / "replays"
-        """Saved by players, for good; the last games are in `latest` below it."""
+        """The folder for replays that the player saved. Automatic replays go in its `latest` subfolder."""
 
     def games(self) -> list[PlayedGame]:
-        """Return the games, the oldest first; what is wrong in the file counts as not played."""
+        """Return the recorded games, oldest first, skipping malformed records."""
         read = self._saved.read(_FILE)
         kinds = {"game": str, "at": float, "rank": int, "players": int, "skill": int}
         names = [each.name for each in fields(PlayedGame)]
@@ -75,7 +77,7 @@ class PlayedGames:
         return found
 
     def note(self, table: Table, place: int) -> None:
-        """Write down how a game ended for a seat, if that is not known yet."""
+        """Record the result for the seat at index `place`, unless this game is already recorded."""
         position, seat = table.position, table.seats[place]
         assert position is not None and position.outcome is not None
         games, game = self.games(), position.seed.hex()[:16]
@@ -89,14 +91,15 @@ class PlayedGames:
         self._saved.write(_FILE, [asdict(each) for each in [*games, played][-GAMES_MAX:]])
 
     def keep(self, replay: Replay, game: bytes) -> None:
-        """Keep a finished game's replay, once; the oldest of those kept by themselves goes. For any thread.
+        """Save a finished game's replay once, and prune the oldest automatic replays. Safe to call from any
+        thread.
 
         Args:
-            replay: of the whole game, or of what this machine saw of it.
-            game: its seed.
+            replay: The whole game, or the part that this member saw.
+            game: The game's seed.
 
         Raises:
-            OSError: it could not be written.
+            OSError: If the replay cannot be written.
         """
         folder = self.replays / "latest"
         folder.mkdir(parents=True, exist_ok=True)
@@ -107,7 +110,7 @@ class PlayedGames:
             old.unlink(missing_ok=True)
 
     def files(self) -> list[Path]:
-        """Return the replays, the newest first."""
+        """Return the paths of all replays, newest first."""
         return sorted(self._files(), key=lambda path: path.name, reverse=True)
 
     def _files(self) -> Iterator[Path]:
@@ -117,7 +120,7 @@ class PlayedGames:
 
 
 def statistics(games: list[PlayedGame]) -> Statistics:
-    """Return what these games came to."""
+    """Compute the statistics for a list of games, given oldest first."""
     won = [game.rank == 1 for game in games]
     streak = best = 0
     for each in won:

@@ -1,4 +1,4 @@
-"""Requests under way, and what this player's machine asks for by itself. And errors in one line."""
+"""Tracks in-flight requests, chooses automatic commands and formats errors for display."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ Then = Callable[[Reply], None]
 
 @dataclass(slots=True)
 class Pending:
-    """A request under way. When the host dies, the next one answers it."""
+    """An in-flight request. If the host fails, the next host replies to the request."""
 
     future: Future[bytes]
     asked_at: float
@@ -40,7 +40,7 @@ class Pending:
 
 
 class Requests:
-    """The requests of one window."""
+    """Sends one window's commands and tracks them until their replies arrive."""
 
     def __init__(self, journal: Journal, wake: Callable[[], None]) -> None:
         self._journal, self._wake = journal, wake
@@ -48,12 +48,12 @@ class Requests:
 
     @property
     def pending(self) -> Command | None:
-        """The oldest request that waits for its answer, if the player asked for it."""
+        """The oldest player-initiated command that is awaiting a reply, or None."""
         return next((p.order.command for p in self._pending if not p.quiet), None)
 
     @property
     def pending_s(self) -> float:
-        """For how long it has been waiting; 0 if there is none."""
+        """Seconds that the `pending` command has been waiting, or 0 if there is none."""
         return next((time.monotonic() - p.asked_at for p in self._pending if not p.quiet), 0.0)
 
     def ask(self, member: failover.MemberThread, command: Command, then: Then | None, *, quiet: bool) -> None:
@@ -65,7 +65,7 @@ class Requests:
         future.add_done_callback(lambda _: self._wake())
 
     def answers(self) -> list[str] | None:
-        """Take in the answers that came; return words for the player, or None if there were none."""
+        """Process finished requests and return any messages for the player, or None if no request has finished."""
         done = [pending for pending in self._pending if pending.future.done()]
         if not done:
             return None
@@ -90,7 +90,10 @@ class Requests:
 
 
 def owed(player: Player, table: Table, *, wants_seat: bool, solo: bool) -> Command | None:
-    """Return what a machine asks for by itself: the seat, that its player is back, the nonce; alone, the start."""
+    """Return the next command to send automatically, or None.
+
+    Automatic commands take or reclaim a seat, reveal the player's nonce and start a solo game.
+    """
     place = table.seat_of(player.member, player.number)
     if place < 0:
         return Join(player.name) if table.phase is Phase.LOBBY and wants_seat else None
@@ -104,10 +107,10 @@ def owed(player: Player, table: Table, *, wants_seat: bool, solo: bool) -> Comma
 
 
 def one_line(error: BaseException) -> str:
-    """Return an error's words in one line."""
+    """Format an error as a one-line sentence."""
     return sentence(" ".join(str(error).split()) or type(error).__name__)
 
 
 def sentence(words: str) -> str:
-    """Return words with a capital and a full stop."""
+    """Capitalize the text, and add a period if it has no final punctuation."""
     return words[:1].upper() + words[1:] + ("" if words.endswith((".", "!", "?")) else ".")

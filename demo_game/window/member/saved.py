@@ -1,6 +1,6 @@
-"""What the window remembers between two runs: settings, and the games that one can return to. JSON files.
+"""Stores the player's settings and resumable games in JSON files.
 
-Whatever is wrong with such a file, the game starts: what cannot be read counts as not set.
+A damaged file never prevents the game from starting: unreadable values are treated as unset.
 """
 
 from __future__ import annotations
@@ -24,68 +24,70 @@ ANIMATION_S = {"slow": 0.450, "fast": 0.180, "off": 0.0}
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """What a player chose."""
+    """The player's preferences."""
 
     name: str = ""
-    """Empty: the name of the system's user."""
+    """The player's name. If it is empty, the game uses the operating system's user name."""
     sound: bool = True
     volume: int = 7
-    """Of sounds, 1 to 10."""
+    """Sound volume, from 1 to 10."""
     animation: str = "slow"
-    """`slow` (450 ms), `fast` (180 ms) or `off`."""
+    """Attack animation speed: `slow` (450 ms), `fast` (180 ms) or `off`."""
     low_motion: bool = False
-    """No rolling dice, no pulses, nothing that moves by itself."""
+    """Reduced motion: turns off rolling dice, pulsing and other decorative animation."""
     fullscreen: bool = False
     bots: int = 3
-    """For playing alone."""
+    """Number of bots in a solo game."""
     skill: int = 1
     map: int = 1
     learned: int = 0
-    """What the player has done in a first game, so that no hint is needed for it; see `advice`."""
+    """The player's progress through the first-game hints; see `screens.advice`."""
 
     @property
     def animation_s(self) -> float:
-        """How long an attack is shown."""
+        """Duration of an attack animation, in seconds."""
         return ANIMATION_S[self.animation]
 
 
 @dataclass(frozen=True, slots=True)
 class SavedGame:
-    """A game that one can return to."""
+    """A game that the player can resume."""
 
     folder: str
     name: str
     words: str
-    """What it was when it was last seen: `round 7`, `lobby`."""
+    """The game's last known stage, such as `round 7` or `lobby`."""
     at: float
-    """Seconds since 1970."""
+    """When the player was last in the game, as a Unix timestamp."""
     solo: bool = False
-    """Against bots alone: nobody is invited when it is opened again."""
+    """True for a solo game against bots, which creates no invites when it is resumed."""
     people: tuple[str, ...] = ()
-    """Who else sits there; read in the order of their names, since seats are drawn for each game."""
+    """The other human players' names. They are sorted on loading, because seat order changes with each game."""
 
     @property
     def is_running(self) -> bool:
-        """Whether it was being played, and not waited for in the lobby, or looked at after its end."""
+        """True if the game was in progress, rather than in the lobby or finished."""
         return self.words.startswith("round ")
 
 
 class Saved:
-    """The two files, in a folder."""
+    """Reads and writes `settings.json` and `games.json` in one folder."""
 
     def __init__(self, folder: Path | None = None) -> None:
         self.folder = folder or home()
         self.settings = self._settings()
 
     def read(self, name: str) -> Any:
-        """Return what is in a file of JSON; None if there is none that can be read."""
+        """Return the parsed contents of a JSON file, or None if the file is missing or invalid."""
         try:
             return json.loads((self.folder / name).read_bytes())  # detects a byte order mark and UTF-16
         except (OSError, ValueError):
             return None
 
     def write(self, name: str, content: object) -> None:
-        """Replace a file as a whole; a disk that is full costs the memory, not the game."""
+        """Replace a JSON file atomically. Write errors, such as a full disk, are ignored so that the game
+        continues.
+        """
         beside = self.folder / f"{name}.{secrets.token_hex(4)}"
         try:
             self.folder.mkdir(parents=True, exist_ok=True)
@@ -108,12 +110,12 @@ class Saved:
         return settings if within else replace(settings, bots=3, skill=1, map=1)
 
     def change(self, **what: Any) -> None:
-        """Change settings and keep them."""
+        """Update the given settings and save them."""
         self.settings = replace(self.settings, **what)
         self.write("settings.json", asdict(self.settings))
 
     def games(self) -> list[SavedGame]:
-        """Return the games that one can return to: those being played first, of each kind the newest."""
+        """Return the resumable games: those in progress first, and newest first within each group."""
         read = self.read("games.json")
         found = []
         for each in read if isinstance(read, list) else []:
@@ -130,12 +132,12 @@ class Saved:
     def remember(
         self, folder: Path, name: str, words: str, *, solo: bool = False, people: tuple[str, ...] = ()
     ) -> None:
-        """Note a game, in place of what was noted of it before."""
+        """Add or update a game in the list of resumable games."""
         game = SavedGame(str(folder.absolute()), name, words, time.time(), solo, people)
         others = [each for each in self.games() if each.folder != game.folder]
         self.write("games.json", [asdict(each) for each in [game, *others][:GAMES_MAX]])
 
     def forget(self, folder: Path) -> None:
-        """Do not offer a game any more."""
+        """Remove a game from the list of resumable games."""
         left = [asdict(each) for each in self.games() if each.folder != str(folder.absolute())]
         self.write("games.json", left)

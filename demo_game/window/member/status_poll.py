@@ -1,4 +1,4 @@
-"""How the member stands: its status, asked for now and then, and whether the others have the same table."""
+"""Polls the member's status, and broadcasts state digests so that members can compare their tables."""
 
 from __future__ import annotations
 
@@ -12,22 +12,22 @@ from demo_game.window.member.host_changes import HostChanges
 from demo_game.window.member.texts import outlook
 
 STATUS_S = 0.25
-"""How often the member is asked; four times as often while nobody hosts."""
+"""Seconds between status requests. Polling is four times as frequent while there is no host."""
 
 
 class StatusPoll:
-    """What one window knows of its member and the others."""
+    """Holds one window's latest member status and digest comparison."""
 
     def __init__(self) -> None:
         self.status: failover.Status | None = None
-        """None before the first."""
+        """The latest status, or None before the first one arrives."""
         self.agreement = Agreement()
         self._asked: Future[failover.Status] | None = None
         self._asked_at = self._told_at = -1e9
         self._outlook: object = None
 
     def forget(self) -> None:
-        """The member is another one from now on."""
+        """Discard the pending status request, because the member is being replaced."""
         self._asked = None
 
     def poll(
@@ -37,7 +37,9 @@ class StatusPoll:
         now: float,
         watched: Callable[[Future[Any]], Any],
     ) -> bool:
-        """Take in what came, ask again if it is time; return whether anything looks different."""
+        """Collect and request the status, send the digest when due, and return True if the display should
+        change.
+        """
         if self._asked is not None and self._asked.done():
             if self._asked.exception() is None:
                 self.status = self._asked.result()

@@ -1,4 +1,4 @@
-"""What people read about players and machines: short, and the same everywhere."""
+"""Short labels for players, members and times, shared by all screens."""
 
 from __future__ import annotations
 
@@ -15,13 +15,15 @@ FITTEST = 255
 
 
 def clock_words(ms: int) -> str:
-    """Return a time as people read it: `0:28`."""
+    """Format a duration as minutes and seconds, such as `0:28`."""
     seconds = max(0, ms) // 1_000
     return f"{seconds // 60}:{seconds % 60:02}"
 
 
 def seat_note(table: Table, seat: Seat, now_ms: int) -> str:
-    """Return why a seat is not simply played by its person; empty mostly."""
+    """Return a seat's status label, such as a bot's skill level or a player's time away, or "" for an active
+    player.
+    """
     if seat.skill:
         return Skill(seat.skill).name.lower()
     if seat.standing is Standing.SURRENDERED:
@@ -39,7 +41,7 @@ def seat_note(table: Table, seat: Seat, now_ms: int) -> str:
 
 
 def role_of(member: failover.MemberStatus) -> str:
-    """Return what a machine is at present: `host`, `voter`, `warm`, `witness` or `gone`."""
+    """Return a member's role for display: `Host`, `Voter`, `Standby`, `Witness` or `Offline`."""
     if not member.is_connected:
         return "gone"
     if member.is_host:
@@ -48,7 +50,9 @@ def role_of(member: failover.MemberStatus) -> str:
 
 
 def network_trouble(status: failover.Status) -> tuple[str, tuple[str, ...]]:
-    """Return what is not well with the network, with `{}` for a name, and the names; mostly nothing."""
+    """Return the current network problem as a format string and the names to fill in. The string is "" if all is
+    well.
+    """
     gone = tuple(member.name for member in status.members if not member.is_connected)
     if status.trouble:
         return "this storage fails", ()
@@ -58,7 +62,7 @@ def network_trouble(status: failover.Status) -> tuple[str, tuple[str, ...]]:
 
 
 def next_host(status: failover.Status) -> tuple[str, str] | None:
-    """Return who would host next and why; None if nobody could."""
+    """Return the name of the likely next host and the reasons for the choice, or None if there is no candidate."""
     members = {each.member: each for each in status.members}
     reachable = [members[m] for m in status.next_hosts if m in members and members[m].is_connected]
     candidates = [each for each in reachable if each.member != status.host]
@@ -75,7 +79,7 @@ def next_host(status: failover.Status) -> tuple[str, str] | None:
 
 
 def outlook(status: failover.Status) -> tuple[object, ...]:
-    """Return what of a status is to be seen beside the board; while it stays the same, so does the picture."""
+    """Return the displayed parts of a status, so that the caller can compare them to decide whether to redraw."""
     machines = (
         (m.name, role_of(m), m.hint // 16, None if m.round_trip_ms is None else round(m.round_trip_ms))
         for m in status.members
@@ -84,12 +88,12 @@ def outlook(status: failover.Status) -> tuple[object, ...]:
 
 
 def fitness_percent(hint: int) -> int:
-    """Return a hint in per cent of the fittest there is."""
+    """Convert a member's fitness score (`MemberStatus.hint`) to a percentage."""
     return round(100 * hint / FITTEST)
 
 
 def where(table: Table) -> str:
-    """Return where a game is, for the list of games to return to."""
+    """Return the game's stage for the list of resumable games. `SavedGame.is_running` parses this string."""
     if table.phase is Phase.LOBBY:
         return "lobby"
     if table.position is None or table.phase is Phase.REVEAL:
@@ -98,7 +102,7 @@ def where(table: Table) -> str:
 
 
 def ago(seconds: float) -> str:
-    """Return how long ago something was, as people say it."""
+    """Format an age in seconds as a relative time, such as `3 hours ago`."""
     sizes = ((31_536_000, "year"), (2_592_000, "month"), (86_400, "day"), (3_600, "hour"), (60, "minute"))
     for size, name in sizes:
         count = int(seconds // size)
@@ -108,5 +112,5 @@ def ago(seconds: float) -> str:
 
 
 def listed(names: Sequence[str]) -> str:
-    """Return names as a sentence has them: `Ada, Björn and Chloé`."""
+    """Join names into a phrase, such as `Ada, Björn and Chloé`."""
     return " and ".join((", ".join(names[:-1]), names[-1])) if len(names) > 1 else "".join(names)

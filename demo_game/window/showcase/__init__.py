@@ -1,1 +1,1 @@
-"""The showcase in windows: one with the figures, beside those of the players."""
+"""The windowed showcase: an overview window with live measurements, next to the players' windows."""

@@ -1,4 +1,4 @@
-"""The overview page: what happens in the showcase, and the figures so far, in large letters."""
+"""Lays out the showcase's overview page: live measurements, host migrations, players and the event log."""
 
 from __future__ import annotations
 
@@ -24,28 +24,28 @@ _CAPTIONS = {
 
 @dataclass(frozen=True, slots=True)
 class PlayerRow:
-    """One player's process."""
+    """One player process in the overview's player list."""
 
     name: str
     role: str
-    """`host`, `player` or `gone`."""
+    """The player's role: `host`, `player` or `gone` (disconnected)."""
     has_window: bool
 
 
 @dataclass(frozen=True, slots=True)
 class Overview:
-    """What is shown at one moment. Everything in it was measured in this run."""
+    """The data for one frame of the overview page. Every value is measured in the current run."""
 
     failovers: tuple[Failover, ...] = ()
     moves: int = 0
     lost: int | None = None
-    """None: not yet known."""
+    """Number of acknowledged moves that were lost, or None if not yet known."""
     doubled: int | None = None
     agreed: tuple[str, int, int] | None = None
-    """The newest digest that all living players took, how many of them have it, and how many they are."""
+    """The latest digest reported by all running players, as (digest, players that agree, running players)."""
     players: tuple[PlayerRow, ...] = ()
     story: tuple[tuple[int, str], ...] = ()
-    """Milliseconds since the beginning, and what happened then."""
+    """The event log, as (milliseconds since the start, message) pairs."""
     banner: str = ""
     now_ms: int = 0
     round: int = 0
@@ -54,7 +54,7 @@ class Overview:
 
 
 def overview_page(shown: Overview, look: Look) -> Page:
-    """Return the page."""
+    """Lay out the overview page for one frame."""
     page = Page(look)
     whole = Box(20, 18, look.width - 40, look.height - 36)
     _heading(page, Box(whole.x, whole.y, whole.width, 62), shown)
@@ -94,11 +94,11 @@ def _heading(page: Page, box: Box, shown: Overview) -> None:
 
 
 Figure = tuple[str, str, str, Colour]
-"""The value, what it is, a smaller line below, and the value's colour."""
+"""One statistic tile, as (value, label, caption, color of the value)."""
 
 
 def _large(shown: Overview) -> tuple[Figure, ...]:
-    """Return the median gap for each kind of departure."""
+    """Return a tile with the median failover time for each way that the host can leave."""
     figures = []
     for departure, (when, how) in _CAPTIONS.items():
         median = gap_at(shown.failovers, departure, 0.5)
@@ -131,7 +131,7 @@ def _count(count: int | None) -> str:
 
 
 def _zero(count: int | None) -> Colour:
-    """Return the colour of something of which there must be none."""
+    """Return the color for a count that should be zero: green if it is, red if not, and neutral if unknown."""
     return TEXT if count is None else RED if count else GREEN
 
 
@@ -144,7 +144,7 @@ def _figure(page: Page, box: Box, value: str, label: str, under: str, colour: Co
 
 
 def _changes(page: Page, box: Box, shown: Overview) -> None:
-    """List the last changes of host, with bars as long as their gaps."""
+    """Add the recent host migrations, with a bar for the duration of each."""
     page.card(box)
     page.write("CHANGES OF HOST", box.x + 18, box.y + 22, 14.0, QUIET, room=box.width - 36, bold=True)
     worst = max((each.gap_ms for each in shown.failovers), default=1.0)
@@ -168,7 +168,7 @@ def _changes(page: Page, box: Box, shown: Overview) -> None:
 
 
 def _player_list(page: Page, box: Box, shown: Overview) -> None:
-    """List the processes: which one hosts, and which is away."""
+    """Add the player list, marking the host and any disconnected players."""
     page.card(box)
     page.write("PLAYERS", box.x + 18, box.y + 22, 14.0, QUIET, room=box.width - 36, bold=True)
     step = min(32.0, (box.height - 46) / max(1, len(shown.players)))
@@ -188,7 +188,7 @@ def _player_list(page: Page, box: Box, shown: Overview) -> None:
 
 
 def _story(page: Page, box: Box, shown: Overview) -> None:
-    """Tell the last of what happened."""
+    """Add the most recent lines of the event log."""
     page.card(box)
     page.write("WHAT HAPPENED", box.x + 18, box.y + 22, 14.0, QUIET, room=box.width - 36, bold=True)
     rows: list[tuple[str, str]] = []
@@ -204,7 +204,7 @@ def _story(page: Page, box: Box, shown: Overview) -> None:
 
 
 def _foot(page: Page, box: Box, shown: Overview) -> None:
-    """Say what matters now: the last change of host, or how it ended."""
+    """Add the footer, which shows errors, the final result, the latest announcement or how to exit."""
     words, ground = shown.banner, (26, 104, 70)
     if shown.complaints:
         words, ground = "; ".join(shown.complaints), (130, 40, 36)

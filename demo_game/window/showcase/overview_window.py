@@ -1,7 +1,7 @@
-"""The overview window: the story and the figures of a showcase, beside the windows of its players.
+"""The overview window, which shows the showcase's event log and measurements next to the players' windows.
 
-The showcase runs in a thread of its own; pyglet wants the main one. Closing the window, Esc and Ctrl+C end it in
-good order.
+The showcase runs in a background thread because pyglet needs the main thread. Closing the window, Esc and Ctrl+C
+all shut the showcase down cleanly.
 """
 
 from __future__ import annotations
@@ -32,13 +32,13 @@ from demo_game.window.showcase.window_display import NoWindow, WindowDisplay
 FRAME_S = 1 / 30
 POLL_S = 0.1
 PICTURE_WIDTH = 1280
-"""Windows that pictures are taken of are not larger, so that pictures of all screens are alike."""
+"""Maximum window width while recording screenshots, so that they look alike on every display."""
 LAST_FIGURES_S = 12.0
-"""How long the last figures stay, for people to read, before the window closes by itself."""
+"""Seconds for which the final results stay visible before the window closes itself."""
 
 
 class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
-    """The window. It shows what was published last, and looks for something new ten times a second."""
+    """Shows the most recently published `Overview`, polling for updates ten times a second."""
 
     def __init__(self, area: Area, shots: ScreenshotRequests | None) -> None:
         config = pyglet.gl.Config(double_buffer=True, sample_buffers=0, samples=0)  # type: ignore[abstract]
@@ -50,24 +50,25 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
         self._next, self._shown = Overview(), Overview()
         self._page: Page | None = None
         self.kill_now = threading.Event()
-        """Set when somebody wants the host killed now."""
+        """Set when the user asks to kill the host immediately."""
         self.is_told_to_end = False
-        """Set by a signal; looked at by the window's own clock."""
+        """Set by `close_soon`. The window closes at its next poll."""
         self.set_visible(True)
-        self.set_location(area.x, area.y)  # X11's window managers choose a place themselves when it is first shown
+        # X11 window managers choose their own position when a window is first shown.
+        self.set_location(area.x, area.y)
         self._fit()
 
     def publish(self, shown: Overview) -> None:
-        """Show this soon; from any thread."""
+        """Set the overview to show at the next poll. Safe to call from any thread."""
         self._next = shown
 
     @property
     def published(self) -> Overview:
-        """What was published last."""
+        """The most recently published overview."""
         return self._next
 
     def look_around(self, _: float) -> None:
-        """Take in what was published, and whether it is to end."""
+        """Pick up the latest published overview, or close the window if that was requested."""
         if self.context is None:
             return
         if self.is_told_to_end:
@@ -77,11 +78,11 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
         self._shown = self._next
 
     def close_soon(self, _: float = 0.0) -> None:
-        """Close at the next look; from a signal handler, too."""
+        """Close the window at the next poll. Safe to call from a signal handler."""
         self.is_told_to_end = True
 
     def draw(self, dt: float) -> None:
-        """Draw if something changed."""
+        """Draw a frame if anything has changed."""
         if not self._dirty or self.context is None:
             return
         self._dirty = False
@@ -102,7 +103,6 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
         self._dirty = True
 
     def on_resize(self, width: int, height: int) -> None:
-        """Lay the page out again."""
         super().on_resize(width, height)
         if hasattr(self, "_painter"):
             self._fit()
@@ -110,7 +110,7 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
     _hover = ""
 
     def _name_at(self, x: float, y: float) -> str:
-        """Return what can be pressed at a point of the window."""
+        """Return the name of the target at a point in the window, or "" if there is none."""
         width, height = self.get_size()
         look = self._page.look if self._page is not None else None
         if self._page is None or look is None:
@@ -118,32 +118,29 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
         return self._page.press_at(x * look.width / max(1, width), (height - y) * look.height / max(1, height))
 
     def on_mouse_motion(self, x: int, y: int, dx: int, dy: int) -> None:
-        """The pointer moved."""
         before, self._hover = self._hover, self._name_at(x, y)
         self._dirty |= before != self._hover
 
     def on_mouse_press(self, x: int, y: int, button: int, modifiers: int) -> None:
-        """Something was pressed."""
         if self._name_at(x, y) == "plug":
             self.kill_now.set()
 
     def on_key_press(self, symbol: int, modifiers: int) -> None:
-        """P kills the host, Esc ends the showcase."""
+        """Kill the host on P, and end the showcase on Esc."""
         if symbol == pyglet.window.key.P:
             self.kill_now.set()
         elif symbol == pyglet.window.key.ESCAPE:
             self.close_soon()
 
     def on_expose(self) -> None:
-        """What was hidden is to be seen again."""
         self._dirty = True
 
 
 def run_in_windows(show: Show) -> Figures:
-    """Run the showcase in windows; return what was measured.
+    """Run the showcase in windows and return its measurements.
 
     Raises:
-        NoWindow: no window can be opened; nothing has been started.
+        NoWindow: If no window can be opened. No player has been started at that point.
     """
     areas, overlap = _spots(show)
     overview = _window(areas[-1], show)
@@ -170,11 +167,11 @@ def run_in_windows(show: Show) -> Figures:
             pyglet.clock.schedule_interval(overview.look_around, POLL_S)
             pyglet.clock.schedule_once(overview.close_soon, 0.0 if show.record is not None else LAST_FIGURES_S)
 
-    for number in ending_signals():  # a second one changes nothing: the end takes seconds, not more
+    for number in ending_signals():  # repeated signals have no extra effect, since shutdown takes only seconds
         signal.signal(number, lambda *_: overview.close_soon())
     thread.start()
     pyglet.clock.schedule_interval(look, POLL_S)
-    if overlap:  # the players' windows open above this one
+    if overlap:  # the players' windows open on top of the overview, so raise it again
         pyglet.clock.schedule_once(lambda _: overview.context and overview.activate(), 6.0)
     try:
         pyglet.app.run(FRAME_S)
@@ -185,7 +182,7 @@ def run_in_windows(show: Show) -> Figures:
 
 
 def _last(overview: OverviewWindow, figures: Figures) -> Overview:
-    """Return the last thing to be seen: with the verdict on all that was written down, to the end."""
+    """Return the final overview, with the verdict computed from the players' complete journals."""
     shown, verdict = overview.published, figures.verdict
     return replace(
         shown,
@@ -198,11 +195,11 @@ def _last(overview: OverviewWindow, figures: Figures) -> Overview:
 
 
 def _spots(show: Show) -> tuple[list[Area], bool]:
-    """Return places for the players' windows and, last, the overview; and whether they cover each other."""
+    """Return the window areas, with the overview's last, and whether any of them overlap."""
     pyglet.options.dpi_scaling = dpi_scaling(in_pixels=True)
     try:
         screen = pyglet.display.get_display().get_default_screen()
-    except Exception as error:  # pyglet has no common ancestor for what its platforms raise here
+    except Exception as error:  # pyglet's platform-specific errors have no common base class
         raise NoWindow(_one_line(error)) from error
     whole = Area(screen.x, screen.y, screen.width, screen.height)
     width_max = PICTURE_WIDTH if show.record is not None else screen.width

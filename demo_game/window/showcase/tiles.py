@@ -1,6 +1,6 @@
-"""Where several windows go on one screen: side by side if it is large enough, else overlapping, each in sight.
+"""Arranges windows on a screen: side by side if they fit, and otherwise overlapping so that each stays visible.
 
-Pure arithmetic, in pixels.
+The functions are pure, and all lengths are in pixels.
 """
 
 from __future__ import annotations
@@ -11,17 +11,17 @@ from demo_game.showcase.players import Area
 
 LEAST = 960, 540
 TITLE = 30
-"""About how high the bar above a window is."""
+"""Approximate height of a window's title bar, in pixels."""
 
 
 def tiles(screen: Area, windows: int, *, below_title: bool = False, width_max: int = 10_000) -> list[Area]:
-    """Return a place for each window, row by row: as large as can be, of 16 by 9, at least 960x540.
+    """Return an area for each window, row by row. Each is 16:9, as large as possible and at least 960x540.
 
     Args:
-        screen: the part of the desktop that may be used.
-        windows: how many, from 1.
-        below_title: whether a place is that of a window's content, or as on macOS that of its frame.
-        width_max: no window is wider.
+        screen: The usable part of the desktop.
+        windows: The number of windows, at least 1.
+        below_title: True if a position refers to the window's content, or False if to its frame, as on macOS.
+        width_max: The maximum window width.
     """
     columns = max(range(1, windows + 1), key=lambda columns: _width(screen, windows, columns))
     width = min(width_max, _width(screen, windows, columns))
@@ -36,7 +36,7 @@ def tiles(screen: Area, windows: int, *, below_title: bool = False, width_max: i
 
 
 def overlap(areas: list[Area]) -> bool:
-    """Tell whether some window covers a part of another one, title bars aside."""
+    """Return True if any two areas overlap, ignoring title bars."""
     return any(
         abs(one.x - other.x) < one.width and abs(one.y - other.y) < one.height
         for number, one in enumerate(areas)
@@ -45,13 +45,13 @@ def overlap(areas: list[Area]) -> bool:
 
 
 def _width(screen: Area, windows: int, columns: int) -> int:
-    """Return the greatest width of windows in this many columns."""
+    """Return the largest window width that fits the screen with this many columns."""
     rows = math.ceil(windows / columns)
     high = max(0, screen.height // rows - TITLE)
     return min(screen.width // columns, high * 16 // 9)
 
 
 def _spread(first: int, room: int, count: int) -> list[int]:
-    """Return places from the first to the last that there is room for, evenly."""
+    """Return `count` evenly spaced coordinates from `first` to `first + room`."""
     room = max(0, room)
     return [first + (room * k // (count - 1) if count > 1 else 0) for k in range(count)]

@@ -1,6 +1,7 @@
-"""A showcase in windows, as the thread that runs it sees it: tells the overview window what to show.
+"""The showcase's `Display` implementation that publishes updates to the overview window.
 
-Knows no pyglet. What it publishes is one frozen value, so the window may look at it at any time.
+This module runs in the showcase's thread and does not use pyglet. Each update is one immutable value, so the
+window can read it at any time.
 """
 
 from __future__ import annotations
@@ -25,17 +26,17 @@ Publish = Callable[[Overview], None]
 
 
 class NoWindow(Exception):
-    """There is a display, but no window can be opened on it; says why."""
+    """A display exists, but no window can be opened on it. The message gives the reason."""
 
 
 class WindowDisplay:
-    """See `demo_game.showcase.display.Display`.
+    """A `demo_game.showcase.display.Display` that publishes to the overview window.
 
     Args:
-        show: what is shown.
-        players: their processes.
-        figures: what was measured; filled while it runs.
-        publish: takes what is to be shown; called in the thread that runs the showcase.
+        show: The showcase's options.
+        players: The player processes.
+        figures: The measurements, which are filled in as the showcase runs.
+        publish: Receives each new `Overview`. It is called in the showcase's thread.
     """
 
     def __init__(self, show: Show, players: Players, figures: Figures, publish: Publish) -> None:
@@ -57,18 +58,18 @@ class WindowDisplay:
         self._publish(self.shown())
 
     def announce(self, words: str) -> None:
-        """Show words across the foot for 6 s, and add them to the story."""
+        """Show a message in the footer for 6 s, and add it to the event log."""
         self._banner, self._banner_at = words, time.monotonic()
         self.tell(words)
 
     def tell(self, words: str) -> None:
-        """Add a line to the story."""
+        """Add a line to the event log."""
         self._story.append((int((time.monotonic() - self._began) * 1_000), words))
         self._shown_at = -1.0
         self.show()
 
     def show(self) -> None:
-        """Publish the present state of things, ten times a second."""
+        """Publish the current overview, at most ten times a second."""
         self._running.look(self._players.records, self._players.looked_at)
         now = time.monotonic()
         if now - self._shown_at >= SHOWN_EVERY_S:
@@ -76,10 +77,11 @@ class WindowDisplay:
             self._publish(self.shown())
 
     def shown(self) -> Overview:
-        """Return the present state of things."""
+        """Build an `Overview` of the current state."""
         players, now, verdict = self._players, time.monotonic(), self._running.verdict
         digest = players.digest().split()
-        if digest:  # a player just back has none in common with the others yet: the last comparison stands
+        # Keep the previous comparison until a reconnected player has a digest in common with the others.
+        if digest:
             self._agreed = (digest[0], int(digest[2]), int(digest[4]))
         position = players.table.position
         return Overview(
@@ -95,10 +97,10 @@ class WindowDisplay:
             round=position.round if position is not None else 0,
         )
 
-    # --- pictures ---
+    # --- screenshots ---
 
     def take_picture(self, name: str) -> None:
-        """Write pictures of this moment, if they are wanted: of a player's window, and of the overview."""
+        """If recording, save a screenshot of a player's window. For `banner`, also save one of the overview."""
         into, player = self._show.record, self._player_to_show()
         if into is None or player is None:
             return
@@ -109,16 +111,16 @@ class WindowDisplay:
             self._picture(into, "director")
 
     def _player_to_show(self) -> str | None:
-        """Return whose window is to be seen; None if no window is left.
+        """Return the player whose window to capture, or None if no window is left.
 
-        Not the host's, if there is another: writing a picture takes a tenth of a second of a core that all share
-        here, and a show must not disturb what it shows.
+        The host is the last choice: a screenshot takes about 0.1 s of CPU time on a computer that all players
+        share, which could distort the measurements.
         """
         living = [m for m in self._players.machines() if m.role != "gone" and self._players.has_window(m.name)]
         return next((m.name for m in living if m.role != "host"), living[0].name if living else None)
 
     def _picture(self, folder: Path, name: str) -> Path:
-        """Ask a window for a picture, and wait for it; the show goes on meanwhile."""
+        """Request a screenshot from a window and wait for the file, updating the overview in the meantime."""
         question, picture = folder / f"{name}.ask", folder / f"{name}.png"
         question.touch()
         self._players.wait_for(
