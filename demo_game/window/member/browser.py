@@ -41,7 +41,7 @@ class Browser:
         self._thread = None
 
     def _look(self) -> None:
-        import trio  # noqa: PLC0415 - half a second, for which the first picture does not wait
+        import trio  # noqa: PLC0415 - takes 0.5 s; must not delay the first frame
 
         import failover  # noqa: PLC0415
 

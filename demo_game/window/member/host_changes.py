@@ -122,7 +122,7 @@ class HostChanges:
             case failover.QuorumRegained():
                 self.quorum = None
             case failover.StateDiverged():
-                self.note = f"{self.name_of(event.member, table)} has another state since entry {event.index}."
+                self.note = f"{self.name_of(event.member, table)} is out of sync since entry {event.index}."
             case _:
                 pass
 
@@ -130,7 +130,7 @@ class HostChanges:
         self.quorum = None
         # Prefer the host from the last event: a short-lived host may never have written to the table.
         old = self._heard or self._last.host
-        source = self.name_of(old, self._last) if old else "the host"
+        source = self.name_of(old, self._last) if old else "The host"
         change = HostChange(
             at=now,
             source=source,
@@ -185,15 +185,15 @@ class HostChanges:
         if self.quorum is not None:
             missing = self.quorum.missing
             alone = ("alone", "Continue alone (C)")
-            names = (missing[0],) if missing else ("The others",)
+            names = (missing[0],) if missing else ("the others",)
             more = f" and {len(missing) - 1} more" if len(missing) > 1 else ""
             if self._waits_alone:
-                return Banner("alone", f"Waiting for {{}}{more}.", names, (alone,))
-            absent = " does not answer" if len(missing) == 1 else f"{more} do not answer"
-            return Banner("alone", f"{{}}{absent}: play waits.", names, (("wait", "Wait (W)"), alone))
+                return Banner("alone", f"Waiting for {{}}{more}…", names, (alone,))
+            absent = f"{more} to reconnect"
+            return Banner("alone", f"Waiting for {{}}{absent}", names, (("wait", "Wait (W)"), alone))
         if self._silent_since is not None and now - self._silent_since >= SILENT_FROM_S:
             paused = ", clock paused" if table.phase is Phase.PLAY else ""
-            return Banner("silent", f"Host silent for {now - self._silent_since:.1f} s{paused}")
+            return Banner("silent", f"Host not responding ({now - self._silent_since:.1f} s){paused}")
         if now < self._shown_until and self.recent:
             return self.told_of(self.recent[-1], table)
         return Banner("alone", "{}", (self.note,)) if self.note else None
@@ -201,9 +201,9 @@ class HostChanges:
     def told_of(self, change: HostChange, table: Table) -> Banner:
         """Return the banner that announces a completed host migration."""
         dice = " Same dice." if change.same_dice and table.phase is Phase.PLAY else ""
-        again = " again" if change.source == change.target else " now"
+        again = "the host again" if change.source == change.target else "now the host"
         mine = bool(self.me) and change.new_host == self.me
-        message = f"{'You host' if mine else '{} hosts'}{again}: {change.gap_ms:.0f} ms.{dice}"
+        message = f"{'You are' if mine else '{} is'} {again} ({change.gap_ms:.0f} ms).{dice}"
         names = () if mine else (change.target,)
         if change.source == change.target:
             return Banner("moved", message, names)

@@ -347,7 +347,7 @@ class Link:
             if self.is_host:
                 crash()
             self._member.send_unreliable(CRASH, failover.MemberId(self.table.host))
-            self.toasts.append("Asked the host to pull its plug; it obeys if it runs with --dev.")
+            self.toasts.append("Crash request sent. It works only if the host runs with --dev.")
 
     def _woken(self, future: Future[T]) -> Future[T]:
         future.add_done_callback(lambda _: self._wake())
@@ -392,20 +392,20 @@ class Link:
         self.host_changes.heard(event, self.table, now)
         match event:
             case failover.Stopped(error=failover.Superseded()):
-                self.toasts.append("The others went on without you. Taking your seat there.")
+                self.toasts.append("The game continued without you. Reconnecting…")
                 self._reopen()
             case failover.Stopped(error=error):
                 self.was_removed = error is None
                 self.error = "You were removed from the table." if error is None else one_line(error)
             case failover.Rejoined(kept_entries=count, kept_in=file) if count:
-                self.toasts.append(f"{count} moves of yours are not in this game; they are kept in {file}")
+                self.toasts.append(f"{count} of your moves are not part of this game. They were saved to {file}")
             case failover.GenerationMet(has_host=True) if self.is_host:
                 name = self.host_changes.name_of(event.member, self.table)
-                self.host_changes.note = f"{name} is back, and played on alone, too: there are two games now."
+                self.host_changes.note = f"{name} also continued alone. The game has split in two."
             case failover.MemberJoined(name=name, is_witness=True):
-                self.toasts.append(f"{name} is a witness now: two players survive a crash.")
+                self.toasts.append(f"{name} joined as a witness. A two-player game can now survive a crash.")
             case failover.MemberLeft(name=name, was_removed=True):
-                self.toasts.append(f"{name} was removed from the table. Old tickets let nobody in any more.")
+                self.toasts.append(f"{name} was removed from the table. Existing tickets no longer work.")
                 self._invitation.void()
             case _:
                 pass
@@ -450,7 +450,7 @@ class Link:
             if replay is not None:
                 store(replay)
         except OSError as error:
-            self.toasts.append(f"The replay was not saved: {one_line(error)}")
+            self.toasts.append(f"Could not save the replay: {one_line(error)}")
 
     def store_replay(self, store: Callable[[Replay], None]) -> None:
         """Pass the current game's replay to `store` in a background thread."""
@@ -469,7 +469,7 @@ class Link:
         if self._sat and self.place < 0 and table.phase is Phase.LOBBY:
             # The player was kicked, so do not take a seat again until they ask for one.
             self.spectates, command = True, None
-            self.toasts.append("You were asked to leave your seat. You are watching.")
+            self.toasts.append("You were removed from your seat and are now spectating.")
         self._sat = self.place >= 0
         self.spectates &= not self._sat
         if command is not None and (command != self._duty_last or now - self._duty_at >= DUTY_S):
@@ -479,4 +479,4 @@ class Link:
     def _seated(self, reply: Reply) -> None:
         if not isinstance(reply, Accepted):
             self.spectates = True
-            self.toasts.append(f"You are watching: {reply.reason}.")
+            self.toasts.append(f"You are spectating: {reply.reason}.")

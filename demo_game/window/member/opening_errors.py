@@ -12,13 +12,13 @@ def opening_error(error: Exception) -> str:
     """Return one or two sentences that tell the player what went wrong and what to do."""
     match error:
         case failover.StorageMissing():
-            return "There was no game to go on with."
+            return "There is no saved game to resume."
         case failover.StorageInUse():
-            return "This game is open in another window of this computer."
+            return "This game is already open in another window."
         case failover.Unreachable() if str(error).startswith(_NO_CODE):
             return (
-                "Nobody on this network has this code open. Compare it letter by letter, or ask for the ticket: "
-                "it works from everywhere."
+                "No game on this network matches that code. Check the code, or ask for a ticket, which "
+                "also works from other networks."
             )
         case _:
             return one_line(error)

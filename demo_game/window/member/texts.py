@@ -25,28 +25,28 @@ def seat_note(table: Table, seat: Seat, now_ms: int) -> str:
     player.
     """
     if seat.skill:
-        return Skill(seat.skill).name.lower()
+        return Skill(seat.skill).name.capitalize()
     if seat.standing is Standing.SURRENDERED:
-        return "gave up, a bot plays"
+        return "Gave up, bot playing"
     if seat.standing is Standing.LEFT:
-        return "left, a bot plays"
+        return "Left, bot playing"
     if seat.away_ms:
         away_ms = max(0, now_ms - seat.away_ms)
         if table.on_turn is not seat:
-            return f"away {clock_words(away_ms)}"
+            return f"Away {clock_words(away_ms)}"
         if away_ms >= AWAY_MS:
-            return f"away {clock_words(away_ms)}, a bot plays"
-        return f"away {clock_words(away_ms)}, bot at {clock_words(AWAY_MS)}"
-    return "a bot plays" if seat.missed >= MISSED_MAX else ""
+            return f"Away {clock_words(away_ms)}, bot playing"
+        return f"Away {clock_words(away_ms)}, bot at {clock_words(AWAY_MS)}"
+    return "Bot playing" if seat.missed >= MISSED_MAX else ""
 
 
 def role_of(member: failover.MemberStatus) -> str:
     """Return a member's role for display: `Host`, `Voter`, `Standby`, `Witness` or `Offline`."""
     if not member.is_connected:
-        return "gone"
+        return "Offline"
     if member.is_host:
-        return "host"
-    return "warm" if member.kind == "learner" else member.kind
+        return "Host"
+    return "Standby" if member.kind == "learner" else member.kind.capitalize()
 
 
 def network_trouble(status: failover.Status) -> tuple[str, tuple[str, ...]]:
@@ -55,10 +55,10 @@ def network_trouble(status: failover.Status) -> tuple[str, tuple[str, ...]]:
     """
     gone = tuple(member.name for member in status.members if not member.is_connected)
     if status.trouble:
-        return "this storage fails", ()
+        return "storage error", ()
     if status.host is None:
-        return "looking for a host", ()
-    return ("{} is away", gone) if len(gone) == 1 else (f"{len(gone)} are away" if gone else "", ())
+        return "choosing a host", ()
+    return ("{} is offline", gone) if len(gone) == 1 else (f"{len(gone)} are offline" if gone else "", ())
 
 
 def next_host(status: failover.Status) -> tuple[str, str] | None:
@@ -72,9 +72,9 @@ def next_host(status: failover.Status) -> tuple[str, str] | None:
     reasons = ["up to date"]
     if first.hint:
         best = all(first.hint >= other.hint for other in candidates)
-        reasons.append(f"{'fittest' if best else 'fitness'} ({fitness_percent(first.hint)} %)")
+        reasons.append(f"{'best fitness' if best else 'fitness'} {fitness_percent(first.hint)}%")
     if first.round_trip_ms is not None:
-        reasons.append(f"{first.round_trip_ms:.0f} ms away" if first.round_trip_ms >= 1 else "close by")
+        reasons.append(f"{first.round_trip_ms:.0f} ms ping" if first.round_trip_ms >= 1 else "<1 ms ping")
     return first.name, ", ".join(reasons)
 
 
@@ -97,7 +97,7 @@ def where(table: Table) -> str:
     if table.phase is Phase.LOBBY:
         return "lobby"
     if table.position is None or table.phase is Phase.REVEAL:
-        return "about to begin"
+        return "starting"
     return "game over" if table.phase is Phase.OVER else f"round {table.position.round}"
 
 

@@ -18,7 +18,7 @@ _GAP = 16.0
 _CAPTIONS = {
     Departure.QUIT: ("after a quit", "the host hands over"),
     Departure.CRASH: ("after a crash", "the host's watchdog reports it"),
-    Departure.FREEZE: ("after silence", "the others time out"),
+    Departure.FREEZE: ("after a freeze", "the others time out"),
 }
 
 
@@ -85,10 +85,10 @@ def overview_page(shown: Overview, look: Look) -> Page:
 
 def _heading(page: Page, box: Box, shown: Overview) -> None:
     page.write("HEXHOLD", box.x + 2, box.y + 22, 34.0, room=220, bold=True)
-    words = "Every player is a process of its own. The host quits, crashes or goes silent; the game continues."
+    words = "Each player is a separate process. The host quits, crashes or freezes, and the game continues."
     page.write(words, box.x + 236, box.y + 14, 17.0, QUIET, room=box.width - 236 - 130)
-    game = f"round {shown.round}" if shown.round else "before the game"
-    count = f"{len(shown.players)} players on this machine, {game}"
+    game = f"round {shown.round}" if shown.round else "not started yet"
+    count = f"{len(shown.players)} players on this computer, {game}"
     page.write(count, box.x + 236, box.y + 40, 17.0, QUIET, room=box.width - 236 - 130)
     page.write(clock_words(shown.now_ms), box.right - 2, box.y + 22, 30.0, room=120, bold=True, anchor="right")
 
@@ -110,9 +110,9 @@ def _small(shown: Overview) -> tuple[Figure, ...]:
     agreed = shown.agreed
     same = agreed is not None and agreed[1] == agreed[2]
     return (
-        (f"{shown.moves:,}", "moves accepted", "as the players were told", TEXT),
-        (_count(shown.lost), "lost", "accepted, and gone", _zero(shown.lost)),
-        (_count(shown.doubled), "doubled", "done more than once", _zero(shown.doubled)),
+        (f"{shown.moves:,}", "moves accepted", "acknowledged to players", TEXT),
+        (_count(shown.lost), "lost", "accepted but missing", _zero(shown.lost)),
+        (_count(shown.doubled), "duplicated", "applied more than once", _zero(shown.doubled)),
         (
             f"{agreed[1]} of {agreed[2]}" if agreed else "–",
             "have the same state",
@@ -146,7 +146,7 @@ def _figure(page: Page, box: Box, value: str, label: str, under: str, colour: Co
 def _changes(page: Page, box: Box, shown: Overview) -> None:
     """Add the recent host migrations, with a bar for the duration of each."""
     page.card(box)
-    page.write("CHANGES OF HOST", box.x + 18, box.y + 22, 14.0, QUIET, room=box.width - 36, bold=True)
+    page.write("HOST MIGRATIONS", box.x + 18, box.y + 22, 14.0, QUIET, room=box.width - 36, bold=True)
     worst = max((each.gap_ms for each in shown.failovers), default=1.0)
     y = box.y + 40
     for each in shown.failovers[-FAILOVERS_SHOWN:]:
@@ -164,7 +164,7 @@ def _changes(page: Page, box: Box, shown: Overview) -> None:
         page.write(_ms(each.gap_ms), box.right - 18, middle, 18.0, room=94, bold=True, anchor="right")
         y += 32
     if not shown.failovers:
-        page.write("none yet", box.x + 18, y + 15, 18.0, QUIET, room=box.width - 36)
+        page.write("None yet", box.x + 18, y + 15, 18.0, QUIET, room=box.width - 36)
 
 
 def _player_list(page: Page, box: Box, shown: Overview) -> None:
@@ -179,7 +179,7 @@ def _player_list(page: Page, box: Box, shown: Overview) -> None:
             page.draw(glyphs.crown(box.x + 26, y - 1, 17.0, ink(AMBER)), 2)
         else:
             page.draw(shapes.disc(box.x + 26, y, 5.0, ink(colour)), 2)
-        tail = {"host": "host", "gone": "away"}.get(player.role, "" if player.has_window else "no window")
+        tail = {"host": "Host", "gone": "Offline"}.get(player.role, "" if player.has_window else "Headless")
         size = min(18.0, step - 4)
         page.write(player.name, box.x + 44, y, size, room=box.width - 140)
         page.write(
@@ -190,7 +190,7 @@ def _player_list(page: Page, box: Box, shown: Overview) -> None:
 def _story(page: Page, box: Box, shown: Overview) -> None:
     """Add the most recent lines of the event log."""
     page.card(box)
-    page.write("WHAT HAPPENED", box.x + 18, box.y + 22, 14.0, QUIET, room=box.width - 36, bold=True)
+    page.write("EVENT LOG", box.x + 18, box.y + 22, 14.0, QUIET, room=box.width - 36, bold=True)
     rows: list[tuple[str, str]] = []
     for at_ms, words in shown.story[-STORY_SHOWN:]:
         first, *more = page.wrapped(words, 15.0, box.width - 86)
@@ -210,15 +210,15 @@ def _foot(page: Page, box: Box, shown: Overview) -> None:
         words, ground = "; ".join(shown.complaints), (130, 40, 36)
     elif shown.is_over:
         count = len(shown.failovers)
-        replaced = "one host replaced" if count == 1 else f"{count} hosts replaced"
-        words = f"The end: {replaced}, nothing lost, nothing doubled, one state."
+        replaced = "1 host migration" if count == 1 else f"{count} host migrations"
+        words = f"Done: {replaced}, no moves lost or duplicated, all in sync."
     if words:
         page.panel(box, ground)
         page.write(words, *box.middle, 20.0, room=box.width - 40, bold=True, anchor="center", layer=2)
     else:
         page.panel(box, ROW)
         page.write(
-            "Esc or closing this window ends the show.",
+            "Press Esc or close this window to exit.",
             *box.middle,
             16.0,
             QUIET,

@@ -124,6 +124,9 @@ class WindowDisplay:
         question, picture = folder / f"{name}.ask", folder / f"{name}.png"
         question.touch()
         self._players.wait_for(
-            lambda: not question.exists() or None, PICTURE_S_MAX, f"no window gave a picture: {name}", self.show
+            lambda: not question.exists() or None,
+            PICTURE_S_MAX,
+            f"timed out waiting for screenshot {name}",
+            self.show,
         )
         return picture
