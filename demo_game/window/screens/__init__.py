@@ -1,1 +1,1 @@
-"""What people see and use: menu, lobby, board, results, replays."""
+"""The game's screens and dialogs: menu, lobby, board, results and replays."""

@@ -1,4 +1,4 @@
-"""What the board advises the player on turn: hints in a first game, and to give up where few still win. Pure."""
+"""Hints shown above the board: first-game tips, and a suggestion to give up in a hopeless position."""
 
 from __future__ import annotations
 
@@ -17,28 +17,28 @@ END = "End your turn: your largest region brings a die for each territory."
 BOT_PLAYS = "A bot plays for you. Click the map to take your seat back."
 FEW_WIN = "Few still win from here. You may give up, and see the end."
 HAS_ATTACKED, HAS_ENDED = 1, 2
-"""What a player has learned by doing it: `Settings.learned`."""
+"""Values of `Settings.learned`: the player has attacked, or has also ended a turn."""
 
 
 @dataclass(frozen=True, slots=True)
 class Advice:
-    """One line."""
+    """A one-line hint for the player."""
 
     words: str
     number: int = 0
-    """1 to 3 for the hints of a first game."""
+    """The step number (1 to 3) of a first-game tip, or 0 for any other hint."""
     gives_up: bool = False
-    """Whether there is a button to give up."""
+    """True if the hint includes a Give up button."""
 
 
 def advice(table: Table, place: int, learned: int, *, has_chosen: bool) -> Advice | None:
-    """Return what to tell the player at a place; None mostly.
+    """Return the hint to show to a player, or None if no hint applies.
 
     Args:
-        table: as it is.
-        place: the player's; -1 for a spectator.
-        learned: what they did before, in any game.
-        has_chosen: whether a territory to attack from is chosen.
+        table: The current table.
+        place: The player's seat index, or -1 for a spectator.
+        learned: The player's progress through the tips, from `Settings.learned`.
+        has_chosen: True if the player has selected a territory to attack from.
     """
     if place < 0 or table.position is None or table.seats[place].standing is not Standing.PLAYING:
         return None
@@ -54,7 +54,7 @@ def advice(table: Table, place: int, learned: int, *, has_chosen: bool) -> Advic
 
 
 def draw_advice(page: Page, box: Box, given: Advice) -> None:
-    """Add a line of advice in the middle of a box."""
+    """Add a hint, centered in `box`."""
     button = 118.0 if given.gives_up else 0.0
     before = 40.0 if given.number else 20.0
     words = page.fitted(given.words, 16.0, box.width - before - button - 20)

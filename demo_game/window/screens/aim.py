@@ -1,4 +1,4 @@
-"""What a player points at on the map, and what a press there means. Pure."""
+"""Territory selection on the map by mouse and keyboard. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -16,27 +16,29 @@ _WAYS = {"left": (-1.0, 0.0), "right": (1.0, 0.0), "up": (0.0, -1.0), "down": (0
 
 @dataclass(slots=True)
 class Aim:
-    """Territories by number; `SEA` = none."""
+    """The selected, focused and hovered territories. Each is a territory index, or `SEA` for none."""
 
     chosen: int = SEA
-    """One's own, to attack from."""
+    """The player's territory that is selected to attack from."""
     cursor: int = SEA
-    """Where the keyboard is."""
+    """The territory under the keyboard cursor."""
     pointed: int = SEA
-    """Where the pointer is."""
+    """The territory under the mouse pointer."""
 
     @property
     def looked_at(self) -> int:
-        """What the player looks at: the pointer's territory, or else the cursor's."""
+        """The territory under the mouse pointer if there is one, or else the one under the keyboard cursor."""
         return self.pointed if self.pointed != SEA else self.cursor
 
     def tidy(self, position: Position, mine: bool) -> None:
-        """Forget a chosen territory that cannot attack any more."""
+        """Clear the selection if the selected territory can no longer attack."""
         if self.chosen != SEA and (not mine or not targets(position, self.chosen)):
             self.chosen = SEA
 
     def press(self, position: Position, territory: int) -> rules.Attack | str:
-        """Press a territory on one's own turn; return an attack, or words for the player."""
+        """Handle a click on a territory. Return an attack, an error message, or "" if only the selection
+        changed.
+        """
         own = position.owners[territory] == position.seat
         if self.chosen == territory:
             self.chosen = SEA
@@ -55,7 +57,7 @@ class Aim:
         return attack if objection is None else f"{objection[:1].upper()}{objection[1:]}."
 
     def step(self, position: Position, chart: Chart, way: str) -> None:
-        """Move the cursor to the next territory in a direction."""
+        """Move the cursor to the nearest territory in a direction."""
         if self.cursor == SEA:
             self.cursor = next(iter(attackers(position)), 0)
             return
@@ -72,7 +74,9 @@ class Aim:
         self.cursor = best
 
     def tab(self, position: Position, chart: Chart, by: int) -> None:
-        """Move the cursor to the next territory that can attack, or, with one chosen, be attacked."""
+        """Cycle the cursor through the territories that can attack, or through the selected territory's
+        targets.
+        """
         found = targets(position, self.chosen) if self.chosen != SEA else attackers(position)
         row = sorted(found, key=lambda t: (round(chart.label_at(t)[1] / 40), chart.label_at(t)[0]))
         if row:
@@ -81,17 +85,17 @@ class Aim:
 
 
 def attackers(position: Position) -> list[int]:
-    """Return the territories that the seat on turn can attack from."""
+    """Return the territories from which the current player can attack."""
     return sorted({attack.source for attack in rules.attacks(position)})
 
 
 def targets(position: Position, source: int) -> list[int]:
-    """Return what can be attacked from a territory by the seat on turn."""
+    """Return the territories that the current player can attack from `source`."""
     return [attack.target for attack in rules.attacks(position) if attack.source == source]
 
 
 def odds(position: Position, source: int, target: int) -> str:
-    """Return the chance to win an attack, in per cent. Only what is certain is 0 or 100."""
+    """Format the probability of winning an attack as a percentage. Only certain outcomes show as 0% or 100%."""
     part = chance(position.dice[source], position.dice[target])
     if 0 < part < CERTAIN // 100:
         return "< 1 %"

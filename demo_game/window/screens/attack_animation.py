@@ -1,4 +1,4 @@
-"""Attacks as they are shown: one after the other, a little behind the table, which has them at once."""
+"""Animates attacks one at a time, so the display lags slightly behind the replicated table."""
 
 from __future__ import annotations
 
@@ -9,28 +9,28 @@ from demo_game.rules.rules import Battle, Position
 from demo_game.table.table import Table
 
 WAITING_MAX = 3
-"""If more wait, the picture gives up following and shows the present."""
+"""Maximum number of queued attacks. With more, the animation skips ahead to the current position."""
 ROLL_PART = 0.62
-"""The dice roll for this part of the time; the rest shows what they came to."""
+"""Fraction of the animation during which the dice roll. The remainder shows the result."""
 
 
 @dataclass(frozen=True, slots=True)
 class ShownPosition:
-    """What the map and the dice show at a moment."""
+    """The position and attack to draw in one frame."""
 
     position: Position
-    """Before the attack that is being shown."""
+    """The position to draw. During an animation, this is the position before the attack."""
     battle: Battle | None
-    """Being shown, or the last one."""
+    """The attack being animated, or else the most recent attack."""
     running: bool
-    """Whether it is being shown now."""
+    """True while an attack is being animated."""
     rolling: bool
     part: float
-    """How far it is, 0 to 1."""
+    """Progress of the animation, from 0 to 1."""
 
 
 class AttackAnimation:
-    """The attacks that wait to be shown."""
+    """Queues attacks and plays their animations in order."""
 
     def __init__(self) -> None:
         self._waiting: deque[Table] = deque()
@@ -39,19 +39,19 @@ class AttackAnimation:
         self._before: Position | None = None
         self._last: Battle | None = None
         self.ended: Battle | None = None
-        """One that was shown to its end since somebody looked; taken out by the code that plays its sound."""
+        """The attack whose animation just finished. The board clears this field when it plays the sound."""
 
     def add(self, tables: list[Table]) -> None:
-        """Take tables right after attacks, oldest first."""
+        """Queue attacks for animation, given the table after each one, oldest first."""
         self._waiting.extend(tables)
 
     def shown(self, table: Table, now: float, each_s: float) -> ShownPosition | None:
-        """Return what to show at a moment; None while no game is on.
+        """Advance the animation and return what to draw, or None if there is no game.
 
         Args:
-            table: the present one.
-            now: seconds.
-            each_s: for how long an attack is shown; 0 = not at all.
+            table: The current table.
+            now: The current time in seconds.
+            each_s: Seconds per attack, or 0 to turn animation off.
         """
         if table.position is None:
             self._waiting.clear()

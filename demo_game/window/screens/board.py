@@ -1,4 +1,4 @@
-"""The board: the map, the clock, the dice, and what a player does with them."""
+"""The board screen: the map, turn clock, dice and the player's input during a game."""
 
 from __future__ import annotations
 
@@ -36,15 +36,15 @@ PULSE_S = 0.9
 WAIT_SHOWN_S = 0.12
 HELD_S = 0.5
 BLOCK_S = 2.0
-"""With `--dev`, the key B blocks the window's thread for this long: the host must not lose its role by that."""
+"""Seconds for which the B key blocks the window's thread under `--dev`. This must not cause a host migration."""
 _PRESSES = {"escape": "pause", "g": "give up", "t": "chat", "n": "network", "f1": "rules", "f2": "network"}
-"""Keys that press something."""
+"""Keyboard shortcuts, mapped to the actions that they trigger."""
 CLOCK_STEP_S = 0.25
-"""How often the clock bar is drawn again while nothing else happens."""
+"""Seconds between redraws of the clock bar while nothing else changes."""
 
 
 class Board(Screen):
-    """A game that is being played or watched."""
+    """The screen for playing or spectating a game."""
 
     name = "board"
     shows_told = True
@@ -57,7 +57,7 @@ class Board(Screen):
         self._aim = Aim()
         self._changes = RecentChanges()
         self.chart: Chart | None = None
-        """Where the land lies, once it was drawn."""
+        """The map's layout on the page, or None before the first frame."""
         self._shows_cursor = False
         self._clock_at = 0.0
         self._turn_seen = -1
@@ -65,24 +65,25 @@ class Board(Screen):
         self._over_shown = self._is_noted = False
         self._tables: tuple[Table | None, int] = (None, -1)
         self._goes_on: tuple[int, int, int] | None = None
-        """A capture of this player: turn, step and territory."""
+        """The (turn, step, territory) of this player's latest capture, which is selected once it is applied
+        locally.
+        """
         self._held: tuple[float, Callable[[], None]] | None = None
         self.fields = {"chat": Field(length_max=200)}
 
     @property
     def chosen(self) -> int:
-        """The territory to attack from; `SEA` if none is chosen."""
+        """The territory selected to attack from, or `SEA` if there is none."""
         return self._aim.chosen
 
     @property
     def cursor(self) -> int:
-        """Where the keyboard is; `SEA` before it was used."""
+        """The territory under the keyboard cursor, or `SEA` if the keyboard has not been used."""
         return self._aim.cursor
 
-    # --- what is shown ---
+    # --- drawing ---
 
     def page(self, look: Look) -> Page:
-        """Return what is to be seen."""
         page = Page(look)
         link = self._context.link
         table = link.table if link is not None else None
@@ -96,7 +97,7 @@ class Board(Screen):
         self.chart = hexes.chart(shown.position.land, land)
         mine = self._may_move()
         self._aim.tidy(table.position, mine)
-        # Most answers come at once: a wait is worth showing only when it is felt.
+        # Most replies arrive almost instantly, so show a pending move only once the delay is noticeable.
         pending = link.pending if link.pending_s >= WAIT_SHOWN_S else None
         if link.pending is not None:
             page.again(WAIT_SHOWN_S)
@@ -127,10 +128,10 @@ class Board(Screen):
             dice_strip(page, strip, table, shown, place=link.place, waits=waits is not None, rolls=rolls)
         end_button(page, Box(foot.right - 204, foot.y, 204, foot.height), link, shown.position, mine=mine)
         self._side.draw(page, side, shown.position, self.fields["chat"])
-        # While play waits for somebody, it matters more than whose turn it is.
+        # Without a quorum, the banner also takes the space of the turn label.
         left = 24 if link.host_changes.quorum is not None else 290
         above = Box(left, 34, side.x - 24 - left, 46)
-        reader = link.place if link.opening.plays is None else -1  # a program needs no advice
+        reader = link.place if link.opening.plays is None else -1  # autoplay needs no hints
         given = advice(table, reader, settings.learned, has_chosen=self._aim.chosen != SEA)
         if not banner(page, self._context, above) and given is not None:
             draw_advice(page, above, given)
@@ -138,12 +139,12 @@ class Board(Screen):
 
     @property
     def calls(self) -> bool:
-        """Whether it is the player's turn, and no program plays the seat."""
+        """True if it is the player's turn and autoplay is off."""
         link = self._context.link
         return link is not None and link.opening.plays is None and self._may_move()
 
     def _may_move(self) -> bool:
-        """Tell whether the player at this window is on turn, and no bot plays the seat."""
+        """Return True if it is the local player's turn and they have not given up or left."""
         link = self._context.link
         if link is None:
             return False
@@ -156,10 +157,9 @@ class Board(Screen):
             and seat.standing is Standing.PLAYING
         )
 
-    # --- what is done ---
+    # --- input ---
 
     def act(self, name: str) -> None:
-        """A target was pressed."""
         context, link = self._context, self._context.link
         if link is None:
             return
@@ -186,7 +186,6 @@ class Board(Screen):
                 self._side.act(name, self.fields["chat"])
 
     def pointed_at(self, x: float, y: float) -> bool:
-        """The pointer moved over the map."""
         before = self._aim.pointed
         over_panel = bool(self._context.hover)
         self._aim.pointed = SEA if self.chart is None or over_panel else self.chart.territory_at(x, y)
@@ -195,7 +194,6 @@ class Board(Screen):
         return self._aim.pointed != before
 
     def pressed_at(self, x: float, y: float) -> None:
-        """The map was pressed."""
         territory = self.chart.territory_at(x, y) if self.chart is not None else SEA
         if territory == SEA:
             self._aim.chosen = SEA
@@ -224,7 +222,7 @@ class Board(Screen):
         link.ask(attack, lambda reply: self._attacked(attack, reply))
 
     def _attacked(self, attack: Attack, reply: Reply) -> None:
-        """Go on from the captured territory, if it can attack."""
+        """Handle the reply to an attack, and remember a captured territory so that it can be selected next."""
         link = self._context.link
         if link is None or not isinstance(reply, Accepted) or reply.battle is None:
             return
@@ -233,7 +231,9 @@ class Board(Screen):
         self._goes_on = (attack.turn, attack.step, attack.target) if reply.battle.captured else None
 
     def _go_on_from(self, table: Table) -> None:
-        """Choose the territory just captured; the answer may have come before the entry was applied here."""
+        """Select the captured territory once the attack is applied locally, which can be after its reply
+        arrives.
+        """
         if self._goes_on is None or table.position is None:
             return
         turn, step, target = self._goes_on
@@ -245,7 +245,9 @@ class Board(Screen):
                     self._aim.cursor = target
 
     def _has_to_wait(self, act: Callable[[], None]) -> bool:
-        """Tell whether the last move waits for its answer. What a fast hand does meanwhile comes right after."""
+        """Return True if the previous move is still pending. If it was only just sent, defer `act` until its
+        reply.
+        """
         link = self._context.link
         if link is None or link.pending is None:
             return False
@@ -256,7 +258,7 @@ class Board(Screen):
         return True
 
     def _do_held(self, now: float) -> None:
-        """Do what was held back for a moment; what had to wait for longer is forgotten."""
+        """Run the deferred input once the previous move has finished, or drop the input if it is too old."""
         link = self._context.link
         if self._held is not None and link is not None and link.pending is None and self._goes_on is None:
             (since, act), self._held = self._held, None
@@ -276,7 +278,7 @@ class Board(Screen):
         return f"It is {seat.name}'s turn." if seat is not None else "No game is running."
 
     def _wake_seat(self) -> None:
-        """Any input takes the seat back from the bot that plays for an absent player."""
+        """Take the seat back from the bot that took over after the player missed their turns."""
         link = self._context.link
         if link is not None and link.place >= 0 and link.table.seats[link.place].missed >= MISSED_MAX:
             link.ask(Back(b""), quiet=True)
@@ -295,16 +297,14 @@ class Board(Screen):
                 self._learned(HAS_ENDED)
 
     def _learned(self, what: int) -> None:
-        """Note what the player can do now: no hint says it again, in no other game either."""
+        """Save the player's progress through the hints, so that no later game repeats them."""
         if self._context.saved.settings.learned < what:
             self._context.saved.change(learned=what)
 
     def enter(self, name: str) -> None:
-        """Enter was pressed in a line."""
         self._side.act(f"send {name}", self.fields["chat"])
 
     def key(self, key: str) -> bool:
-        """Take a key."""
         match key:
             case "space":
                 self._end_turn()
@@ -315,7 +315,7 @@ class Board(Screen):
             case "escape" if self._aim.chosen != SEA:
                 self._aim.chosen = SEA
             case "b" if self._context.dev:
-                time.sleep(BLOCK_S)  # as dragging a window does on Windows
+                time.sleep(BLOCK_S)  # simulates dragging the window on Windows
             case _ if key in _PRESSES:
                 self.act(_PRESSES[key])
             case "w" | "c" if self._has_no_quorum():
@@ -349,10 +349,10 @@ class Board(Screen):
         link = self._context.link
         return link.table.position if link is not None else None
 
-    # --- what happened meanwhile ---
+    # --- updates ---
 
     def step(self, now: float) -> bool:
-        """Take in what happened; play its sounds; go on to the end or the lobby."""
+        """Process new moves, play their sounds, and switch to the results or the lobby when appropriate."""
         context, link = self._context, self._context.link
         if link is None:
             return False
@@ -383,7 +383,7 @@ class Board(Screen):
         return changed
 
     def _note_end(self, link: Link, table: Table) -> None:
-        """Keep the replay, and how it ended for the person here."""
+        """Save the replay and record the local player's result."""
         if table.position is None or link.opening.plays is not None:
             return
         played, seed = PlayedGames(self._context.saved), table.position.seed
@@ -399,7 +399,7 @@ class Board(Screen):
         if link is not None and link.is_open and link.is_known:
             self._context.go("opening" if link.solo else "table")
             return True
-        return False  # being opened again: the old picture stays
+        return False  # the member is reopening, so keep showing the board
 
     def _sounds(self, table: Table) -> None:
         ended, self._animation.ended = self._animation.ended, None

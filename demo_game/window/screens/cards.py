@@ -1,4 +1,4 @@
-"""What all cards are: an overlay in the middle of the page, with a heading, that Esc closes."""
+"""The base class for modal dialogs, which the game calls cards."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from demo_game.window.screens.screen import Screen, ScreenContext
 
 
 class Card(Screen):
-    """An overlay in the middle of the page that Esc closes."""
+    """A centered modal dialog with a heading. Esc closes it."""
 
     is_overlay = True
     size = (760.0, 560.0)
@@ -19,7 +19,6 @@ class Card(Screen):
         self.context = context
 
     def page(self, look: Look) -> Page:
-        """Return what is to be seen."""
         page = Page(look)
         page.dim()
         width, height = self.size
@@ -31,10 +30,9 @@ class Card(Screen):
         return page
 
     def fill(self, page: Page, box: Box) -> None:
-        """Add what is on the card."""
+        """Add the dialog's content to `page` within `box`."""
         raise NotImplementedError
 
     def act(self, name: str) -> None:
-        """A target was pressed."""
         if name == "close":
             self.context.back()

@@ -1,4 +1,4 @@
-"""The chat: the table's last lines, with what this machine measured, and a line to type into."""
+"""The chat box: recent messages and game events, and an input field."""
 
 from __future__ import annotations
 
@@ -15,13 +15,12 @@ LINE = 19.0
 
 
 class ChatBox:
-    """Lines above, what is typed below."""
+    """Shows the latest chat lines above an input field."""
 
     def __init__(self, context: ScreenContext) -> None:
         self._context = context
 
     def draw(self, page: Page, box: Box, typed: Field, *, card: bool = True) -> None:
-        """Add the chat to a page."""
         link = self._context.link
         if link is None:
             return
@@ -47,7 +46,9 @@ class ChatBox:
             y += LINE
 
     def _told(self, table: Table, kind: LineKind, colour: int, text: str) -> tuple[str, Colour] | None:
-        """Return a line's words and colour; None for a change of host, which is measured here."""
+        """Return a chat line's text and color, or None for a host migration, which the caller formats with its
+        timing.
+        """
         if kind is LineKind.HOST:
             return None
         if kind is LineKind.STORY:
@@ -57,7 +58,7 @@ class ChatBox:
         return f"{name}: {text}", mixed(SEATS[colour], TEXT, 55)
 
     def act(self, name: str, typed: Field) -> None:
-        """Send what was typed."""
+        """Send the typed message if the action is `send chat`."""
         link = self._context.link
         if name == "send chat" and link is not None:
             text = typed.clear().strip()
@@ -67,6 +68,6 @@ class ChatBox:
 
 
 def _put_back(reply: Reply, typed: Field, text: str) -> None:
-    """Give a line back that was refused, unless the next one has been begun."""
+    """Restore a refused message to the input field, unless the player has started typing another."""
     if isinstance(reply, Refused) and not typed.text:
         typed.put(text)

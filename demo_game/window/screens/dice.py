@@ -1,4 +1,4 @@
-"""The strip at the foot of the board: whose dice, what they came to; and what else there is to tell."""
+"""The strip below the board, which shows attack rolls, toasts or recent territory losses."""
 
 from __future__ import annotations
 
@@ -16,23 +16,23 @@ from demo_game.window.screens.attack_animation import ShownPosition
 
 ROW_DICE = 5
 ROLLS = 9
-"""Faces that a rolling die shows in its time."""
+"""Number of faces that a die shows while it rolls."""
 LINES_MAX = 3
 
 
 def dice_strip(
     page: Page, box: Box, table: Table, shown: ShownPosition, *, place: int, waits: bool, rolls: bool
 ) -> None:
-    """Add the strip.
+    """Add the strip that shows both sides' dice and the result of an attack.
 
     Args:
-        page: to this one.
-        box: where.
-        table: for the seats' colours.
-        shown: which attack.
-        place: of the player who looks; -1 for a spectator.
-        waits: whether an attack of this player waits for its answer.
-        rolls: whether dice may roll on the screen.
+        page: The page to draw on.
+        box: The strip's bounds.
+        table: The table, which supplies the seat colors.
+        shown: The attack to show.
+        place: The viewer's seat index, or -1 for a spectator.
+        waits: True if the viewer's attack is awaiting a reply.
+        rolls: True to animate the dice.
     """
     page.card(box)
     battle = shown.battle
@@ -61,7 +61,7 @@ def dice_strip(
 
 
 def _verdict(battle: Battle, place: int) -> tuple[str, Colour]:
-    """Return what an attack came to, as the player who looks sees it."""
+    """Return the text and color for an attack's result, from the viewer's perspective."""
     if battle.seat == place:
         return ("you take it", GREEN) if battle.captured else ("the defender holds", RED)
     if battle.foe == place:
@@ -74,7 +74,7 @@ def _say(page: Page, box: Box, words: str) -> None:
 
 
 def told_strip(page: Page, box: Box, told: Sequence[str]) -> None:
-    """Add what the game has to tell the player, in place of the dice: there it covers nothing of the map."""
+    """Add the toasts in place of the dice strip, where they do not cover the map."""
     page.panel(box, (66, 52, 22), layer=0)
     lines = [line for words in told for line in page.wrapped(words, 15.0, box.width - 40)][-LINES_MAX:]
     y = box.middle[1] - 10 * (len(lines) - 1)
@@ -84,13 +84,13 @@ def told_strip(page: Page, box: Box, told: Sequence[str]) -> None:
 
 
 def taken_strip(page: Page, box: Box, table: Table, taken: Mapping[int, int]) -> None:
-    """Add who took how much from the player since the last turn.
+    """Add a summary of the territories that each opponent has captured from the player since their last turn.
 
     Args:
-        page: to this one.
-        box: where.
-        table: for the seats' colours.
-        taken: which seat took each territory.
+        page: The page to draw on.
+        box: The strip's bounds.
+        table: The table, which supplies the seat colors and names.
+        taken: Maps each lost territory to the seat that captured it.
     """
     page.card(box)
     x, y = box.x + 24, box.middle[1]
@@ -110,7 +110,7 @@ def taken_strip(page: Page, box: Box, table: Table, taken: Mapping[int, int]) ->
 def _side(
     page: Page, box: Box, table: Table, battle: Battle, shown: ShownPosition, *, attacks: bool, rolling: bool
 ) -> None:
-    """Add one side's sign and dice, the sign outermost; more than five dice stand in two rows."""
+    """Add the attacker's or defender's symbol and dice. More than five dice are split into two rows."""
     dice = battle.attack if attacks else battle.defence
     seat = battle.seat if attacks else battle.foe
     if seat >= len(table.seats):
@@ -131,6 +131,6 @@ def _side(
 
 
 def _rolling(face: int, number: int, part: float, attacks: bool) -> int:
-    """Return what a rolling die shows: anything, a few times; the true face is not known from it."""
+    """Return a pseudorandom face for a rolling die. It changes several times and does not reveal the result."""
     turn = int(part * ROLLS * 1.6)
     return hashlib.blake2s(bytes([face, number, turn, attacks])).digest()[0] % 6 + 1

@@ -1,4 +1,4 @@
-"""The banner: amber while the host is silent, green after it moved, red while too few are reachable."""
+"""Draws the status banner: amber while the host is unresponsive, green after a migration, red without a quorum."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from demo_game.window.screens.screen import ScreenContext
 _GROUNDS: dict[str, Colour] = {"silent": (122, 78, 12), "moved": (26, 104, 70), "alone": (130, 40, 36)}
 LAYER = 8
 SIZES = (18.0, 16.0, 14.0)
-"""Of its letters: smaller only where names were shortened as far as they can be."""
+"""Font sizes to try, in order. A smaller size is used only if shortening the names is not enough."""
 
 
 def banner(page: Page, context: ScreenContext, box: Box) -> bool:
-    """Add the banner, if there is one, and return whether there is.
+    """Add the current banner, if any, and return True if one was added.
 
-    It is as wide as its words, in the middle of the box. Long names are shortened, and the message never is.
+    The banner is sized to its text and centered in `box`. Long names are shortened rather than the message.
     """
     link = context.link
     shown = link.host_changes.banner(page.look.now, link.table) if link is not None else None

@@ -1,4 +1,6 @@
-"""The lobby: who sits where, how one gets in, what will be played. It is replicated, and survives its host."""
+"""The lobby screen: seats, invites, game options and chat. The lobby is replicated, so it survives host
+migration.
+"""
 
 from __future__ import annotations
 
@@ -29,12 +31,12 @@ from demo_game.window.screens.screen import Screen, ScreenContext
 
 TURNS_S = (0, 15, 30, 45, 60, 90, 120, 300, 600)
 LEFT_S = 43_200.0
-"""So lately others may wait at a table that one has left."""
+"""The lobby offers to rejoin another game only if the player left it within this many seconds."""
 ROUNDS = (5, 10, 15, 20, 30, 40, 60, 99)
 
 
 class Lobby(Screen):
-    """The lobby, and the two seconds in which the nonces are shown."""
+    """The lobby screen, which also covers the two seconds in which the players reveal their nonces."""
 
     name = "lobby"
 
@@ -48,10 +50,11 @@ class Lobby(Screen):
         here = context.link.opening.data.absolute() if context.link is not None else None
         left = [game for game in running_games(context.saved) if Path(game.folder) != here]
         self._left = next((game for game in left if game.people and time.time() - game.at < LEFT_S), None)
-        """Another game with people that may still run: who came here by mistake is shown the way back."""
+        """A recent multiplayer game that may still be running, offered in case the player opened this lobby by
+        mistake.
+        """
 
     def page(self, look: Look) -> Page:
-        """Return what is to be seen."""
         page = Page(look)
         link = self._context.link
         if link is None:
@@ -70,7 +73,7 @@ class Lobby(Screen):
 
     @property
     def _is_empty(self) -> bool:
-        """Whether nobody else sits here."""
+        """True if no other human player has a seat."""
         link = self._context.link
         return link is not None and all(seat.member == link.me for seat in link.table.seats if seat.is_person)
 
@@ -135,7 +138,7 @@ class Lobby(Screen):
             page.button("skill", Box(row.right - 252, row.y + 6, 112, 34), self._skill.name.lower(), size=15.0)
             page.button("bot", Box(row.right - 130, row.y + 6, 120, 34), "+ add bot", size=15.0)
 
-    # --- how others get in ---
+    # --- invites ---
 
     def _way_in(self, page: Page, box: Box) -> None:
         link = self._context.link
@@ -173,7 +176,7 @@ class Lobby(Screen):
         page.panel(square, (255, 255, 255), radius=6.0)
         page.draw(qr(link.ticket, square.x + 5, square.y + 5, square.width - 10), 2)
 
-    # --- what is played ---
+    # --- game options ---
 
     def _options(self, page: Page, box: Box) -> None:
         link = self._context.link
@@ -231,7 +234,7 @@ class Lobby(Screen):
         )
 
     def _waits_for(self) -> str:
-        """Return why the game cannot start yet; empty if it can."""
+        """Return the reason that the game cannot start yet, or "" if it can."""
         link = self._context.link
         assert link is not None
         seats = link.table.seats
@@ -242,10 +245,9 @@ class Lobby(Screen):
             return f"waiting for {first_of(late)}"
         return ""
 
-    # --- what is done ---
+    # --- input ---
 
     def act(self, name: str) -> None:
-        """A target was pressed."""
         link = self._context.link
         if link is None:
             return
@@ -275,7 +277,7 @@ class Lobby(Screen):
                 self._act_around(name)
 
     def _act_around(self, name: str) -> None:
-        """Take a press on what is not about the table itself."""
+        """Handle the actions of the navigation buttons, the banner and the chat."""
         context, link = self._context, self._context.link
         match name:
             case "pause":
@@ -312,11 +314,9 @@ class Lobby(Screen):
                 return SetOption(Option.ROUNDS, _next(ROUNDS, options.rounds, by))
 
     def enter(self, name: str) -> None:
-        """Enter was pressed in a line."""
         self._chat.act(f"send {name}", self.fields["chat"])
 
     def key(self, key: str) -> bool:
-        """Take a key."""
         link = self._context.link
         if link is None:
             return False
@@ -344,7 +344,7 @@ class Lobby(Screen):
         return True
 
     def step(self, now: float) -> bool:
-        """Go on to the board once the game is dealt."""
+        """Switch to the board when the game starts, or to the menu after an error."""
         del now
         link = self._context.link
         if link is None:
@@ -360,19 +360,19 @@ class Lobby(Screen):
 
 
 def _next(values: tuple[int, ...], value: int, by: int) -> int:
-    """Return the value of a row that comes after this one, round and round."""
+    """Return the entry `by` steps from the one closest to `value`, wrapping around at the ends."""
     here = min(range(len(values)), key=lambda k: abs(values[k] - value))
     return values[(here + by) % len(values)]
 
 
 @lru_cache(maxsize=4)
 def qr(text: str, x: float, y: float, width: float) -> Mesh:
-    """Return a text as a QR code, dark on whatever is below; a phone's camera reads it."""
+    """Return a QR code of `text` as dark squares on a transparent background."""
     rows = list(segno.make_qr(text, error="l", boost_error=False).matrix_iter(border=2))
     side = width / len(rows)
     dark = ink((12, 16, 24))
     squares = [
-        # Grown by a hair, so that no line shows between two.
+        # Enlarge each square slightly to hide the seams.
         shapes.rectangle(x + side * column, y + side * row, side + 0.05, side + 0.05, dark)
         for row, line in enumerate(rows)
         for column, bit in enumerate(line)

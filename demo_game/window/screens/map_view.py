@@ -1,4 +1,4 @@
-"""The map on a page: territories, outlines, dice labels, odds."""
+"""Draws the map: territories, outlines, dice labels and attack odds."""
 
 from __future__ import annotations
 
@@ -17,34 +17,33 @@ from demo_game.window.screens.aim import Aim, attackers, odds, targets
 from demo_game.window.screens.attack_animation import ShownPosition
 
 DIM_PERCENT = 34
-"""How far territories that cannot be used now move towards the background."""
+"""Percentage of the background color that is blended into territories that the player cannot use."""
 _INK: Colour = (18, 22, 30)
 
 
 @dataclass(frozen=True, slots=True)
 class MapView:
-    """What the map shows beside the position."""
+    """Everything needed to draw the map for one viewer, including selection and highlights."""
 
     table: Table
     shown: ShownPosition
     mine: bool
-    """Whether the player who looks may attack now."""
+    """True if the viewer can attack now."""
     aim: Aim
     pending: tuple[int, int] | None
-    """An attack that waits for its answer: from where, to where."""
+    """The (source, target) of an attack that is awaiting a reply, or None."""
     new_dice: Mapping[int, int]
-    """How many dice fell on territories just now."""
+    """The number of reinforcement dice recently added to each territory."""
     taken: Collection[int]
-    """Territories that were taken from the player who looks."""
+    """The territories recently captured from the viewer."""
     colour: int
-    """Of that player's seat; -1 for a spectator."""
+    """The viewer's seat color, or -1 for a spectator."""
     pulse: float
-    """0 to 1, going up and down; 1 where motion is unwanted."""
+    """Highlight intensity, which oscillates between 0 and 1. It stays at 1 with reduced motion."""
     shows_cursor: bool
 
 
 def draw_map(page: Page, chart: Chart, view: MapView) -> None:
-    """Add the map."""
     position = view.shown.position
     page.draw(hexes.shadow(chart), 0)
     if chart.land.bridges:
@@ -79,7 +78,7 @@ def draw_map(page: Page, chart: Chart, view: MapView) -> None:
 
 
 def _fought(view: MapView) -> tuple[int, ...]:
-    """Return the two territories of the attack that is being shown, or that waits for its answer."""
+    """Return the source and target of the animated or pending attack, or () if there is none."""
     battle: Battle | None = view.shown.battle
     if view.shown.running and battle is not None:
         return battle.source, battle.target
@@ -87,7 +86,7 @@ def _fought(view: MapView) -> tuple[int, ...]:
 
 
 def label(page: Page, chart: Chart, territory: int, colour: int, dice: int, *, lit: bool = True) -> None:
-    """Add a territory's sign and dice, in a pill in its middle."""
+    """Add a pill-shaped label with the owner's symbol and the dice count at a territory's center."""
     x, y = chart.label_at(territory)
     unit = min(1.25, chart.step / 29.0)
     width, height = 44 * unit, 23 * unit
@@ -98,7 +97,7 @@ def label(page: Page, chart: Chart, territory: int, colour: int, dice: int, *, l
 
 
 def _fallen(page: Page, chart: Chart, territory: int, count: int) -> None:
-    """Add how many new dice a territory has, above its own."""
+    """Add a "+N" reinforcement badge above a territory's label."""
     x, y = chart.label_at(territory)
     unit = min(1.25, chart.step / 29.0)
     words, size = f"+{count}", 14.0 * unit
@@ -109,7 +108,7 @@ def _fallen(page: Page, chart: Chart, territory: int, count: int) -> None:
 
 
 def _pointed(page: Page, chart: Chart, view: MapView, reach: set[int]) -> None:
-    """Add what follows the pointer and the cursor: an outline, and the chance to win."""
+    """Add the keyboard cursor's outline, and the odds of attacking the hovered or focused territory."""
     looked = view.aim.looked_at
     if view.shows_cursor and view.aim.cursor != SEA:
         page.draw(hexes.outline(chart, view.aim.cursor, 2.4, ink((255, 255, 255))), 8)

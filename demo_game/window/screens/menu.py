@@ -1,4 +1,4 @@
-"""The menu: host, join, play alone, and what was played before."""
+"""The main menu: host, join, resume or play solo, and browse replays and statistics."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ ROW_HEIGHT = 50
 
 
 def signs(page: Page, x: float, y: float) -> None:
-    """Draw the eight signs of the seats, as an ornament."""
+    """Add a decorative row of the eight seat symbols."""
     for colour, shade in enumerate(SEATS):
         page.draw(glyphs.glyph(colour, x + 44 * colour, y, 24.0, ink(shade, 190)))
 
 
 class Menu(Screen):
-    """Where the game begins."""
+    """The main menu screen."""
 
     name = "menu"
 
@@ -51,7 +51,6 @@ class Menu(Screen):
         self._listed: tuple[failover.ListedGame, ...] = ()
 
     def page(self, look: Look) -> Page:
-        """Return what is to be seen."""
         page = Page(look)
         left = (look.width - 1120) / 2
         top = (look.height - 720) / 2
@@ -70,7 +69,7 @@ class Menu(Screen):
         return page
 
     def _trouble(self, page: Page, right: float, middle: float) -> None:
-        """Add what went wrong, if it is about no line that was typed."""
+        """Add a panel for an error that is unrelated to the code or ticket field."""
         lines = page.wrapped(self._error, 15.0, 600.0)[:3]
         wide = 40 + max(page.look.measure(line, 15.0, False) for line in lines)
         high = 24.0 + 22 * len(lines)
@@ -117,9 +116,9 @@ class Menu(Screen):
         self._nearby(page, Box(inner.x, y, inner.width, inner.bottom - y))
 
     def _nearby(self, page: Page, box: Box) -> None:
-        """Add the games that are open on this network, as many as there is room for."""
+        """Add as many of the open games on the local network as fit in `box`."""
         page.write("Open on this network", box.x, box.y, 15.0, QUIET, room=box.width)
-        # What is pressed is what was drawn: the list may change in between.
+        # Remember the list as drawn, because it may change before the player clicks a row.
         games = self._listed = self._context.browser.games
         fit = int((box.height - 12) // ROW_HEIGHT)
         shown = len(games) if len(games) <= fit else max(0, int((box.height - 34) // ROW_HEIGHT))
@@ -149,10 +148,9 @@ class Menu(Screen):
         for number, (name, words) in enumerate(buttons):
             page.button(name, Box(x + 228 * number, y, 208, 46), words, size=16.0)
 
-    # --- what is done ---
+    # --- input ---
 
     def act(self, name: str) -> None:
-        """A target was pressed."""
         self._keep_name()
         context = self._context
         match name.split(" "):
@@ -192,7 +190,6 @@ class Menu(Screen):
             self._context.saved.change(name=name)
 
     def enter(self, name: str) -> None:
-        """Enter was pressed in a line."""
         self._keep_name()
         if name == "ticket" and self.fields["ticket"].text.strip():
             self._join_with(self.fields["ticket"].text)
@@ -203,7 +200,6 @@ class Menu(Screen):
         self._context.open_table(ticket=typed)
 
     def key(self, key: str) -> bool:
-        """Take a key."""
         if key == "f1":
             self._context.over(Rules(self._context))
         elif key == "enter" and not self._context.focus:
@@ -213,8 +209,8 @@ class Menu(Screen):
         return True
 
     def step(self, now: float) -> bool:
-        """Look at which games are open nearby."""
+        """Start discovering local games, and return True if the list has changed."""
         del now
-        self._context.browser.start()  # not before the first picture: it takes half a second of importing
+        self._context.browser.start()  # started here so that its 0.5 s of imports do not delay the first frame
         seen, self._seen = self._seen, (self._context.browser.games, self._context.browser.trouble)
         return seen != self._seen

@@ -1,4 +1,4 @@
-"""All screens by their names: one leads to the next by `ScreenContext.go`, and imports none."""
+"""Creates screens by name, so that screens can switch with `ScreenContext.go` without importing each other."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from demo_game.window.screens.screen import Screen, ScreenContext, ScreenName
 
 
 def new_screen(context: ScreenContext, name: ScreenName, given: str = "") -> Screen | None:
-    """Return a new screen; None, and words for the player, if there is nothing to show.
+    """Create the named screen. If a replay cannot be loaded, show a toast and return None.
 
     Args:
-        context: the game around it.
-        name: `table` is the lobby or the board, as the table's phase has it.
-        given: for the menu, why the table is gone; for a replay, its file.
+        context: The game that owns the screen.
+        name: The screen's name. `table` means the lobby or the board, depending on the table's phase.
+        given: An error message for the menu, or the file path for a replay.
     """
     match name:
         case "menu":

@@ -1,4 +1,4 @@
-"""The network: every machine, who would host next, and the last changes of host."""
+"""The network dialog: cluster members, the likely next host and recent host migrations."""
 
 from __future__ import annotations
 
@@ -16,14 +16,13 @@ if TYPE_CHECKING:
 
 
 class Network(Card):
-    """The network, and the last changes of host."""
+    """A dialog with the cluster's status and recent host migrations."""
 
     name = "network"
     heading = "Network"
     size = (1100.0, 640.0)
 
     def fill(self, page: Page, box: Box) -> None:
-        """Add what is on the card."""
         link = self.context.link
         status = link.status if link is not None else None
         if link is None or status is None:
@@ -98,7 +97,6 @@ class Network(Card):
             page.write(seals, box.x + columns[5], y, 15.0, colour, room=box.width - columns[5], layer=2)
 
     def act(self, name: str) -> None:
-        """A target was pressed."""
         link = self.context.link
         match name.split(" "):
             case ["remove", text] if link is not None and link.status is not None:
@@ -109,13 +107,12 @@ class Network(Card):
                 super().act(name)
 
     def key(self, key: str) -> bool:
-        """Take a key."""
         if key == "f2":
             self.context.back()
             return True
         return False
 
     def step(self, now: float) -> bool:
-        """It shows times, so it changes by itself."""
+        """Request a redraw on every poll, because the dialog shows live timings."""
         del now
         return True

@@ -1,4 +1,4 @@
-"""The screen that is shown while a table is opened."""
+"""The loading screen."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from demo_game.window.screens.screen import Screen, ScreenContext
 
 
 class OpeningScreen(Screen):
-    """Shown while a table is founded, joined or resumed."""
+    """The loading screen that is shown while a table is being created, joined or resumed."""
 
     name = "opening"
 
@@ -22,7 +22,6 @@ class OpeningScreen(Screen):
         self._since = context.now()
 
     def page(self, look: Look) -> Page:
-        """Return what is to be seen."""
         page = Page(look)
         page.again(0.25)
         box = Box((look.width - 520) / 2, (look.height - 240) / 2, 520, 240)
@@ -43,19 +42,17 @@ class OpeningScreen(Screen):
         return page
 
     def act(self, name: str) -> None:
-        """A target was pressed."""
         if name == "cancel":
             self._context.leave_table(for_good=False)
 
     def key(self, key: str) -> bool:
-        """Take a key."""
         if key == "escape":
             self.act("cancel")
             return True
         return False
 
     def step(self, now: float) -> bool:
-        """Go on to the table once it is there."""
+        """Switch to the table once it is ready, or to the menu after an error."""
         del now
         link = self._context.link
         if link is None:
@@ -64,7 +61,7 @@ class OpeningScreen(Screen):
             self._context.leave_table(for_good=False)
             return True
         if link.solo and link.table.phase in (Phase.LOBBY, Phase.REVEAL):
-            return False  # it begins by itself: there is nothing to choose in its lobby
+            return False  # a solo game starts automatically, so skip its lobby
         if link.is_open and link.is_known and (link.place >= 0 or link.spectates or link.table.seats):
             self._context.go("table")
             return True

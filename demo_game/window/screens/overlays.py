@@ -1,4 +1,4 @@
-"""Cards above a screen: rules and keys, settings, the network page, leaving, going on alone."""
+"""The settings dialog, the pause menu, and confirmations for giving up, continuing alone and removing a member."""
 
 from __future__ import annotations
 
@@ -21,14 +21,13 @@ VOLUME_MAX = 10
 
 
 class SettingsCard(Card):
-    """What a player may choose."""
+    """The dialog for sound, animation and display settings."""
 
     name = "settings"
     heading = "Settings"
     size = (640.0, 420.0)
 
     def fill(self, page: Page, box: Box) -> None:
-        """Add what is on the card."""
         settings = self.context.saved.settings
         speeds = {"slow": "slow · 0.45 s", "fast": "fast · 0.18 s", "off": "off"}
         rows = (
@@ -43,7 +42,6 @@ class SettingsCard(Card):
         page.prose(hint, Box(box.x, box.y + 240, box.width, 60), 15.0, QUIET)
 
     def act(self, name: str) -> None:
-        """A target was pressed."""
         saved, settings = self.context.saved, self.context.saved.settings
         what, _, sign = name.partition(" ")
         if what == "volume":
@@ -57,7 +55,7 @@ class SettingsCard(Card):
             super().act(name)
 
     def _louder(self, by: int) -> None:
-        """Go from off to 100 % and back, in steps of ten; the new volume is heard."""
+        """Change the volume by one 10% step, between off and 100%, and play a sample sound."""
         saved, settings = self.context.saved, self.context.saved.settings
         volume = (settings.volume if settings.sound else 0) + by
         if 0 <= volume <= VOLUME_MAX:
@@ -66,7 +64,7 @@ class SettingsCard(Card):
 
 
 class Pause(Card):
-    """Leaving, and what else is rarely needed."""
+    """The pause menu, with settings, help, tickets and ways to leave the table."""
 
     name = "pause"
     heading = "Hexhold"
@@ -82,7 +80,6 @@ class Pause(Card):
         self._ticket: Future[str] | None = None
 
     def fill(self, page: Page, box: Box) -> None:
-        """Add what is on the card."""
         link = self.context.link
         plays = link is not None and link.table.phase is Phase.PLAY and link.place >= 0
         sits = link is not None and link.place >= 0
@@ -104,7 +101,6 @@ class Pause(Card):
             page.button(name, spot, label, under, kind=kind, enabled=able.get(name, True))
 
     def act(self, name: str) -> None:
-        """A target was pressed."""
         context = self.context
         match name:
             case "resume":
@@ -124,7 +120,7 @@ class Pause(Card):
                 super().act(name)
 
     def step(self, now: float) -> bool:
-        """Copy the ticket once it is there."""
+        """Copy the requested ticket to the clipboard once it arrives."""
         del now
         if self._ticket is None or not self._ticket.done():
             return False
@@ -138,7 +134,7 @@ class Pause(Card):
 
 
 class GiveUpCard(Card):
-    """Giving up, after saying what follows."""
+    """Asks the player to confirm giving up."""
 
     name = "give up"
     heading = "Give up?"
@@ -149,7 +145,6 @@ class GiveUpCard(Card):
         self.first_focus = "play on"
 
     def fill(self, page: Page, box: Box) -> None:
-        """Add what is on the card."""
         link = self.context.link
         alone = link is not None and len(playing(link.table)) <= 1
         words = "A bot plays your seat to the end, and you look on."
@@ -161,14 +156,13 @@ class GiveUpCard(Card):
         page.button("surrender", Box(box.right - 250, middle, 250, 54), "Give up")
 
     def act(self, name: str) -> None:
-        """A target was pressed."""
         if name == "surrender" and self.context.link is not None:
             self.context.link.ask(Surrender())
         self.context.back()
 
 
 class Alone(Card):
-    """Going on without the others, after saying what that gives up."""
+    """Asks the player to confirm continuing without a quorum, and shows how many moves would be lost."""
 
     name = "alone"
     heading = "Continue alone?"
@@ -180,7 +174,6 @@ class Alone(Card):
         self._loss: Future[failover.Loss] | None = context.link.loss() if context.link is not None else None
 
     def fill(self, page: Page, box: Box) -> None:
-        """Add what is on the card."""
         y = page.prose(
             "You become the host, and the game goes on with what this machine holds. Players who come back take "
             "their seats again; if they played on, too, there will be two games.",
@@ -197,13 +190,12 @@ class Alone(Card):
         page.button("go on", Box(box.right - 250, middle, 250, 54), "Continue alone", kind=alone)
 
     def _lost(self) -> int | None:
-        """Return how many accepted moves would be lost, as far as this machine knows; None if it cannot say."""
+        """Return the number of committed entries known to be missing locally, or None if that is not known."""
         if self._loss is None or not self._loss.done() or self._loss.exception() is not None:
             return None
         return self._loss.result().entries
 
     def act(self, name: str) -> None:
-        """A target was pressed."""
         link = self.context.link
         if name == "go on" and link is not None:
             link.continue_alone()
@@ -213,7 +205,7 @@ class Alone(Card):
 
 
 class Remove(Card):
-    """Ending the membership of another machine, after saying what that means."""
+    """Asks the player to confirm permanently removing another member."""
 
     name = "remove"
     heading = "Remove from the table?"
@@ -226,7 +218,6 @@ class Remove(Card):
         self._member, self._called = member, name
 
     def fill(self, page: Page, box: Box) -> None:
-        """Add what is on the card."""
         called = page.fitted(self._called, 17.0, 330)
         words = f"{called} can come back only with a new ticket. Those of before let nobody in any more."
         page.prose(words, Box(box.x, box.y, box.width, 90))
@@ -235,7 +226,6 @@ class Remove(Card):
         page.button("remove", Box(box.right - 250, middle, 250, 54), "Remove", kind="danger")
 
     def act(self, name: str) -> None:
-        """A target was pressed."""
         if name == "remove" and self.context.link is not None:
             self.context.link.remove(self._member)
         self.context.back()

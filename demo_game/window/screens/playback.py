@@ -1,4 +1,4 @@
-"""Watching a replay: the board, a bar to go to any move, and what was proved about the file."""
+"""The replay viewer: the board, playback controls and the result of verifying the file."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ from demo_game.window.screens.screen import Screen, ScreenContext
 from demo_game.window.screens.side_panel import WIDTH
 
 STEP_S = {"slow": 1.2, "fast": 0.5, "off": 0.15}
-"""Between two moves, by the player's speed of animations."""
+"""Seconds between moves during playback, for each animation speed setting."""
 
 
 class Playback(Screen):
-    """One replay."""
+    """The screen that plays back one replay."""
 
     name = "replay"
     shows_told = True
@@ -44,7 +44,6 @@ class Playback(Screen):
         return self._tables[self._at]
 
     def page(self, look: Look) -> Page:
-        """Return what is to be seen."""
         page = Page(look)
         table = self._table
         side = Box(look.width - WIDTH - 16, 16, WIDTH, look.height - 32)
@@ -120,10 +119,9 @@ class Playback(Screen):
                 page.write(part, inner.x, y + 9, 13.5, colour, room=inner.width + 1)
                 y += 18
 
-    # --- what is done ---
+    # --- input ---
 
     def act(self, name: str) -> None:
-        """A target was pressed."""
         match name:
             case "first":
                 self._go(0)
@@ -141,7 +139,7 @@ class Playback(Screen):
                 self._context.over(Replays(self._context))
 
     def pressed_on(self, name: str, x: float) -> None:
-        """Go to the place on the bar that was pressed."""
+        """Seek to the clicked position on the progress bar."""
         if name == "bar":
             part = (x - self._bar.x) / self._bar.width
             self._go(round(part * (len(self._tables) - 1)))
@@ -151,7 +149,6 @@ class Playback(Screen):
         self._moved_at = self._context.now()
 
     def key(self, key: str) -> bool:
-        """Take a key."""
         match key:
             case "space":
                 self.act("play")
@@ -168,7 +165,7 @@ class Playback(Screen):
         return True
 
     def step(self, now: float) -> bool:
-        """Go on to the next move when it is time."""
+        """Advance playback by one move when it is due."""
         pause_s = STEP_S[self._context.saved.settings.animation]
         if self._plays and now - self._moved_at >= pause_s:
             if self._at < len(self._tables) - 1:
@@ -180,7 +177,9 @@ class Playback(Screen):
 
 
 def _moments(replay: Replay) -> list[Table]:
-    """Return the tables worth stopping at: the first, each after a move, and the last."""
+    """Return the replay's playback steps: the first table, the table after each move or phase change, and the
+    last.
+    """
     shown = [replay.start]
     last = replay.start
     for _, table, _ in tables(replay):

@@ -1,4 +1,4 @@
-"""Why a game was won or lost, in words that come from its numbers. Pure."""
+"""Explains a win or loss from the game's statistics, for the results dialog."""
 
 from __future__ import annotations
 
@@ -10,19 +10,19 @@ from demo_game.table.table import Seat, Table
 
 SHOWN = 2
 WEIGHT_MIN = 0.3
-"""What weighs less is no reason. The weights make such numbers comparable as differ by their nature."""
+"""Reasons at or below this weight are not shown. Weights put different statistics on a common scale."""
 LUCK_MIN = 0.5
-"""As far from what was to be expected as this, attacks won are no luck yet, in standard deviations."""
+"""Attack results within this many standard deviations of the expected value do not count as luck."""
 NAME_MAX = 18
 Reason = tuple[float, str]
 _VARIANCE = 35 / 12
-"""Of one die."""
+"""Variance of one roll of a six-sided die."""
 _LUCK = ((-2.0, "very bad"), (-1.0, "bad"), (1.0, "average"), (2.0, "good"), (math.inf, "very good"))
-"""By how many standard deviations the sum of all dice is off: two thirds of all games are average."""
+"""Luck labels by upper limit, in standard deviations of a seat's dice total. Two thirds of games are average."""
 
 
 def luck(seat: Seat) -> str:
-    """Return how lucky a seat's dice were in all, in words."""
+    """Return a label that rates a seat's dice rolls over the whole game."""
     if not seat.dice_thrown:
         return "–"
     off = (seat.pips - 3.5 * seat.dice_thrown) / math.sqrt(_VARIANCE * seat.dice_thrown)
@@ -30,12 +30,12 @@ def luck(seat: Seat) -> str:
 
 
 def reasons(table: Table, place: int, seats: list[SeatAccount]) -> list[str]:
-    """Return why the game ended for a seat as it did, the weightiest reasons first.
+    """Return the main reasons that a seat won or lost, most important first.
 
     Args:
-        table: after the game.
-        place: the seat that looks.
-        seats: what all seats did.
+        table: The table at the end of the game.
+        place: The viewer's seat index.
+        seats: The statistics of every seat.
     """
     assert table.position is not None and table.position.outcome is not None
     winner, mine = table.position.outcome.winner, seats[place]
@@ -47,9 +47,10 @@ def reasons(table: Table, place: int, seats: list[SeatAccount]) -> list[str]:
 
 
 def _compared(mine: SeatAccount, theirs: SeatAccount, name: str, has_won: bool) -> list[Reason]:
-    """Return in what a seat and its rival differ: how much land was connected, and how often they attacked."""
+    """Compare a seat with its rival by reinforcements per turn and by attacks per turn."""
     sign = 1 if has_won else -1
-    # Only as long as both played: the winner's last turns bring most, and are no reason any more.
+    # Compare only the turns that both played. The winner's last turns are the richest, but do not explain the
+    # result.
     turns = max(1, min(len(mine.brought), len(theirs.brought)))
     ours, others = sum(mine.brought[:turns]) / turns, sum(theirs.brought[:turns]) / turns
     brought = (
@@ -87,7 +88,7 @@ def _lost(table: Table, place: int, mine: SeatAccount) -> list[Reason]:
 
 
 def _called(seat: Seat) -> str:
-    """Return a seat's name, short enough that a sentence with it fits."""
+    """Return a seat's name, truncated to `NAME_MAX` characters."""
     return seat.name if len(seat.name) <= NAME_MAX else f"{seat.name[: NAME_MAX - 1].rstrip()}…"
 
 
@@ -96,7 +97,7 @@ def _times(count: float) -> str:
 
 
 def _number(count: float) -> str:
-    """Return a number as people say it: small ones with a half."""
+    """Format a number, rounded to the nearest half below 5 and to a whole number otherwise."""
     return f"{round(2 * count) / 2:g}" if count < 5 else f"{count:.0f}"
 
 
@@ -105,6 +106,6 @@ def _percent(part: float) -> str:
 
 
 def best_moment(mine: SeatAccount) -> str:
-    """Return when a seat held most land; empty if that was at the beginning."""
+    """Return a sentence about the seat's peak territory count, or "" if the peak was in the first round."""
     most, number = mine.best
     return f"At your best you held {most} territories, in round {number}." if number > 1 else ""

@@ -1,4 +1,4 @@
-"""What changed on the map while a player waited: where new dice fell, and who took what. Pure."""
+"""Tracks recent reinforcements and lost territories so that the map can highlight them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from demo_game.table.table import Table
 from demo_game.window.member.attack_queue import NewDice
 
 OWN_DICE_S, OTHERS_DICE_S = 5.0, 1.6
-"""For how long new dice are marked."""
+"""Seconds for which the player's own and the other players' reinforcements stay highlighted."""
 
 
 @dataclass(slots=True)
@@ -21,24 +21,25 @@ class _Marked:
 
 
 class RecentChanges:
-    """What the player at one window has not seen yet."""
+    """The recent map changes to highlight for one player."""
 
     def __init__(self) -> None:
         self.taken: dict[int, int] = {}
-        """Territories that were this player's at the end of the last turn, and the seat that took each."""
+        """Maps each territory lost since the player's last turn to the seat that captured it."""
         self._marked: list[_Marked] = []
 
     def see(self, attacks: Sequence[Table], ends: Sequence[NewDice], place: int, now: float) -> None:
-        """Take what happened since the last call.
+        """Record the attacks and reinforcements since the previous call.
 
         Args:
-            attacks: the tables right after attacks.
-            ends: where dice fell at the ends of turns.
-            place: this player's; -1 for a spectator.
-            now: seconds.
+            attacks: The table after each attack.
+            ends: The reinforcements from each finished turn.
+            place: The player's seat index, or -1 for a spectator.
+            now: The current time in seconds.
         """
         for end in ends:
-            # The last turn of the player's own, and the last of the others: where bots hurry, all would be marked.
+            # Keep only the player's latest turn and the latest opponent's turn. Otherwise fast bots would cover
+            # the map in markers.
             is_own = end.seat == place
             self._marked = [each for each in self._marked if each.is_own != is_own]
             self._marked.append(_Marked(is_own, now + (OWN_DICE_S if is_own else OTHERS_DICE_S), dict(end.dice)))
@@ -51,12 +52,12 @@ class RecentChanges:
 
     def _fought(self, battle: Battle, place: int) -> None:
         if battle.seat == place:
-            self.taken = {}  # seen, and answered
+            self.taken = {}  # the player has attacked, so they have seen their losses
         elif battle.captured and battle.foe == place:
             self.taken[battle.target] = battle.seat
 
     def new_dice(self, now: float) -> dict[int, int]:
-        """Return how many dice fell where, as long as that is to be seen."""
+        """Return the number of highlighted reinforcement dice on each territory."""
         self._marked = [each for each in self._marked if each.until > now]
         found: dict[int, int] = {}
         for each in self._marked:
@@ -65,5 +66,5 @@ class RecentChanges:
         return found
 
     def again_s(self, now: float) -> float | None:
-        """Return in how many seconds the next mark goes; None if there is none."""
+        """Return the seconds until the next highlight expires, or None if there are no highlights."""
         return min((each.until - now for each in self._marked), default=None)

@@ -1,4 +1,4 @@
-"""The replays on this machine, with small pictures of their maps; any other file can be named, too."""
+"""The replay browser: saved replays with map thumbnails, and a field for opening any other file."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ SHOWN = COLUMNS * ROWS
 
 
 class Replays(Card):
-    """A page of them at a time."""
+    """A dialog that lists the saved replays, one page at a time."""
 
     name = "replays"
     heading = "Replays"
@@ -33,7 +33,7 @@ class Replays(Card):
         self._files = PlayedGames(context.saved).files()
         self._first = 0
         self._previews: dict[Path, Preview | str] = {}
-        """What is known of each file that was looked at; words if it is no replay."""
+        """The preview of each file loaded so far, or an error message if the file is not a valid replay."""
         self._times: dict[Path, str] = {}
 
     @property
@@ -41,7 +41,6 @@ class Replays(Card):
         return self._files[self._first : self._first + SHOWN]
 
     def fill(self, page: Page, box: Box) -> None:
-        """Add what is on the card."""
         wide, high = (box.width - 16 * (COLUMNS - 1)) / COLUMNS, (box.height - 62 - 12 * (ROWS - 1)) / ROWS
         for number, path in enumerate(self._shown):
             row, column = divmod(number, COLUMNS)
@@ -86,7 +85,6 @@ class Replays(Card):
         page.draw(hexes.picture(chart, colours), 2)
 
     def act(self, name: str) -> None:
-        """A target was pressed."""
         match name.split(" "):
             case ["watch", number]:
                 self.context.go("replay", str(self._files[int(number)]))
@@ -100,13 +98,13 @@ class Replays(Card):
                 super().act(name)
 
     def enter(self, name: str) -> None:
-        """Enter was pressed in the line."""
+        """Open the replay whose path is in the text field."""
         path = self.fields[name].text.strip()
         if path:
             self.context.go("replay", path)
 
     def step(self, now: float) -> bool:
-        """Look into the next file of those that are shown; one at a time, since that takes some ms."""
+        """Load one missing preview per poll, because each takes several milliseconds."""
         del now
         path = next((path for path in self._shown if path not in self._previews), None)
         if path is None:
@@ -120,7 +118,7 @@ class Replays(Card):
 
 
 def _when(path: Path) -> str:
-    """Return when a file was written."""
+    """Format a file's modification time as a time of day if it is today, or else as a date."""
     try:
         at = time.localtime(path.stat().st_mtime)
     except OSError:

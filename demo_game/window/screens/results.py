@@ -1,4 +1,4 @@
-"""The end of a game: how it ended for the person here and why, how it went, and whose dice were lucky."""
+"""The results dialog: the player's rank and the reasons for it, a territory chart and each seat's luck."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from demo_game.window.screens.screen import ScreenContext
 
 PATIENCE_S = 1.5
 CHEER_S = 6.0
-"""How long signs fall for a winner."""
+"""Duration of the winner's confetti animation, in seconds."""
 CHEERING = 32
 CHEER_FRAME_S = 1 / 30
 _MEDALS: tuple[Colour, ...] = ((240, 190, 80), (196, 204, 216), (206, 142, 92))
@@ -35,12 +35,12 @@ _HOW = {
 
 
 def ordinal(number: int) -> str:
-    """Return a place in a row of up to eight: 1st, 2nd, ..."""
+    """Return the ordinal for a rank from 1 to 8, such as `1st` or `2nd`."""
     return f"{number}{ {1: 'st', 2: 'nd', 3: 'rd'}.get(number, 'th') }"
 
 
 class Results(Card):
-    """A card above the board."""
+    """The dialog that shows the results when a game ends."""
 
     name = "over"
     size = (1060.0, 656.0)
@@ -53,12 +53,12 @@ class Results(Card):
         self._account: list[SeatAccount] = []
         self._is_new = False
         link = context.link
-        if link is not None and link.place >= 0 and link.opening.plays is None:  # a program needs no reasons
+        if link is not None and link.place >= 0 and link.opening.plays is None:  # autoplay needs no analysis
             link.store_replay(self._take)
 
     def _take(self, replay: Replay) -> None:
-        """Work the reasons out, in a thread: a long game takes a while."""
-        with suppress(BadReplay):  # a table from elsewhere: there are no reasons then
+        """Analyze the replay. This runs in a background thread because long games take a while."""
+        with suppress(BadReplay):  # if the replay is unusable, show the results without the analysis
             self._account, self._is_new = account_of(replay), True
 
     @property
@@ -66,7 +66,6 @@ class Results(Card):
         return self.context.link.table if self.context.link is not None else None
 
     def page(self, look: Look) -> Page:
-        """Return what is to be seen."""
         page = super().page(look)
         table, link = self._table, self.context.link
         if table is not None and link is not None and self._rank(table, link.place) == 1:
@@ -74,13 +73,13 @@ class Results(Card):
         return page
 
     def _rank(self, table: Table, place: int) -> int:
-        """Return which place the person here came to; 0 for spectators and those who gave up."""
+        """Return the local player's rank, or 0 if they are a spectator or gave up."""
         if place < 0 or table.position is None or table.seats[place].standing is not Standing.PLAYING:
             return 0
         return ranked(table).index(place) + 1
 
     def _cheer(self, page: Page) -> None:
-        """Let the signs of the seats fall beside the card; they lie still where motion is unwanted."""
+        """Add seat symbols that fall behind the dialog like confetti. With reduced motion they do not move."""
         gone_s = page.look.now - self._since
         still = self.context.saved.settings.low_motion
         if not still and gone_s < CHEER_S:
@@ -93,7 +92,6 @@ class Results(Card):
                 page.draw(glyphs.glyph(sign % 8, x, round(fallen), 18.0, ink(SEATS[sign % 8], 210)), -1)
 
     def fill(self, page: Page, box: Box) -> None:
-        """Add what is on the card."""
         table, link = self._table, self.context.link
         if table is None or link is None or table.position is None or table.position.outcome is None:
             return
@@ -117,7 +115,7 @@ class Results(Card):
         page.button("menu", Box(box.right - 230, foot, 230, 56), "Leave the table")
 
     def _heading(self, page: Page, box: Box, table: Table, place: int) -> None:
-        """Add how it ended for the person here, and below it for everybody."""
+        """Add the local player's result, with the game's overall outcome below it."""
         assert table.position is not None and table.position.outcome is not None
         rank, outcome = self._rank(table, place), table.position.outcome
         winner, x = table.seats[outcome.winner].name, box.x
@@ -142,7 +140,7 @@ class Results(Card):
         page.write(how, x, box.y + 56, 16.0, QUIET, room=box.right - x, layer=2)
 
     def _why(self, page: Page, box: Box, table: Table, place: int) -> None:
-        """Add the reasons, once they are known."""
+        """Add the reasons for the result, once the analysis has finished."""
         if len(self._account) != len(table.seats) or not self._rank(table, place):
             return
         said = reasons(table, place, self._account)
@@ -154,7 +152,7 @@ class Results(Card):
             y = page.prose(words, Box(box.x + 18, y, box.width - 18, 46), 15.0, layer=2) + 3
 
     def _chart(self, page: Page, box: Box, table: Table) -> None:
-        """Add the territories of each seat, round by round."""
+        """Add a line chart of each seat's territory count by round."""
         page.write("Territories", box.x, box.y + 6, 14.0, QUIET, room=200, layer=2)
         plot = Box(box.x + 30, box.y + 24, box.width - 40, box.height - 52)
         most = max(max(row) for row in table.history) if table.history else 1
@@ -178,7 +176,7 @@ class Results(Card):
         page.write(f"round {rounds}", plot.right, plot.bottom + 16, 12.5, QUIET, room=90, anchor="right", layer=2)
 
     def _ranks(self, page: Page, box: Box, table: Table, place: int) -> None:
-        """Add the seats from first to last, with their luck."""
+        """Add the final standings, with each seat's territory count and luck."""
         assert table.position is not None
         page.write("land", box.right - 96, box.y + 12, 13.0, QUIET, room=60, anchor="right", layer=2)
         page.write("luck", box.right - 8, box.y + 12, 13.0, QUIET, room=80, anchor="right", layer=2)
@@ -195,7 +193,6 @@ class Results(Card):
             page.write(luck(seat), box.right - 8, y, 14.0, QUIET, room=78, anchor="right", layer=2)
 
     def act(self, name: str) -> None:
-        """A target was pressed."""
         context, link = self.context, self.context.link
         if link is None:
             return
@@ -210,7 +207,7 @@ class Results(Card):
                 context.back()
 
     def key(self, key: str) -> bool:
-        """Take a key. The card comes up under people's fingers: what they meant for the board does nothing."""
+        """Ignore Enter and Space just after the dialog opens, because they were probably meant for the board."""
         return key in ("enter", "space") and self.context.now() - self._since < PATIENCE_S
 
     def _save(self) -> None:
@@ -231,7 +228,7 @@ class Results(Card):
             self.context.toast(f"Saved as {path}")
 
     def step(self, now: float) -> bool:
-        """Show the reasons once they are there; go when somebody else asked for a rematch."""
+        """Redraw when the analysis finishes, and close the dialog when a rematch starts."""
         del now
         table, is_new = self._table, self._is_new
         self._is_new = False

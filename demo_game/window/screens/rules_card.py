@@ -1,4 +1,4 @@
-"""The rules on one card: an attack as a picture, few words for the rest, and the keys."""
+"""The help dialog: an illustrated attack, a summary of the rules and the keyboard shortcuts."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ _CELLS = (
     *(-1, 0, 0, 1, 1, 1, -1),
 )
 _PICTURE = Land(_GRID, _CELLS, ((1,), (0,)), (8, 11))
-"""Two territories that touch: the player's at the left."""
+"""The example map: two adjacent territories, with the player's on the left."""
 _MINE, _FOE = 0, 2
 _OURS, _THEIRS = (5, 3, 6, 2), (4, 3)
 _STEPS = (
@@ -49,14 +49,13 @@ _STEPS = (
 
 
 class Rules(Card):
-    """Rules and keys."""
+    """A dialog that explains the rules and keyboard shortcuts."""
 
     name = "rules"
     heading = "Rules and keys"
     size = (1140.0, 590.0)
 
     def fill(self, page: Page, box: Box) -> None:
-        """Add what is on the card."""
         wide = 224.0
         for number, words in enumerate(_STEPS):
             frame = Box(box.x + number * (wide + 14), box.y, wide, 128)
@@ -75,7 +74,7 @@ class Rules(Card):
             page.prose(meaning, Box(x + 104, middle - 10, box.right - x - 104, 42), 14.0, QUIET, layer=2)
 
     def _map(self, page: Page, box: Box, owner: int, dice: tuple[int, int]) -> hexes.Chart:
-        """Add the two territories, the second with an owner and both with dice."""
+        """Add the example map with the given dice counts. `owner` is the color of the second territory."""
         chart = hexes.chart(_PICTURE, box)
         for territory, colour in enumerate((_MINE, owner)):
             page.draw(hexes.ground(chart, territory, SEATS[colour]), 2)
@@ -103,7 +102,6 @@ class Rules(Card):
         self._map(page, box, _MINE, (1, len(_OURS) - 1))
 
     def key(self, key: str) -> bool:
-        """Take a key."""
         if key == "f1":
             self.context.back()
             return True

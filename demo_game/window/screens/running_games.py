@@ -1,4 +1,4 @@
-"""The games that one can go back to: green, on top of the menu; all of them on a card, if there are many."""
+"""Resumable games: the green buttons at the top of the menu, and a dialog that lists them all."""
 
 from __future__ import annotations
 
@@ -14,25 +14,25 @@ from demo_game.window.screens.cards import Card
 from demo_game.window.screens.screen import ScreenContext
 
 SHOWN = 3
-"""On top of the menu."""
+"""Maximum number of resume buttons at the top of the menu."""
 GAP = 16.0
 SMALL = 13.0
 ROWS = 10
-"""On the card, in each of two columns."""
+"""Rows in each of the dialog's two columns."""
 
 
 def running_games(saved: Saved) -> list[SavedGame]:
-    """Return the games worth a button; of those that wait or are over, only the ones with other people."""
+    """Return the games to offer for resuming: all games in progress, and any others that have other players."""
     return [game for game in saved.games() if game.is_running or game.people]
 
 
 def go_back(context: ScreenContext, game: SavedGame) -> None:
-    """Take one's seat again."""
+    """Rejoin a saved game."""
     context.open_table(folder=Path(game.folder), solo=game.solo)
 
 
 def _with_whom(page: Page, game: SavedGame, size: float, room: float) -> str:
-    """Return who plays; with fewer names, or a shorter one, where there is no room for all."""
+    """Describe a game's other players, omitting or shortening names to fit `room`."""
     if not game.people:
         return "against bots"
     for count in range(len(game.people), 0, -1):
@@ -51,7 +51,7 @@ def _when(game: SavedGame) -> str:
 
 
 def back_button(page: Page, name: str, box: Box, game: SavedGame) -> None:
-    """Add the button that leads back to a game."""
+    """Add a button that rejoins a saved game."""
     when = f" · {_when(game)}"
     room = box.width - 24 - page.look.measure(when, SMALL, False)
     words = f"Back to your {'game' if game.is_running else 'table'} ({game.words})"
@@ -59,10 +59,10 @@ def back_button(page: Page, name: str, box: Box, game: SavedGame) -> None:
 
 
 def strip(page: Page, box: Box, games: list[SavedGame]) -> None:
-    """Add the buttons side by side; the first is called `rejoin`, the others `rejoin 1` and so on."""
+    """Add a row of resume buttons, whose action names are `rejoin`, `rejoin 1` and so on."""
     shown = games if len(games) <= SHOWN else games[: SHOWN - 1]
     count = min(len(games), SHOWN)
-    gap = 40.0 if count == 2 else GAP  # two of them stand above the menu's two cards
+    gap = 40.0 if count == 2 else GAP  # align two buttons with the menu's two cards
     wide = (box.width - gap * (count - 1)) / count
     for number, game in enumerate(shown):
         spot = Box(box.x + number * (wide + gap), box.y, wide, box.height)
@@ -73,7 +73,7 @@ def strip(page: Page, box: Box, games: list[SavedGame]) -> None:
 
 
 class RunningGames(Card):
-    """All of them, to go back to or to forget."""
+    """A dialog that lists all resumable games and lets the player rejoin or remove each one."""
 
     name = "running games"
     heading = "Games to go back to"
@@ -84,7 +84,6 @@ class RunningGames(Card):
         self._games = running_games(context.saved)
 
     def fill(self, page: Page, box: Box) -> None:
-        """Add what is on the card."""
         wide, high = (box.width - GAP) / 2, (box.height - 30) / ROWS
         for number, game in enumerate(self._games):
             column, row = divmod(number, ROWS)
@@ -102,7 +101,6 @@ class RunningGames(Card):
         page.write(said, box.x, box.bottom - 8, 14.0, QUIET, room=box.width, layer=2)
 
     def act(self, name: str) -> None:
-        """A target was pressed."""
         match name.split(" "):
             case ["rejoin", number]:
                 go_back(self.context, self._games[int(number)])

@@ -1,4 +1,4 @@
-"""What every screen is: a page, and what input means on it."""
+"""The `Screen` base class, and the interface through which screens call the game."""
 
 from __future__ import annotations
 
@@ -18,99 +18,99 @@ ScreenName = Literal["menu", "opening", "table", "replay"]
 
 
 class Screen:
-    """One screen, or an overlay on one."""
+    """Base class for screens and overlays. A screen builds a page for each frame and handles input."""
 
     name = "scene"
-    """For tests and for the window's title."""
+    """Identifies the screen to the game and to tests."""
     is_overlay = False
     shows_told = False
-    """Whether the screen has a place of its own for what is told (`ScreenContext.told`)."""
+    """True if the screen draws the toasts (`ScreenContext.toast_messages`) itself."""
 
     @property
     def calls(self) -> bool:
-        """Whether the game waits for the player: the window says so also where it is not in front."""
+        """True if the game is waiting for the player, in which case a background window requests attention."""
         return False
 
     def __init__(self) -> None:
         self.fields: dict[str, Field] = {}
-        """Lines to type into, by the name of their target."""
+        """The screen's text fields, by target name."""
         self.first_focus = ""
-        """What the keyboard acts on at first."""
+        """Name of the target that has keyboard focus when the screen opens."""
 
     def page(self, look: Look) -> Page:
-        """Return what is to be seen."""
+        """Build the page for the current frame."""
         raise NotImplementedError
 
     def act(self, name: str) -> None:
-        """A target was pressed."""
+        """Handle a press of the named button or other target."""
 
     def key(self, key: str) -> bool:
-        """A key was pressed that no line took; return whether it meant something here."""
+        """Handle a key that no text field consumed, and return True if the screen used it."""
         del key
         return False
 
     def pointed_at(self, x: float, y: float) -> bool:
-        """The pointer moved; return whether that is to be seen."""
+        """Handle a mouse move, and return True if the screen needs a redraw."""
         del x, y
         return False
 
     def pressed_at(self, x: float, y: float) -> None:
-        """Where no target is, the pointer was pressed."""
+        """Handle a click outside all targets."""
 
     def pressed_on(self, name: str, x: float) -> None:
-        """A target was pressed at a place along its width; after `act`."""
+        """Handle a click on the named target, given its x coordinate. Called after `act`."""
 
     def enter(self, name: str) -> None:
-        """Enter was pressed in a line; the default goes on to the next target."""
+        """Handle Enter in the named text field."""
 
     def step(self, now: float) -> bool:
-        """Look at what happened elsewhere; return whether the page may be different."""
+        """Process background changes, and return True if the screen needs a redraw."""
         del now
         return False
 
 
 class ScreenContext(Protocol):
-    """What a screen may ask of the game around it."""
+    """The state and services that `Game` provides to its screens."""
 
     saved: Saved
     browser: Browser
     link: Link | None
     dev: bool
     focus: str
-    """The name of what the keyboard acts on."""
+    """Name of the target that has keyboard focus."""
     hover: str
-    """The name of what the pointer is on."""
+    """Name of the target under the mouse pointer."""
     overlays: list[Screen]
     typed: str
-    """The ticket or code of the last try to join; empty once it led to a table."""
+    """The ticket or code from the last join attempt. It is cleared once the join succeeds."""
 
     @property
     def told(self) -> tuple[str, ...]:
-        """What is being told now, the oldest first."""
+        """The messages of the visible toasts, oldest first."""
 
     def sound(self, name: str) -> None:
-        """Play a sound."""
+        """Play a sound effect."""
 
     def now(self) -> float:
-        """Seconds; goes on evenly."""
+        """Return the monotonic time in seconds."""
 
     def go(self, name: ScreenName, given: str = "") -> None:
-        """Show another screen; `given` is the menu's error, or the replay's file."""
+        """Switch to the named screen. `given` is an error message for the menu, or the file path for a replay."""
 
     def over(self, overlay: Screen) -> None:
-        """Show an overlay above the present screen."""
+        """Open an overlay on top of the current screen."""
 
     def back(self) -> None:
-        """Take the uppermost overlay away."""
+        """Close the topmost overlay."""
 
     def toast(self, words: str) -> None:
-        """Tell something for some seconds."""
+        """Show a message for a few seconds."""
 
     def copy(self, text: str) -> None:
-        """Put a text into the clipboard."""
+        """Copy text to the clipboard."""
 
     def open_table(self, *, ticket: str | None = None, solo: bool = False, folder: Path | None = None) -> None:
-        """Found, join or resume, and show how that goes."""
+        """Create, join or resume a table, and show the loading screen."""
 
     def leave_table(self, *, for_good: bool) -> None:
         """Leave the table and show the menu."""

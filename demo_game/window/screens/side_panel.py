@@ -1,4 +1,4 @@
-"""The panel beside the board: players, whether all is well with the network, the chat."""
+"""The panel next to the board, which shows the players, the network status and the chat."""
 
 from __future__ import annotations
 
@@ -17,18 +17,17 @@ from demo_game.window.screens.screen import ScreenContext
 
 WIDTH = 308.0
 TURN_PERCENT = 20
-"""How much of its colour the row of the seat on turn has."""
+"""Percentage of the seat color that is blended into the current player's row."""
 
 
 class SidePanel:
-    """The panel."""
+    """Draws the board's side panel and handles its actions."""
 
     def __init__(self, context: ScreenContext) -> None:
         self._context = context
         self._chat = ChatBox(context)
 
     def draw(self, page: Page, box: Box, position: Position, typed: Field) -> None:
-        """Add the panel to a page."""
         link = self._context.link
         if link is None:
             return
@@ -47,7 +46,7 @@ class SidePanel:
         self._chat.draw(page, Box(inner.x, y, inner.width, inner.bottom - y), typed, card=False)
 
     def act(self, name: str, typed: Field) -> None:
-        """Take a press on something of the panel."""
+        """Handle an action from the panel's crash button or chat."""
         link = self._context.link
         if name == "plug" and link is not None:
             link.crash_host()
@@ -55,7 +54,7 @@ class SidePanel:
             self._chat.act(name, typed)
 
     def _cluster_ms(self, link: Link, now: float) -> int:
-        """Return about what time it is for the table, which counts absences in it."""
+        """Estimate the current cluster time, which is needed to show how long players have been away."""
         clock = link.table.clock
         return clock.mark_ms + link.used_ms(now) - clock.used_ms
 
@@ -96,7 +95,7 @@ class SidePanel:
         return note
 
     def _network(self, page: Page, row: Box, link: Link) -> float:
-        """Add one line on the network, which leads to more of it; return where the next thing goes."""
+        """Add the network status row, which opens the network dialog, and return the y coordinate below it."""
         if link.status is None or link.solo:
             return row.y
         said, names = texts.network_trouble(link.status)

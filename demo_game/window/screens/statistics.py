@@ -1,4 +1,4 @@
-"""How the games on this machine ended: games, wins, a streak, and against whom."""
+"""The statistics dialog: the local player's games, wins and streaks, and results by opponent type."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _AGAINST = (
 
 
 class StatisticsCard(Card):
-    """What became of all games."""
+    """A dialog that summarizes the local player's game history."""
 
     name = "statistics"
     heading = "Your games"
@@ -27,7 +27,6 @@ class StatisticsCard(Card):
         self._seen = statistics(PlayedGames(context.saved).games())
 
     def fill(self, page: Page, box: Box) -> None:
-        """Add what is on the card."""
         seen = self._seen
         if not seen.games:
             said = "None yet. Play one to its end, and it counts here."
@@ -58,7 +57,7 @@ class StatisticsCard(Card):
         self._last(page, Box(box.x, box.bottom - 74, box.width, 74), seen)
 
     def _opponents(self, page: Page, box: Box, seen: Statistics) -> None:
-        """Add the wins against people, and against bots by their strength."""
+        """Add the win counts against human opponents and against each bot difficulty."""
         for number, (skill, label) in enumerate(_AGAINST):
             y = box.y + 18 + 38 * number
             games, wins = seen.by_skill.get(skill, (0, 0))
@@ -71,7 +70,7 @@ class StatisticsCard(Card):
             page.write(said, box.right, y, 15.0, QUIET, room=150, anchor="right", layer=2)
 
     def _last(self, page: Page, box: Box, seen: Statistics) -> None:
-        """Add the places of the last games, the newest at the right."""
+        """Add the player's rank in each recent game, with the newest on the right."""
         page.write("The last games, your place in each", box.x, box.y + 8, 14.0, QUIET, room=box.width, layer=2)
         for number, rank in enumerate(seen.last):
             spot = Box(box.x + 33 * number, box.y + 28, 27, 34)

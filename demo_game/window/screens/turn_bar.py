@@ -1,4 +1,4 @@
-"""Whose turn it is, how much of it is left, and the button that ends it."""
+"""The turn clock, the current player's label and the End turn button."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ LAST_SECONDS_MS = 6_000
 
 
 def clock_bar(page: Page, bar: Box, link: Link) -> None:
-    """Add the clock as a bar, and below it whose turn it is; while play stands still, the banner is there."""
+    """Add the turn clock bar and the current player's name. Without a quorum, the banner replaces the name."""
     table = link.table
     seat = table.on_turn
     if seat is None:
@@ -38,14 +38,14 @@ def clock_bar(page: Page, bar: Box, link: Link) -> None:
 
 
 def end_button(page: Page, box: Box, link: Link, shown: Position, *, mine: bool) -> None:
-    """Add the button, or why there is nothing to end.
+    """Add the End turn button, which shows the player's status when disabled and opens the results after the game.
 
     Args:
-        page: to this one.
-        box: where.
-        link: the table.
-        shown: the position on the screen.
-        mine: whether the player here may move.
+        page: The page to draw on.
+        box: The button's bounds.
+        link: The connection to the table.
+        shown: The position currently on screen.
+        mine: True if the local player can move.
     """
     if link.table.phase is Phase.OVER:
         page.button("results", box, "Results", "Enter", kind="main")
