@@ -11,11 +11,11 @@ from demo_game.window.drawing import shapes
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import ink
 
-CHOOSE = "Click one of your bright territories."
-ATTACK = "Now a neighbour with an amber edge. Point at it to see your chance."
-END = "End your turn: your largest region brings a die for each territory."
-BOT_PLAYS = "A bot plays for you. Click the map to take your seat back."
-FEW_WIN = "Few still win from here. You may give up, and see the end."
+CHOOSE = "Click one of your highlighted territories."
+ATTACK = "Now pick an amber-outlined neighbor. Hover to see your odds."
+END = "End your turn to get one die per territory in your largest region."
+BOT_PLAYS = "A bot is playing for you. Click the map to take over."
+FEW_WIN = "A comeback is unlikely. Give up and see how it ends?"
 HAS_ATTACKED, HAS_ENDED = 1, 2
 """Values of `Settings.learned`: the player has attacked, or has also ended a turn."""
 

@@ -47,11 +47,11 @@ class Aim:
             if position.dice[territory] < 2:
                 return "An attack needs at least two dice."
             if not targets(position, territory):
-                return "There is nobody to attack from there."
+                return "That territory has no enemy neighbors."
             self.chosen = territory
             return ""
         if self.chosen == SEA:
-            return "Choose a territory of yours first."
+            return "Select one of your territories first."
         attack = rules.Attack(self.chosen, territory)
         objection = rules.objection(position, attack)
         return attack if objection is None else f"{objection[:1].upper()}{objection[1:]}."
@@ -98,7 +98,7 @@ def odds(position: Position, source: int, target: int) -> str:
     """Format the probability of winning an attack as a percentage. Only certain outcomes show as 0% or 100%."""
     part = chance(position.dice[source], position.dice[target])
     if 0 < part < CERTAIN // 100:
-        return "< 1 %"
+        return "<1%"
     if CERTAIN * 99 // 100 < part < CERTAIN:
-        return "> 99 %"
-    return f"{round(100 * part / CERTAIN)} %"
+        return ">99%"
+    return f"{round(100 * part / CERTAIN)}%"

@@ -254,7 +254,7 @@ class Board(Screen):
         if link.pending_s < WAIT_SHOWN_S:
             self._held = self._context.now(), act
         else:
-            self._context.toast("Your last move still waits for its answer.")
+            self._context.toast("Still waiting for your last move to go through.")
         return True
 
     def _do_held(self, now: float) -> None:
@@ -271,11 +271,11 @@ class Board(Screen):
         if link.table.phase is Phase.OVER:
             return "The game is over."
         if link.place < 0:
-            return "You are watching this game."
+            return "You are spectating this game."
         seat = link.table.on_turn
         if seat is link.table.seats[link.place]:
-            return "A bot plays your seat to the end."
-        return f"It is {seat.name}'s turn." if seat is not None else "No game is running."
+            return "A bot is finishing the game for you."
+        return f"It is {seat.name}'s turn." if seat is not None else "No game in progress."
 
     def _wake_seat(self) -> None:
         """Take the seat back from the bot that took over after the player missed their turns."""

@@ -30,7 +30,7 @@ class ChatBox:
             page.write("Chat", box.x, box.y + 12, 20.0, room=120, bold=True)
             box = Box(box.x, box.y + 32, box.width, box.height - 32)
         field = Box(box.x, box.bottom - 38, box.width, 38)
-        placeholder = "T to chat" if link.place >= 0 else "take a seat to chat"
+        placeholder = "Press T to chat" if link.place >= 0 else "Take a seat to chat"
         page.field("chat", field, typed, placeholder, size=15.0)
         rows = int((field.y - 6 - box.y) // LINE)
         lines: list[tuple[str, Colour]] = []
@@ -54,7 +54,7 @@ class ChatBox:
         if kind is LineKind.STORY:
             return text, QUIET
         place = table.colour_place(colour)
-        name = table.seats[place].name if place >= 0 else "somebody"
+        name = table.seats[place].name if place >= 0 else "Player"
         return f"{name}: {text}", mixed(SEATS[colour], TEXT, 55)
 
     def act(self, name: str, typed: Field) -> None:

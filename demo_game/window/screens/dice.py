@@ -37,10 +37,10 @@ def dice_strip(
     page.card(box)
     battle = shown.battle
     if waits and not shown.running:
-        _say(page, box, "Attack sent: waiting for the host…")
+        _say(page, box, "Attack sent. Waiting for the host…")
         return
     if battle is None:
-        _say(page, box, "The dice of each attack are shown here.")
+        _say(page, box, "Attack rolls appear here.")
         return
     half = (box.width - 190) / 2
     rolling = shown.rolling and rolls
@@ -49,7 +49,7 @@ def dice_strip(
     _side(page, right, table, battle, shown, attacks=False, rolling=rolling)
     x, y = box.middle
     if shown.running and shown.rolling:
-        page.write("against", x, y, 17.0, QUIET, room=84, anchor="center", layer=2)
+        page.write("vs.", x, y, 17.0, QUIET, room=84, anchor="center", layer=2)
         return
     ours, theirs = sum(battle.attack), sum(battle.defence)
     sign = ">" if ours > theirs else "=" if ours == theirs else "<"
@@ -63,10 +63,10 @@ def dice_strip(
 def _verdict(battle: Battle, place: int) -> tuple[str, Colour]:
     """Return the text and color for an attack's result, from the viewer's perspective."""
     if battle.seat == place:
-        return ("you take it", GREEN) if battle.captured else ("the defender holds", RED)
+        return ("Captured!", GREEN) if battle.captured else ("Attack failed", RED)
     if battle.foe == place:
-        return ("taken from you", RED) if battle.captured else ("you hold", GREEN)
-    return ("taken", TEXT) if battle.captured else ("the defender holds", TEXT)
+        return ("Territory lost", RED) if battle.captured else ("Defended!", GREEN)
+    return ("Captured", TEXT) if battle.captured else ("Defended", TEXT)
 
 
 def _say(page: Page, box: Box, words: str) -> None:
@@ -94,7 +94,7 @@ def taken_strip(page: Page, box: Box, table: Table, taken: Mapping[int, int]) ->
     """
     page.card(box)
     x, y = box.x + 24, box.middle[1]
-    x += page.write("Taken from you meanwhile:", x, y, 16.0, room=230, layer=2) + 18
+    x += page.write("Lost since your last turn:", x, y, 16.0, room=230, layer=2) + 18
     by_seat = Counter(taken.values()).most_common()
     names = {seat: table.seats[seat].name for seat, _ in by_seat}
     wide = sum(page.look.measure(name, 14.0, False) + 86 for name in names.values())

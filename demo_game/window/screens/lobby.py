@@ -124,19 +124,21 @@ class Lobby(Screen):
         link = self._context.link
         assert link is not None
         if seat.skill:
-            return f"{Skill(seat.skill).name.lower()} bot", QUIET
+            return f"{Skill(seat.skill).name.capitalize()} bot", QUIET
         if seat.away_ms:
-            return "away", AMBER
-        hosts = "host · " if seat.member == link.table.host else ""
-        return (f"{hosts}ready", GREEN) if seat.nonce_hash else (f"{hosts}not ready", QUIET)
+            return "Away", AMBER
+        hosts = "Host · " if seat.member == link.table.host else ""
+        return (f"{hosts}Ready", GREEN) if seat.nonce_hash else (f"{hosts}Not ready", QUIET)
 
     def _open_seat(self, page: Page, row: Box, number: int) -> None:
         page.panel(row, shapes.mixed(CARD, ROW, 45), radius=8.0)
-        page.write("open seat", row.x + 50, row.middle[1], 16.0, QUIET, room=200, layer=2)
+        page.write("Open seat", row.x + 50, row.middle[1], 16.0, QUIET, room=200, layer=2)
         link = self._context.link
         if link is not None and link.place >= 0 and number == len(link.table.seats):
-            page.button("skill", Box(row.right - 252, row.y + 6, 112, 34), self._skill.name.lower(), size=15.0)
-            page.button("bot", Box(row.right - 130, row.y + 6, 120, 34), "+ add bot", size=15.0)
+            page.button(
+                "skill", Box(row.right - 252, row.y + 6, 112, 34), self._skill.name.capitalize(), size=15.0
+            )
+            page.button("bot", Box(row.right - 130, row.y + 6, 120, 34), "+ Add bot", size=15.0)
 
     # --- invites ---
 
@@ -146,22 +148,24 @@ class Lobby(Screen):
         page.card(box)
         inner = box.inset(24, 20)
         room = inner.width - 204
-        page.write("Let others in", inner.x, inner.y + 12, 20.0, room=room, bold=True)
+        page.write("Invite players", inner.x, inner.y + 12, 20.0, room=room, bold=True)
         if not link.ticket:
-            words = link.code_trouble or "The table has a short code already. You can show one of your own, too."
+            words = link.code_trouble or "This table already has a short code. You can also create your own."
             page.prose(words, Box(inner.x, inner.y + 40, room, 70), 15.0, QUIET)
-            page.button("invite", Box(inner.x, inner.bottom - 50, 260, 50), "Show a code and a ticket")
+            page.button("invite", Box(inner.x, inner.bottom - 50, 260, 50), "Create a code and ticket")
             return
         if link.code:
             chip = Box(inner.x, inner.y + 34, 236, 54)
             page.panel(chip, LEAF)
             page.write(link.code, *chip.middle, 29.0, room=chip.width - 16, bold=True, anchor="center", layer=2)
             hint = Box(chip.right + 12, chip.y + 7, room - chip.width - 12, 44)
-            page.prose("on the same network", hint, 14.0, QUIET)
+            page.prose("For players on this network", hint, 14.0, QUIET)
         else:
-            page.prose(f"No short code. {link.code_trouble}", Box(inner.x, inner.y + 34, room, 60), 15.0, AMBER)
+            page.prose(
+                f"No code available. {link.code_trouble}", Box(inner.x, inner.y + 34, room, 60), 15.0, AMBER
+            )
         page.write(
-            "From elsewhere: the ticket (Ctrl+C copies it)",
+            "Ticket for remote players (Ctrl+C to copy)",
             inner.x,
             inner.y + 112,
             14.0,
@@ -185,10 +189,10 @@ class Lobby(Screen):
         inner = box.inset(24, 20)
         options, mine = link.table.options, link.place >= 0
         page.write("Game", inner.x, inner.y + 12, 20.0, room=120, bold=True)
-        clock = f"{options.turn_s} s" if options.turn_s else "no clock"
+        clock = f"{options.turn_s} s" if options.turn_s else "No limit"
         rows = (
             ("players", "Seats", str(options.players)),
-            ("map", "Map", options.size.name),
+            ("map", "Map", options.size.name.capitalize()),
             ("turn", "Turn", clock),
             ("rounds", "Rounds", str(options.rounds)),
         )
@@ -205,13 +209,13 @@ class Lobby(Screen):
         page.button("network", Box(box.x + 284, box.y, 130, box.height), "Network", "F2")
         if link.place < 0:
             full = len(link.table.seats) >= link.table.options.players
-            words = "You are watching: every seat is taken." if full else "You are watching."
+            words = "Spectating. All seats are taken." if full else "You are spectating."
             button = Box(box.right - 238, box.y, 238, box.height)
             page.write(words, button.x - 24, box.middle[1], 17.0, AMBER, room=340, anchor="right")
             page.button("sit", button, "Take a seat", kind="main", enabled=not full)
             return
         if link.table.phase is Phase.REVEAL:
-            said = "Drawing the dice of all players…"
+            said = "Seeding the dice…"
             page.write(said, box.right, box.middle[1], 18.0, AMBER, room=500, anchor="right")
             return
         ready = bool(link.table.seats[link.place].nonce_hash)
@@ -221,13 +225,13 @@ class Lobby(Screen):
             "ready",
             Box(box.x + 600, box.y, 238, box.height),
             "You are ready" if ready else "Ready",
-            "R takes it back" if ready else "R",
+            "R to cancel" if ready else "R",
             kind="on" if ready else "main",
         )
         page.button(
             "start",
             start,
-            "Start the game",
+            "Start game",
             waits or "Enter",
             kind="main" if ready else "quiet",
             enabled=not waits,
@@ -239,10 +243,10 @@ class Lobby(Screen):
         assert link is not None
         seats = link.table.seats
         if len(seats) < 2:
-            return "two seats must be taken"
+            return "Two players are required"
         late = [s.name for s in seats if s.is_person and not s.nonce_hash and not s.away_ms]
         if late:
-            return f"waiting for {first_of(late)}"
+            return f"Waiting for {first_of(late)}"
         return ""
 
     # --- input ---
@@ -325,7 +329,7 @@ class Lobby(Screen):
                 self.act("ready")
             case "enter" if not self._context.focus:
                 if waits := self._waits_for():
-                    self._context.toast(f"Not yet: {waits}.")
+                    self._context.toast(f"Can't start yet. {waits}.")
                 else:
                     self.act("start")
             case "t":
@@ -338,7 +342,7 @@ class Lobby(Screen):
                 self.act("pause")
             case "copy" if link.ticket and not self.fields["chat"].text:
                 self._context.copy(link.ticket)
-                self._context.toast("The ticket is in the clipboard.")
+                self._context.toast("Ticket copied to the clipboard.")
             case _:
                 return False
         return True

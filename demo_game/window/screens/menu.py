@@ -84,18 +84,18 @@ class Menu(Screen):
         name = self.fields["name"]
         page.write("Your name", inner.x, inner.y + 4, 15.0, QUIET, room=200)
         if name.is_refused:
-            said = f"{NAME_LENGTH_MAX} letters at most"
+            said = f"Up to {NAME_LENGTH_MAX} characters"
             page.write(said, inner.right, inner.y + 4, 15.0, AMBER, room=240, anchor="right")
-        page.field("name", Box(inner.x, inner.y + 20, inner.width, 44), name, "the name others see")
+        page.field("name", Box(inner.x, inner.y + 20, inner.width, 44), name, "Shown to other players")
         host = Box(inner.x, inner.y + 78, inner.width, 56)
-        page.button("host", host, "Host a game", "others join you", kind="quiet" if self._games else "main")
+        page.button("host", host, "Host a game", "Invite your friends", kind="quiet" if self._games else "main")
         settings = self._context.saved.settings
         y = inner.y + 150
-        page.button("solo", Box(inner.x, y, inner.width, 54), "Play alone", "against bots; the game waits for you")
+        page.button("solo", Box(inner.x, y, inner.width, 54), "Play solo", "Against bots, with no time limit")
         rows = (
             ("bots", "Bots", str(settings.bots)),
-            ("skill", "Bots' strength", {1: "easy", 2: "medium", 3: "hard"}[settings.skill]),
-            ("map", "Map", f"{SIZES[settings.map].name} ({SIZES[settings.map].territories})"),
+            ("skill", "Difficulty", {1: "Easy", 2: "Medium", 3: "Hard"}[settings.skill]),
+            ("map", "Map", f"{SIZES[settings.map].name.capitalize()} ({SIZES[settings.map].territories})"),
         )
         between = min(44.0, (inner.bottom - y - 66) / len(rows))
         for number, (what, label, value) in enumerate(rows):
@@ -117,7 +117,7 @@ class Menu(Screen):
 
     def _nearby(self, page: Page, box: Box) -> None:
         """Add as many of the open games on the local network as fit in `box`."""
-        page.write("Open on this network", box.x, box.y, 15.0, QUIET, room=box.width)
+        page.write("Games on this network", box.x, box.y, 15.0, QUIET, room=box.width)
         # Remember the list as drawn, because it may change before the player clicks a row.
         games = self._listed = self._context.browser.games
         fit = int((box.height - 12) // ROW_HEIGHT)
@@ -130,19 +130,19 @@ class Menu(Screen):
             address = game.address.rsplit(":", 1)[0]
             page.write(address, row.right - 16, row.middle[1], 13.0, QUIET, room=108, anchor="right", layer=2)
         if len(games) > shown:
-            more = f"and {len(games) - shown} more: ask for their short code"
+            more = f"{len(games) - shown} more not shown. Ask the host for a code."
             page.write(more, box.x, box.y + 18 + ROW_HEIGHT * shown + 12, 14.0, QUIET, room=box.width)
         if not games:
             trouble = self._context.browser.trouble
-            said = f"No list: {trouble}" if trouble else "None yet. Games nearby appear here."
+            said = f"Search failed: {trouble}" if trouble else "No games found yet. Searching…"
             page.prose(said, Box(box.x, box.y + 20, box.width, 60), 15.0, AMBER if trouble else QUIET)
 
     def _foot(self, page: Page, x: float, y: float) -> None:
         buttons = (
             ("replays", "Replays"),
-            ("statistics", "Your games"),
+            ("statistics", "Statistics"),
             ("settings", "Settings"),
-            ("rules", "Rules and keys"),
+            ("rules", "How to play"),
             ("quit", "Quit"),
         )
         for number, (name, words) in enumerate(buttons):

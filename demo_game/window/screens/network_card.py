@@ -26,62 +26,62 @@ class Network(Card):
         link = self.context.link
         status = link.status if link is not None else None
         if link is None or status is None:
-            page.write("There is no table.", box.x, box.y + 20, 16.0, QUIET, room=box.width, layer=2)
+            page.write("Not connected to a table.", box.x, box.y + 20, 16.0, QUIET, room=box.width, layer=2)
             return
         self._members(page, Box(box.x, box.y, box.width, 250), status)
         y = box.y + 262
         facts = (
-            f"term {status.term} · log {status.last_log_index} · applied {status.applied_index} · "
-            f"on disk {status.durable_index}",
-            f"state {link.agreement.words(page.look.now) or '…'} · dice sealed as {link.table.seal.hex() or '–'}",
+            f"Term {status.term} · log {status.last_log_index} · applied {status.applied_index} · on disk "
+            f"{status.durable_index}",
+            f"State {link.agreement.words(page.look.now) or '…'} · dice seal {link.table.seal.hex() or '–'}",
         )
         for number, line in enumerate(facts):
             page.write(line, box.x, y + 22 * number, 15.0, QUIET, room=500, layer=2)
         following = texts.next_host(status)
-        says = f"Next host: {following[0]} ({following[1]})" if following else "Nobody else could host now."
+        says = f"Next host: {following[0]} ({following[1]})" if following else "No other player can host."
         colour = GREEN if following else AMBER
         page.write(says, box.right, y, 15.0, colour, room=box.width - 520, anchor="right", layer=2)
         survives = status.failures_survived
         if survives is not None:
-            many = f"{survives} crash{'' if survives == 1 else 'es'} at once" if survives > 0 else "no crash"
-            page.write(f"Survives {many}.", box.right, y + 22, 15.0, QUIET, room=400, anchor="right", layer=2)
+            many = f"{survives} crash{'' if survives == 1 else 'es'} at a time" if survives > 0 else "0 crashes"
+            page.write(f"Tolerates {many}.", box.right, y + 22, 15.0, QUIET, room=400, anchor="right", layer=2)
         self._moves(page, Box(box.x, y + 52, box.width, box.bottom - y - 52))
 
     def _members(self, page: Page, box: Box, status: failover.Status) -> None:
         columns = (0, 250, 330, 450, 560, 650, 740)
-        heads = ("machine", "is", "fitness", "round trip", "loss", "way", "address")
+        heads = ("Computer", "Role", "Fitness", "Ping", "Loss", "Route", "Address")
         for x, head in zip(columns, heads, strict=True):
             page.write(head, box.x + x, box.y + 6, 14.0, QUIET, room=120, layer=2)
         may_remove = self.context.link is not None and self.context.link.table.keeper == status.member
         for number, member in enumerate(status.members[:9]):
             y = box.y + 34 + 25 * number
             role = texts.role_of(member)
-            colour = {"host": AMBER, "gone": RED}.get(role, GREEN)
+            colour = {"Host": AMBER, "Offline": RED}.get(role, GREEN)
             link = member.link
             page.draw(rounded(box.x, y - 5, 10, 10, 5, ink(colour)), 2)
             mine = " (you)" if member.member == status.member else ""
             page.write(f"{member.name}{mine}", box.x + 18, y, 15.0, room=222, layer=2)
             page.write(role, box.x + columns[1], y, 15.0, colour, room=74, layer=2)
-            fitness = f"{texts.fitness_percent(member.hint)} %" if member.hint else "–"
+            fitness = f"{texts.fitness_percent(member.hint)}%" if member.hint else "–"
             trip = f"{member.round_trip_ms:.1f} ms" if member.round_trip_ms is not None else "–"
-            loss = f"{100 * link.loss:.0f} %" if link is not None and link.loss is not None else "–"
+            loss = f"{100 * link.loss:.0f}%" if link is not None and link.loss is not None else "–"
             cells = (fitness, trip, loss, link.path if link else "", link.address if link else "")
             for x, cell, room in zip(columns[2:], cells, (110, 100, 80, 84, box.width - 824), strict=True):
                 page.write(cell, box.x + x, y, 15.0, TEXT, room=room, layer=2)
             if may_remove and not mine:
                 spot = Box(box.right - 74, y - 11, 74, 22)
-                page.button(f"remove {member.member.hex()}", spot, "remove", size=13.0)
+                page.button(f"remove {member.member.hex()}", spot, "Remove", size=13.0)
 
     def _moves(self, page: Page, box: Box) -> None:
         link = self.context.link
         assert link is not None
         columns = (0, 330, 450, 570, 690, 830)
-        heads = ("the last moves of host", "silence", "election", "together", "first commit", "seal before, after")
+        heads = ("Recent host migrations", "Detection", "Election", "Total", "First commit", "Seal before, after")
         for x, head in zip(columns, heads, strict=True):
             page.write(head, box.x + x, box.y + 6, 14.0, QUIET, room=200, layer=2)
         moves = list(link.host_changes.recent)[::-1]
         if not moves:
-            words_ = "None since this window is at the table."
+            words_ = "None since you joined."
             page.write(words_, box.x, box.y + 34, 15.0, QUIET, room=600, layer=2)
         for number, move in enumerate(moves):
             y = box.y + 32 + 22 * number
@@ -89,7 +89,7 @@ class Network(Card):
                 break
             page.write(f"{move.source} → {move.target} ({move.cause})", box.x, y, 15.0, room=322, layer=2)
             first = f"{move.first_commit_ms:.0f} ms" if move.first_commit_ms is not None else "…"
-            seals = f"{move.seal_before.hex()} {move.seal_after.hex()}".strip() or "no game"
+            seals = f"{move.seal_before.hex()} {move.seal_after.hex()}".strip() or "No game"
             ms = (f"{move.silence_ms:.0f} ms", f"{move.election_ms:.0f} ms", f"{move.gap_ms:.0f} ms", first)
             for x, cell in zip(columns[1:5], ms, strict=True):
                 page.write(cell, box.x + x, y, 15.0, room=110, layer=2)

@@ -28,9 +28,9 @@ class OpeningScreen(Screen):
         page.card(box)
         link = self._context.link
         joins = link is not None and link.opening.ticket is not None
-        words = "Looking for the table…" if joins else "Opening the table…"
+        words = "Joining the table…" if joins else "Opening the table…"
         if link is not None and link.solo:
-            words = "Making the map…"
+            words = "Generating the map…"
         page.write(words, look.width / 2, box.y + 60, 22.0, room=480, bold=True, anchor="center")
         lit = int((look.now - self._since) * 4) % 8
         for colour, shade in enumerate(SEATS):

@@ -29,16 +29,16 @@ class SettingsCard(Card):
 
     def fill(self, page: Page, box: Box) -> None:
         settings = self.context.saved.settings
-        speeds = {"slow": "slow · 0.45 s", "fast": "fast · 0.18 s", "off": "off"}
+        speeds = {"slow": "Slow · 0.45 s", "fast": "Fast · 0.18 s", "off": "Off"}
         rows = (
-            ("volume", "Sounds", f"{10 * settings.volume} %" if settings.sound else "off"),
+            ("volume", "Volume", f"{10 * settings.volume}%" if settings.sound else "Off"),
             ("animation", "Animations", speeds[settings.animation]),
-            ("low_motion", "Low motion", "on" if settings.low_motion else "off"),
-            ("fullscreen", "Full screen", "on" if settings.fullscreen else "off"),
+            ("low_motion", "Reduced motion", "On" if settings.low_motion else "Off"),
+            ("fullscreen", "Full screen", "On" if settings.fullscreen else "Off"),
         )
         for number, (name, label, value) in enumerate(rows):
             page.choice(name, Box(box.x, box.y + 8 + 54 * number, box.width, 40), label, value)
-        hint = "Low motion: dice do not roll and nothing pulses. Colours are told apart by their signs, too."
+        hint = "Reduced motion turns off dice rolling and pulsing. Every color also has its own symbol."
         page.prose(hint, Box(box.x, box.y + 240, box.width, 60), 15.0, QUIET)
 
     def act(self, name: str) -> None:
@@ -83,17 +83,17 @@ class Pause(Card):
         link = self.context.link
         plays = link is not None and link.table.phase is Phase.PLAY and link.place >= 0
         sits = link is not None and link.place >= 0
-        after = "a bot takes the seat" if plays else "the seat is free then" if sits else ""
+        after = "A bot takes your seat" if plays else "Frees up your seat" if sits else ""
         if link is not None and link.solo:
-            after = "the game is gone then"
+            after = "This game will be deleted"
         rows = [
-            ("resume", "Back to the table", "", "main"),
+            ("resume", "Resume", "", "main"),
             ("settings", "Settings", "", "quiet"),
-            ("rules", "Rules and keys", "", "quiet"),
-            ("ticket", "Copy a ticket", "lets one in, within an hour", "quiet"),
-            ("surrender", "Give up", "a bot plays your seat to the end", "quiet"),
-            ("later", "Leave, and come back later", "your seat is kept" if sits else "", "quiet"),
-            ("leave", "Leave for good", after, "danger"),
+            ("rules", "How to play", "", "quiet"),
+            ("ticket", "Copy a ticket", "Admits one player, valid for 1 hour", "quiet"),
+            ("surrender", "Give up", "A bot finishes the game for you", "quiet"),
+            ("later", "Leave and rejoin later", "Your seat is reserved" if sits else "", "quiet"),
+            ("leave", "Leave permanently", after, "danger"),
         ]
         able = {"surrender": plays, "ticket": link is not None and not link.solo}
         for number, (name, label, under, kind) in enumerate(rows):
@@ -127,9 +127,9 @@ class Pause(Card):
         done, self._ticket = self._ticket, None
         if done.exception() is None:
             self.context.copy(done.result())
-            self.context.toast("The ticket is in the clipboard.")
+            self.context.toast("Ticket copied to the clipboard.")
         else:
-            self.context.toast("There is no host to make a ticket: try again.")
+            self.context.toast("Could not create a ticket without a host. Try again.")
         return True
 
 
@@ -147,12 +147,12 @@ class GiveUpCard(Card):
     def fill(self, page: Page, box: Box) -> None:
         link = self.context.link
         alone = link is not None and len(playing(link.table)) <= 1
-        words = "A bot plays your seat to the end, and you look on."
+        words = "A bot will finish the game for you while you watch."
         if alone:
-            words = "The bots play to the end, fast. Then you see how it went, and can begin another game."
+            words = "The bots will quickly finish the game. You can then view the results and play again."
         page.prose(words, Box(box.x, box.y, box.width, 90))
         middle = box.bottom - 52
-        page.button("play on", Box(box.x, middle, 250, 54), "Play on", kind="main")
+        page.button("play on", Box(box.x, middle, 250, 54), "Keep playing", kind="main")
         page.button("surrender", Box(box.right - 250, middle, 250, 54), "Give up")
 
     def act(self, name: str) -> None:
@@ -175,14 +175,17 @@ class Alone(Card):
 
     def fill(self, page: Page, box: Box) -> None:
         y = page.prose(
-            "You become the host, and the game goes on with what this machine holds. Players who come back take "
-            "their seats again; if they played on, too, there will be two games.",
+            "You will become the host and continue from this computer's copy of the game. Other players "
+            "can rejoin, but if they also continued, the game will split in two.",
             Box(box.x, box.y, box.width, 90),
         )
         lost = self._lost()
-        told = "Looking at what is known…" if lost is None else "Nothing is known to be lost."
+        told = "Checking for missing moves…" if lost is None else "No missing moves detected."
         if lost:
-            told = f"{lost} accepted moves are known that this machine does not have: they would be lost."
+            told = (
+                f"This computer is missing {lost} confirmed {'move' if lost == 1 else 'moves'}, which will be "
+                "lost."
+            )
         page.prose(told, Box(box.x, y + 12, box.width, 60), 16.0, AMBER)
         middle = box.bottom - 52
         wait, alone = ("quiet", "main") if lost == 0 else ("main", "quiet")
@@ -219,10 +222,10 @@ class Remove(Card):
 
     def fill(self, page: Page, box: Box) -> None:
         called = page.fitted(self._called, 17.0, 330)
-        words = f"{called} can come back only with a new ticket. Those of before let nobody in any more."
+        words = f"{called} will need a new ticket to rejoin. All existing tickets will stop working."
         page.prose(words, Box(box.x, box.y, box.width, 90))
         middle = box.bottom - 52
-        page.button("keep", Box(box.x, middle, 250, 54), "Keep")
+        page.button("keep", Box(box.x, middle, 250, 54), "Cancel")
         page.button("remove", Box(box.right - 250, middle, 250, 54), "Remove", kind="danger")
 
     def act(self, name: str) -> None:

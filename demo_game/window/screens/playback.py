@@ -92,12 +92,12 @@ class Playback(Screen):
         page.write("Replay", inner.x, inner.y + 14, 22.0, room=130, bold=True)
         page.button("menu", Box(inner.right - 68, inner.y - 2, 68, 32), "Menu", size=14.0)
         where = (
-            f"round {position.round} · move {self._at} of {len(self._tables) - 1}"
+            f"Round {position.round} · move {self._at} of {len(self._tables) - 1}"
             if position
-            else "before the game"
+            else "Before the game"
         )
         page.write(where, inner.x, inner.y + 46, 14.0, QUIET, room=inner.width)
-        proof, colour = ("verified", GREEN) if self._finding.is_right else ("NOT as it was played", RED)
+        proof, colour = ("Verified", GREEN) if self._finding.is_right else ("Verification failed", RED)
         page.write(proof, inner.x, inner.y + 70, 15.0, colour, room=inner.width, bold=True)
         y = inner.y + 92
         if position is not None:

@@ -17,7 +17,7 @@ NAME_MAX = 18
 Reason = tuple[float, str]
 _VARIANCE = 35 / 12
 """Variance of one roll of a six-sided die."""
-_LUCK = ((-2.0, "very bad"), (-1.0, "bad"), (1.0, "average"), (2.0, "good"), (math.inf, "very good"))
+_LUCK = ((-2.0, "Very bad"), (-1.0, "Bad"), (1.0, "Average"), (2.0, "Good"), (math.inf, "Very good"))
 """Luck labels by upper limit, in standard deviations of a seat's dice total. Two thirds of games are average."""
 
 
@@ -54,10 +54,10 @@ def _compared(mine: SeatAccount, theirs: SeatAccount, name: str, has_won: bool) 
     turns = max(1, min(len(mine.brought), len(theirs.brought)))
     ours, others = sum(mine.brought[:turns]) / turns, sum(theirs.brought[:turns]) / turns
     brought = (
-        f"A turn brought you {_number(ours)} dice, and {name} {_number(others)}: "
-        "what counts is the largest connected region."
+        f"You got {_number(ours)} dice per turn to {name}'s {_number(others)}. Your largest connected "
+        "region is what counts."
     )
-    attacked = f"You attacked {_times(mine.attack_rate)} a turn, {name} {_times(theirs.attack_rate)}."
+    attacked = f"You attacked {_times(mine.attack_rate)} per turn; {name}, {_times(theirs.attack_rate)}."
     return [
         (sign * math.log((ours + 0.5) / (others + 0.5)), brought),
         (0.7 * sign * math.log((mine.attack_rate + 0.5) / (theirs.attack_rate + 0.5)), attacked),
@@ -66,16 +66,14 @@ def _compared(mine: SeatAccount, theirs: SeatAccount, name: str, has_won: bool) 
 
 def _won(mine: SeatAccount) -> list[Reason]:
     wins = f"You won {mine.won} of {mine.attacks} attacks"
-    chosen = f"{wins}: you chose those with a good chance, {_percent(mine.odds)} on average."
-    helped = f"{wins}, where {mine.hoped:.0f} were to be hoped for: the dice helped."
+    chosen = f"{wins} by picking good fights, with average odds of {_percent(mine.odds)}."
+    helped = f"{wins}, with {mine.hoped:.0f} wins expected. The dice were on your side."
     return [max((2 * (mine.odds - 0.45), chosen), (mine.surprise - LUCK_MIN, helped))]
 
 
 def _lost(table: Table, place: int, mine: SeatAccount) -> list[Reason]:
-    unlucky = (
-        f"You won {mine.won} of {mine.attacks} attacks, where {mine.hoped:.0f} were to be hoped for: bad luck."
-    )
-    daring = f"Your attacks had a chance of {_percent(mine.odds)} on average: better ones are worth waiting for."
+    unlucky = f"You won {mine.won} of {mine.attacks} attacks, with {mine.hoped:.0f} wins expected. Bad luck!"
+    daring = f"Your attacks had average odds of {_percent(mine.odds)}. Try waiting for better chances."
     found = [(-mine.surprise - LUCK_MIN, unlucky), (6 * (0.6 - mine.odds) if mine.attacks > 2 else 0.0, daring)]
     if mine.lost:
         worst = max(mine.lost, key=lambda number: sum(mine.lost[number].values()))
@@ -83,7 +81,7 @@ def _lost(table: Table, place: int, mine: SeatAccount) -> list[Reason]:
         count, taker = sum(taken.values()), max(taken, key=lambda seat: taken[seat])
         who = _called(table.seats[taker]) + (" and others" if len(taken) > 1 else "")
         weight = 3 * count / table.options.size.territories
-        found.append((weight, f"In round {worst} {who} took {count} of your territories."))
+        found.append((weight, f"In round {worst}, {who} took {count} of your territories."))
     return found
 
 
@@ -102,10 +100,10 @@ def _number(count: float) -> str:
 
 
 def _percent(part: float) -> str:
-    return f"{100 * part:.0f}\u00a0%"
+    return f"{100 * part:.0f}%"
 
 
 def best_moment(mine: SeatAccount) -> str:
     """Return a sentence about the seat's peak territory count, or "" if the peak was in the first round."""
     most, number = mine.best
-    return f"At your best you held {most} territories, in round {number}." if number > 1 else ""
+    return f"You peaked at {most} territories in round {number}." if number > 1 else ""

@@ -46,16 +46,16 @@ class Replays(Card):
             row, column = divmod(number, COLUMNS)
             self._replay(page, Box(box.x + column * (wide + 16), box.y + row * (high + 12), wide, high), path)
         if not self._files:
-            said = "None yet. Every game that is played to its end is here afterwards."
+            said = "No replays yet. Finished games appear here."
             page.write(said, *box.middle, 17.0, QUIET, room=box.width, anchor="center", layer=2)
         foot = Box(box.x, box.bottom - 44, box.width, 44)
         page.field(
-            "replay file", Box(foot.x, foot.y, 420, 44), self.fields["replay file"], "another file: its path"
+            "replay file", Box(foot.x, foot.y, 420, 44), self.fields["replay file"], "Path to a replay file"
         )
         page.button("open replay", Box(foot.x + 432, foot.y, 92, 44), "Open")
         if len(self._files) > SHOWN:
             last = min(len(self._files), self._first + SHOWN)
-            where = f"{self._first + 1} to {last} of {len(self._files)}"
+            where = f"{self._first + 1}–{last} of {len(self._files)}"
             page.write(where, foot.right - 212, foot.middle[1], 15.0, QUIET, room=200, anchor="right", layer=2)
             page.button("newer", Box(foot.right - 196, foot.y, 92, 44), "Newer", enabled=self._first > 0)
             page.button("older", Box(foot.right - 92, foot.y, 92, 44), "Older", enabled=last < len(self._files))
@@ -68,10 +68,10 @@ class Replays(Card):
         room = box.width - 28
         page.write(self._times.get(path, ""), box.right - 14, y, 13.0, QUIET, room=110, anchor="right", layer=2)
         if not isinstance(preview, Preview):
-            page.write(path.stem if preview is None else "no replay", x, y, 15.0, room=room - 118, layer=2)
+            page.write(path.stem if preview is None else "Invalid replay", x, y, 15.0, room=room - 118, layer=2)
             page.write(preview or "…", x, y + 24, 13.0, QUIET, room=room, layer=2)
             return
-        said = f"{preview.winner} won" if preview.winner else "not played to its end"
+        said = f"{preview.winner} won" if preview.winner else "Unfinished game"
         page.write(said, x, y, 15.0, room=room - 118, bold=True, layer=2)
         last, table = preview.last, preview.middle
         if last.position is None or table.position is None:
@@ -79,7 +79,7 @@ class Replays(Card):
         others = ", ".join(seat.name for seat in last.seats if seat.name != preview.winner)
         rounds = f"{last.position.round} rounds"
         page.write(rounds, box.right - 14, y + 24, 13.0, QUIET, room=90, anchor="right", layer=2)
-        page.write(f"against {others}", x, y + 24, 13.0, QUIET, room=room - 100, layer=2)
+        page.write(f"vs. {others}", x, y + 24, 13.0, QUIET, room=room - 100, layer=2)
         chart = hexes.chart(table.position.land, Box(box.x + 12, box.y + 12, box.width - 24, box.height - 80))
         colours = tuple(SEATS[table.seats[owner].colour] for owner in table.position.owners)
         page.draw(hexes.picture(chart, colours), 2)
@@ -124,4 +124,4 @@ def _when(path: Path) -> str:
     except OSError:
         return ""
     today = time.localtime()
-    return time.strftime("%H:%M" if at[:3] == today[:3] else "%d.%m.%Y", at)
+    return time.strftime("%H:%M" if at[:3] == today[:3] else "%Y-%m-%d", at)

@@ -28,9 +28,9 @@ CHEERING = 32
 CHEER_FRAME_S = 1 / 30
 _MEDALS: tuple[Colour, ...] = ((240, 190, 80), (196, 204, 216), (206, 142, 92))
 _HOW = {
-    "conquest": "nobody else was left",
-    "rounds": "the last round was over",
-    "surrender": "the others gave up",
+    "conquest": "last player standing",
+    "rounds": "most territories",
+    "surrender": "all opponents gave up",
 }
 
 
@@ -101,25 +101,27 @@ class Results(Card):
         self._why(page, Box(box.x, box.y + 326, 540, 112), table, link.place)
         agreed = link.agreement.shown(page.look.now)
         moves = [move for move in link.host_changes.recent if move.seal_before and move.game == table.game]
-        said = [f"All {agreed[2]} machines saw this end."] if agreed[1] == agreed[2] > 1 else []
+        said = [f"Result confirmed by all {agreed[2]} computers."] if agreed[1] == agreed[2] > 1 else []
         if moves:
             gaps = ", ".join(f"{move.gap_ms:.0f} ms" for move in moves)
-            said.append(f"The host moved {'once' if len(moves) == 1 else f'{len(moves)} times'}: {gaps}.")
+            said.append(f"{'Host migration' if len(moves) == 1 else f'{len(moves)} host migrations'}: {gaps}.")
         foot = box.bottom - 56
         page.write(" ".join(said), box.x, foot - 20, 14.0, QUIET, room=box.width, layer=2)
-        words = ("Play again", "on another map") if link.solo else ("Rematch", "back to the lobby")
+        words = ("Play again", "On a new map") if link.solo else ("Rematch", "Back to the lobby")
         main = Box(box.x, foot, 230, 56)
         page.button("rematch", main, *words, kind="main", enabled=link.place >= 0)
-        page.button("save", Box(box.x + 244, foot, 230, 56), "Keep the replay", self._saved_as or "for good")
-        page.button("board", Box(box.x + 488, foot, 230, 56), "Look at the board", "Esc")
-        page.button("menu", Box(box.right - 230, foot, 230, 56), "Leave the table")
+        page.button(
+            "save", Box(box.x + 244, foot, 230, 56), "Save replay", self._saved_as or "Keep it permanently"
+        )
+        page.button("board", Box(box.x + 488, foot, 230, 56), "View board", "Esc")
+        page.button("menu", Box(box.right - 230, foot, 230, 56), "Leave table")
 
     def _heading(self, page: Page, box: Box, table: Table, place: int) -> None:
         """Add the local player's result, with the game's overall outcome below it."""
         assert table.position is not None and table.position.outcome is not None
         rank, outcome = self._rank(table, place), table.position.outcome
         winner, x = table.seats[outcome.winner].name, box.x
-        said = "You won!" if rank == 1 else f"You: {ordinal(rank)} of {len(table.seats)}"
+        said = "You won!" if rank == 1 else f"You placed {ordinal(rank)} of {len(table.seats)}"
         if rank:
             medal = _MEDALS[rank - 1] if rank <= len(_MEDALS) else RAISED
             page.draw(shapes.disc(x + 30, box.y + 34, 29.0, ink(medal)), 2)
@@ -131,9 +133,9 @@ class Results(Card):
                 "You gave up" if place >= 0 else page.filled("{} won", (winner,), 34.0, box.right - x, bold=True)
             )
         page.write(said, x, box.y + 22, 34.0, AMBER if rank == 1 else TEXT, room=box.right - x, bold=True, layer=2)
-        how = f"{_HOW[outcome.reason]}, after {table.position.round} rounds."
+        how = f"{_HOW[outcome.reason]} after {table.position.round} rounds."
         if place == outcome.winner and not rank:
-            how = f"the bot on your seat won: {how}"
+            how = f"the bot in your seat won: {how}"
         elif rank != 1 and place >= 0:
             how = page.filled(f"{{}} won: {how}", (winner,), 16.0, box.right - x)
         how = how[0].upper() + how[1:]
@@ -172,14 +174,14 @@ class Results(Card):
                 page.draw(shapes.stroke(points, 3.0, ink(SEATS[seat.colour]), closed=False), 3 + place)
             if points:
                 page.draw(glyphs.glyph(seat.colour, *points[-1], 13.0, ink(SEATS[seat.colour])), 12)
-        page.write("start", plot.x, plot.bottom + 16, 12.5, QUIET, room=60, layer=2)
-        page.write(f"round {rounds}", plot.right, plot.bottom + 16, 12.5, QUIET, room=90, anchor="right", layer=2)
+        page.write("Start", plot.x, plot.bottom + 16, 12.5, QUIET, room=60, layer=2)
+        page.write(f"Round {rounds}", plot.right, plot.bottom + 16, 12.5, QUIET, room=90, anchor="right", layer=2)
 
     def _ranks(self, page: Page, box: Box, table: Table, place: int) -> None:
         """Add the final standings, with each seat's territory count and luck."""
         assert table.position is not None
-        page.write("land", box.right - 96, box.y + 12, 13.0, QUIET, room=60, anchor="right", layer=2)
-        page.write("luck", box.right - 8, box.y + 12, 13.0, QUIET, room=80, anchor="right", layer=2)
+        page.write("Land", box.right - 96, box.y + 12, 13.0, QUIET, room=60, anchor="right", layer=2)
+        page.write("Luck", box.right - 8, box.y + 12, 13.0, QUIET, room=80, anchor="right", layer=2)
         for number, other in enumerate(ranked(table)):
             seat, y = table.seats[other], box.y + 46 + 41 * number
             if other == place:
@@ -216,16 +218,16 @@ class Results(Card):
         path = PlayedGames(self.context.saved).replays / time.strftime("%Y%m%d-%H%M%S.hexhold")
         replay = link.recorder.replay()
         if replay is None:
-            self.context.toast("This machine has nothing of that game to save.")
+            self.context.toast("No replay of this game is available on this computer.")
             return
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
             replay.save(path)
         except (OSError, ValueError) as error:
-            self.context.toast(f"Not saved: {error}")
+            self.context.toast(f"Could not save the replay: {error}")
         else:
             self._saved_as = path.name
-            self.context.toast(f"Saved as {path}")
+            self.context.toast(f"Replay saved to {path}")
 
     def step(self, now: float) -> bool:
         """Redraw when the analysis finishes, and close the dialog when a rematch starts."""

@@ -11,24 +11,24 @@ from demo_game.window.screens.cards import Card
 from demo_game.window.screens.map_view import label
 
 _RULES = (
-    "End your turn, and you get as many dice as your largest connected region has territories. They fall on your "
-    "land at random, eight at most on one; what finds no place is kept for later.",
-    "The last one on the map wins; after the last round, whoever holds the most territories.",
-    "When the clock runs out, your turn ends. After two turns without you a bot plays your seat, until you click. "
-    "Alone, the game waits for you.",
-    "When the host (with the crown) leaves, another player's machine goes on within a moment, with the same board "
-    "and the same dice. Your seat is kept: the menu leads back to it.",
+    "When you end your turn, you get one die per territory in your largest connected region. They are "
+    "placed at random, up to eight per territory, and any extras are saved for later.",
+    "The last player standing wins. At the round limit, the most territories wins.",
+    "Your turn ends when the clock runs out. Miss two turns, and a bot plays for you until you click. "
+    "Solo games have no time limit.",
+    "If the host (marked with a crown) leaves, another player takes over in moments, with the same board "
+    "and dice. If you disconnect, rejoin from the menu.",
 )
 _KEYS = (
-    ("Arrows", "from territory to territory"),
-    ("Tab", "next to attack from, or to attack"),
-    ("Enter", "choose it, attack it"),
-    ("Space", "end the turn"),
-    ("Esc / G", "let go; leave / give up"),
-    ("T", "chat"),
-    ("M / A", "sounds / speed of animations"),
-    ("F1 / F2", "this card / the network"),
-    ("F11 / F12", "full screen / screenshot"),
+    ("Arrows", "Move between territories"),
+    ("Tab", "Next attacker or target"),
+    ("Enter", "Select or attack"),
+    ("Space", "End turn"),
+    ("Esc / G", "Deselect, menu / give up"),
+    ("T", "Chat"),
+    ("M / A", "Sound / animation speed"),
+    ("F1 / F2", "Help / network"),
+    ("F11 / F12", "Full screen / screenshot"),
 )
 _GRID = Size("picture", 7, 4, 2)
 _CELLS = (
@@ -42,9 +42,9 @@ _PICTURE = Land(_GRID, _CELLS, ((1,), (0,)), (8, 11))
 _MINE, _FOE = 0, 2
 _OURS, _THEIRS = (5, 3, 6, 2), (4, 3)
 _STEPS = (
-    "Choose a territory with two dice or more, then a neighbour.",
-    "All dice roll. The greater sum wins; equal sums, and the defender holds.",
-    "You won: all dice but one move in. If you lose, one die is left.",
+    "Select a territory with two or more dice, then a neighbor.",
+    "Both sides roll. The higher total wins; ties go to the defender.",
+    "Win, and all but one of your dice move in. Lose, and you keep one.",
 )
 
 
@@ -52,7 +52,7 @@ class Rules(Card):
     """A dialog that explains the rules and keyboard shortcuts."""
 
     name = "rules"
-    heading = "Rules and keys"
+    heading = "How to play"
     size = (1140.0, 590.0)
 
     def fill(self, page: Page, box: Box) -> None:

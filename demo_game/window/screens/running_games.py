@@ -34,16 +34,16 @@ def go_back(context: ScreenContext, game: SavedGame) -> None:
 def _with_whom(page: Page, game: SavedGame, size: float, room: float) -> str:
     """Describe a game's other players, omitting or shortening names to fit `room`."""
     if not game.people:
-        return "against bots"
+        return "Against bots"
     for count in range(len(game.people), 0, -1):
         names = list(game.people[:count])
         if count < len(game.people):
             names.append(f"{len(game.people) - count} more")
-        told = f"with {texts.listed(names)}"
+        told = f"With {texts.listed(names)}"
         if page.look.measure(told, size, False) <= room:
             return told
     more = f" and {len(game.people) - 1} more" if len(game.people) > 1 else ""
-    return page.filled(f"with {{}}{more}", game.people[:1], size, room)
+    return page.filled(f"With {{}}{more}", game.people[:1], size, room)
 
 
 def _when(game: SavedGame) -> str:
@@ -54,7 +54,7 @@ def back_button(page: Page, name: str, box: Box, game: SavedGame) -> None:
     """Add a button that rejoins a saved game."""
     when = f" · {_when(game)}"
     room = box.width - 24 - page.look.measure(when, SMALL, False)
-    words = f"Back to your {'game' if game.is_running else 'table'} ({game.words})"
+    words = f"Rejoin your {'game' if game.is_running else 'table'} ({game.words})"
     page.button(name, box, words, _with_whom(page, game, SMALL, room) + when, kind="main")
 
 
@@ -69,14 +69,14 @@ def strip(page: Page, box: Box, games: list[SavedGame]) -> None:
         back_button(page, f"rejoin {number}" if number else "rejoin", spot, game)
     if len(shown) < len(games):
         spot = Box(box.right - wide, box.y, wide, box.height)
-        page.button("all games", spot, f"{len(games) - len(shown)} more", "games to go back to", kind="main")
+        page.button("all games", spot, f"{len(games) - len(shown)} more", "Show all saved games", kind="main")
 
 
 class RunningGames(Card):
     """A dialog that lists all resumable games and lets the player rejoin or remove each one."""
 
     name = "running games"
-    heading = "Games to go back to"
+    heading = "Saved games"
     size = (1120.0, 660.0)
 
     def __init__(self, context: ScreenContext) -> None:
@@ -91,13 +91,13 @@ class RunningGames(Card):
             lit = page.target(f"rejoin {number}", spot)
             page.panel(spot, mixed(LEAF, WHITE, 14) if lit else LEAF, radius=8.0)
             y = spot.middle[1]
-            used = page.write(game.words, spot.x + 14, y, 16.0, WHITE, room=110, bold=True, layer=2)
+            used = page.write(game.words.capitalize(), spot.x + 14, y, 16.0, WHITE, room=110, bold=True, layer=2)
             when = page.write(_when(game), spot.right - 14, y, SMALL, WHITE, room=110, anchor="right", layer=2)
             room = spot.width - 28 - used - when - 28
             people = _with_whom(page, game, 15.0, room)
             page.write(people, spot.x + 28 + used, y, 15.0, WHITE, room=room, layer=2)
             page.button(f"forget {number}", Box(spot.right + 8, spot.y, 44, spot.height), "×", size=20.0)
-        said = "× takes a game out of this list; the others there go on without you."
+        said = "× removes a game from this list. The others continue without you."
         page.write(said, box.x, box.bottom - 8, 14.0, QUIET, room=box.width, layer=2)
 
     def act(self, name: str) -> None:

@@ -34,7 +34,7 @@ class SidePanel:
         page.card(box)
         inner = box.inset(14)
         page.write("HEXHOLD", inner.x + 4, inner.y + 10, 19.0, room=150, bold=True)
-        rounds = f"round {position.round} of {position.rounds}"
+        rounds = f"Round {position.round} of {position.rounds}"
         page.write(rounds, inner.x + 4, inner.y + 30, 13.0, QUIET, room=150)
         page.button("pause", Box(inner.right - 68, inner.y + 2, 68, 32), "Menu", size=14.0)
         y = inner.y + 48
@@ -68,13 +68,13 @@ class SidePanel:
         page.badge(seat.colour, Box(row.x + 7, row.y + 7, 28, 28), badge)
         quiet, right, stock = TEXT if turn else QUIET, row.right - 10, position.stock[place]
         if out:
-            page.write("out", right, y, 14.0, quiet, room=50, anchor="right", layer=2)
+            page.write("Out", right, y, 14.0, quiet, room=50, anchor="right", layer=2)
         else:
             land, income = str(position.owners.count(place)), f"+{rules.income(position, place)}"
             page.write(income, right, y, 14.0, quiet, room=38, anchor="right", layer=2)
             page.write(land, right - 38, y, 18.0, room=30, bold=True, anchor="right", layer=2)
         if stock and not out:
-            page.write(f"{stock} kept", right - 70, y, 12.5, quiet, room=48, anchor="right", layer=2)
+            page.write(f"{stock} extra", right - 70, y, 12.5, quiet, room=48, anchor="right", layer=2)
         x = row.x + 44
         room = right - (118 if stock else 72) - x
         note = self._note(table, seat, now_ms, turn=turn, mine=seat.member == link.me and seat.is_person)
@@ -91,7 +91,7 @@ class SidePanel:
     def _note(self, table: Table, seat: Seat, now_ms: int, *, turn: bool, mine: bool) -> str:
         note = texts.seat_note(table, seat, now_ms)
         if mine and not note:
-            return "you, your turn" if turn else "you"
+            return "Your turn" if turn else "You"
         return note
 
     def _network(self, page: Page, row: Box, link: Link) -> float:
@@ -100,11 +100,11 @@ class SidePanel:
             return row.y
         said, names = texts.network_trouble(link.status)
         if link.host_changes.quorum is not None:
-            said, names = "play waits", ()
+            said, names = "game paused", ()
         lit = page.target("network", row)
         page.panel(row, mixed(ROW, TEXT, 12) if lit else ROW, radius=8.0)
         page.draw(shapes.disc(row.x + 16, row.middle[1], 4.5, ink(AMBER if said else GREEN)), 2)
-        words = page.filled(f"Network: {said or 'fine'}", names, 14.0, row.width - 66)
+        words = page.filled(f"Network: {said or 'OK'}", names, 14.0, row.width - 66)
         page.write(words, row.x + 30, row.middle[1], 14.0, AMBER if said else TEXT, room=row.width - 66, layer=2)
         page.write("F2", row.right - 10, row.middle[1], 13.0, QUIET, room=24, anchor="right", layer=2)
         if not self._context.dev:

@@ -10,7 +10,7 @@ from demo_game.window.screens.cards import Card
 from demo_game.window.screens.screen import ScreenContext
 
 _AGAINST = (
-    (0, "people"),
+    (0, "humans"),
     *((skill.value, f"{skill.name.lower()} bots") for skill in Skill),
 )
 
@@ -19,7 +19,7 @@ class StatisticsCard(Card):
     """A dialog that summarizes the local player's game history."""
 
     name = "statistics"
-    heading = "Your games"
+    heading = "Statistics"
     size = (720.0, 520.0)
 
     def __init__(self, context: ScreenContext) -> None:
@@ -29,13 +29,13 @@ class StatisticsCard(Card):
     def fill(self, page: Page, box: Box) -> None:
         seen = self._seen
         if not seen.games:
-            said = "None yet. Play one to its end, and it counts here."
+            said = "No statistics yet. Finish a game to see them."
             page.write(said, *box.middle, 17.0, QUIET, room=box.width, anchor="center", layer=2)
             return
         tiles = (
-            ("played", str(seen.games), TEXT),
-            ("won", f"{seen.wins} · {_percent(seen.wins, seen.games)}", GREEN),
-            ("won in a row", f"{seen.streak} · best {seen.best_streak}", AMBER),
+            ("Games played", str(seen.games), TEXT),
+            ("Wins", f"{seen.wins} · {_percent(seen.wins, seen.games)}", GREEN),
+            ("Win streak", f"{seen.streak} · best {seen.best_streak}", AMBER),
         )
         wide = (box.width - 2 * 14) / 3
         for number, (label, value, colour) in enumerate(tiles):
@@ -61,17 +61,17 @@ class StatisticsCard(Card):
         for number, (skill, label) in enumerate(_AGAINST):
             y = box.y + 18 + 38 * number
             games, wins = seen.by_skill.get(skill, (0, 0))
-            page.write(f"against {label}", box.x, y, 16.0, TEXT if games else QUIET, room=190, layer=2)
+            page.write(f"Against {label}", box.x, y, 16.0, TEXT if games else QUIET, room=190, layer=2)
             bar = Box(box.x + 200, y - 6, box.width - 360, 12)
             page.panel(bar, RAISED, radius=6.0)
             if wins:
                 page.panel(Box(bar.x, bar.y, max(12.0, bar.width * wins / games), 12), GREEN, radius=6.0, layer=2)
-            said = f"{wins} of {games} won" if games else "not yet"
+            said = f"{wins} of {games} won" if games else "No games"
             page.write(said, box.right, y, 15.0, QUIET, room=150, anchor="right", layer=2)
 
     def _last(self, page: Page, box: Box, seen: Statistics) -> None:
         """Add the player's rank in each recent game, with the newest on the right."""
-        page.write("The last games, your place in each", box.x, box.y + 8, 14.0, QUIET, room=box.width, layer=2)
+        page.write("Your rank in recent games", box.x, box.y + 8, 14.0, QUIET, room=box.width, layer=2)
         for number, rank in enumerate(seen.last):
             spot = Box(box.x + 33 * number, box.y + 28, 27, 34)
             page.panel(spot, LEAF if rank == 1 else ROW, radius=6.0)
@@ -79,4 +79,4 @@ class StatisticsCard(Card):
 
 
 def _percent(part: int, whole: int) -> str:
-    return f"{round(100 * part / whole)} %"
+    return f"{round(100 * part / whole)}%"

@@ -51,6 +51,6 @@ def end_button(page: Page, box: Box, link: Link, shown: Position, *, mine: bool)
         page.button("results", box, "Results", "Enter", kind="main")
         return
     under = f"+{rules.income(shown, shown.seat)} dice · Space" if mine else ""
-    idle = "Watching" if link.place < 0 else "Not your turn" if link.place in shown.owners else "You are out"
+    idle = "Spectating" if link.place < 0 else "Not your turn" if link.place in shown.owners else "Eliminated"
     kind, size = ("main", 20.0) if mine else ("quiet", 17.0)
     page.button("end turn", box, "End turn" if mine else idle, under, kind=kind, enabled=mine, size=size)
