@@ -49,7 +49,7 @@ async def run_machine(
         cluster: The configuration that all machines share.
         place: This machine's own configuration.
         make_runner: Creates the command runner from the `FAILOVER_*` variables to pass to the command, or None if
-            there is no command.
+            no command is configured.
 
     Raises:
         FailoverError: The member failed and cannot continue.

@@ -135,7 +135,7 @@ function memberRow(status, member) {
     make("td", member.name, { className: "name", title: member.member }),
     role,
     make("td", rankLabel(status, member)),
-    make("td", own ? whole(own.applied_index) : "", { className: "number", title: "index of the last log entry that this member has applied" }),
+    make("td", own ? whole(own.applied_index) : "", { className: "number", title: "last applied log entry" }),
     make("td", member.round_trip_ms === null ? "" : milliseconds(member.round_trip_ms), { className: "number" }),
     make("td"),
   ];
