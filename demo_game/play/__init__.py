@@ -1,1 +1,1 @@
-"""A process at the table: plays, hosts, or only witnesses, and writes down what it saw."""
+"""Runs one process of a game, as a player, host or witness, and records what happens."""

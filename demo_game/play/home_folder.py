@@ -1,4 +1,4 @@
-"""The folders of all that the game keeps. Imports no library of ours: the menu needs them before that is there."""
+"""Locates the game's data folders. Does not import failover, because the menu opens before the library loads."""
 
 from __future__ import annotations
 
@@ -10,47 +10,49 @@ from typing import Final
 import platformdirs
 
 STORAGE: Final = "game.db"
-"""What a member keeps of its game, in a folder of its own."""
+"""File name of a member's storage. Each saved game has its own folder."""
 _WITH_IT = ("", "-wal", "-shm", "-journal")
-"""What SQLite puts beside a file."""
+"""File name suffixes of the SQLite database and its auxiliary files."""
 
 
 def home() -> Path:
-    """Return the folder of everything that the game keeps. Raises OSError if this account has none."""
+    """Return the root folder for all of the game's data. Raises OSError if the user has no home folder."""
     try:
         # Earlier versions used AppData\Local\hexhold\hexhold on Windows. The list of saved games holds absolute
         # paths, so that folder stays in use where it exists.
         earlier = platformdirs.user_data_path("hexhold")
         return earlier if earlier.is_dir() else platformdirs.user_data_path("hexhold", appauthor=False)
-    except RuntimeError:  # a user that the system does not know, and no HOME
+    except RuntimeError:  # the user is unknown to the system and HOME is not set
         raise OSError("this account has no home folder: set HOME, or name a folder with --data") from None
 
 
 def new_data_folder(within: Path | None = None) -> Path:
-    """Return a folder that no other process uses; made when it is first written to.
+    """Return a unique path for a new game's data folder. The folder is created on first use.
 
     Args:
-        within: where; None = with all others of this account.
+        within: The parent folder. Defaults to the user's saved games folder.
     """
     return (within or home() / "games") / secrets.token_hex(4)
 
 
 def has_game(folder: Path) -> bool:
-    """Tell whether a member left a game here."""
+    """Return True if the folder contains a saved game."""
     return (folder / STORAGE).exists()
 
 
 def latest_game(folder: Path) -> Path:
-    """Return where the game is that was played last in a folder named by `--data`: in it, or in one below it.
+    """Return the folder of the most recently played game, searching `folder` and its direct subfolders.
 
-    The folder itself if there is none.
+    Returns `folder` itself if no game is found.
     """
     found = [each for each in (folder / STORAGE, *folder.glob(f"*/{STORAGE}")) if each.is_file()]
     return max(found, key=_written_ns).parent if found else folder
 
 
 def _written_ns(storage: Path) -> int:
-    """Return when a storage was written to last. While it is open that is seen at its log."""
+    """Return a database's last modification time, including its write-ahead log, which changes while it is
+    open.
+    """
     times = [0]
     for name in _WITH_IT:
         with suppress(OSError):
@@ -59,8 +61,8 @@ def _written_ns(storage: Path) -> int:
 
 
 def remove_game(folder: Path) -> None:
-    """Delete a game that nobody can return to, and its folder if nothing else is in it."""
-    with suppress(OSError):  # another program may look into it just now: then it stays
+    """Delete a saved game that cannot be resumed, and its folder too if that leaves the folder empty."""
+    with suppress(OSError):  # another program may have the files open; leave them in that case
         for name in _WITH_IT:
             (folder / f"{STORAGE}{name}").unlink(missing_ok=True)
         folder.rmdir()

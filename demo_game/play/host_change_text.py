@@ -1,6 +1,6 @@
-"""Wording for host changes that the window and the terminal share."""
+"""Wording for host migrations, shared by the window and the terminal."""
 
 from __future__ import annotations
 
 CAUSE_VERBS = {"handed over": "handed over", "crashed": "crashed", "silent": "timed out"}
-"""What the previous host did, by `failover.HostChanged.cause`."""
+"""Maps `failover.HostChanged.cause` to a verb that describes what the previous host did."""

@@ -1,7 +1,7 @@
-"""What only the host does: the turn clock, the bots, the watch for absent players.
+"""The host's duties: running the turn timer, moving the bots and detecting disconnected players.
 
-What to propose, and when, is decided by two pure functions of the table and the time; what is left is a loop that
-asks them and proposes. All of their memory is in the table, so at the next host it all just goes on.
+Pure functions of the table and the time decide what to propose and when, and simple loops submit their decisions.
+All the state they need is in the table, so a new host continues where the old one stopped.
 """
 
 from __future__ import annotations
@@ -33,47 +33,47 @@ from demo_game.table.commands import (
 from demo_game.table.table import Phase, Standing, Table, bots_give_up, playing, stand_in
 
 SLEPT_MS = 2_000
-"""Between two looks at the table, 50 ms apart: the machine slept meanwhile, or nothing could be committed."""
+"""A gap this long between polls (normally 50 ms apart) means that the computer slept or commits stalled."""
 
 Present = Callable[[], frozenset[bytes] | None]
-"""Tells which members are in reach; None = not known now."""
+"""A callback that returns the IDs of the connected members, or None if they are not known yet."""
 IsPaused = Callable[[], bool]
-"""Tells whether the person at this machine stopped the bots for a while."""
+"""A callback that returns True while the local player has paused the bots."""
 
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """How fast the host does things by itself."""
+    """Delays and polling intervals for the host's automatic actions."""
 
     bot_delay_ms: int = 700
-    """Between two moves of a bot: long enough to see the dice."""
+    """Delay between bot moves, long enough for players to see the dice."""
     unwatched_delay_ms: int = 20
-    """The same when no person plays any more: those who are out want to see the end soon."""
+    """Delay between bot moves once no human is left in the game, so that it finishes quickly."""
     tick_ms: int = 5_000
-    """Between two commits of the clock; what a change of host may give back to the player."""
+    """Interval between turn timer commits. A host migration may give the player back up to this much time."""
     poll_ms: int = 50
-    """How long a change of the table may go unnoticed."""
+    """Interval at which the host polls the table for changes."""
     watch_ms: int = 1_000
-    """Between two looks for absent players."""
+    """Interval between checks for disconnected players."""
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """What to propose now, or when to look again."""
+    """The host's next action: a command to propose now, or the time at which one becomes due."""
 
     command: Command | None
     due_ms: int | None
-    """Cluster time at which there will be something to do if nothing else happens; None = never."""
+    """Cluster time at which the next command is due if the table does not change, or None if none is scheduled."""
 
 
 def plan(table: Table, now_ms: int, pace: Pace, *, gives_up: bool = True) -> Plan:
-    """Decide what the host proposes next: the earliest of timeout, tick and a bot's move, if it is due.
+    """Decide what the host proposes next: a timeout, a timer tick or a bot move, whichever is due first.
 
     Args:
-        table: as it is.
-        now_ms: cluster time.
-        pace: how fast bots move.
-        gives_up: whether bots give up when one player is sure to win.
+        table: The current state.
+        now_ms: Cluster time in milliseconds.
+        pace: The delays for bot moves and timer ticks.
+        gives_up: Whether the bots concede when one player is certain to win.
     """
     dues: list[tuple[int, Callable[[], Command]]] = []
     limit_ms, clock = table.running_ms, table.clock
@@ -95,16 +95,17 @@ def plan(table: Table, now_ms: int, pace: Pace, *, gives_up: bool = True) -> Pla
 
 
 def _is_waited_for(table: Table) -> bool:
-    """Tell whether the player on turn is there and plays alone: then no bot takes over, however long it takes."""
+    """Return True if it is a connected solo player's turn. No bot takes over then, however long the turn lasts."""
     seat = table.on_turn
     is_there = seat is not None and seat.is_person and seat.standing is Standing.PLAYING and not seat.away_ms
     return is_there and table.is_alone
 
 
 def after_sleep(table: Table, looked_ms: int, now_ms: int) -> Plan | None:
-    """Decide what stops the clock at the last look, if that was long ago: nobody could play meanwhile.
+    """After a long gap between polls, return a plan that rewinds the turn timer to the last poll; otherwise None.
 
-    Cluster time counts sleep, and who plays alone hosts on after it.
+    Cluster time keeps counting while the computer sleeps, and a solo player is still the host after waking. The
+    player could not move during the gap, so it must not count against their turn.
     """
     if now_ms - looked_ms < SLEPT_MS or table.running_ms is None:
         return None
@@ -117,7 +118,7 @@ def _stand_in_move(table: Table, skill: bots.Skill, gives_up: bool) -> Command:
 
 
 def bot_move(table: Table, skill: bots.Skill) -> Command:
-    """Return a bot's move for the seat on turn. It names its turn and step, so a stale one is refused."""
+    """Return a bot's move for the current seat, tagged with the turn and step so that a stale move is refused."""
     assert table.position is not None
     move = bots.decide(table.position, skill)
     if isinstance(move, rules.Attack):
@@ -126,7 +127,7 @@ def bot_move(table: Table, skill: bots.Skill) -> Command:
 
 
 def watch(table: Table, present: frozenset[bytes]) -> Command | None:
-    """Decide whether somebody has to be noted as away or back; one at a time, in order of seats."""
+    """Return an `Away` or `Back` command for the first seat whose connection status is out of date, or None."""
     for seat in table.seats:
         if seat.is_person and seat.member not in present and not seat.away_ms:
             return Away(seat.member)
@@ -138,9 +139,10 @@ def watch(table: Table, present: frozenset[bytes]) -> Command | None:
 def server(
     pace: Pace, present: Present, is_paused: IsPaused = lambda: False
 ) -> Callable[[failover.Host], Awaitable[None]]:
-    """Return the server function with this pace and this sense for who is in reach.
+    """Return the `serve` function that runs while this member is the host.
 
-    A pause holds only where one person plays: nobody else has to wait.
+    `present` reports the connected members. `is_paused` only takes effect in a solo game, so that one player
+    cannot hold up the others.
     """
 
     async def serve(host: failover.Host) -> None:
@@ -155,17 +157,18 @@ def server(
 
 
 async def _answer(request: failover.Request) -> None:
-    """Propose a request as it came: whether it is legal is judged when it is applied."""
+    """Propose a player's request unchanged. The state machine checks its legality when it is applied."""
     try:
         await request.propose()
     except failover.NotHost:
-        # The tenure is over, and the next host will be asked; or too much waits for a quorum, and we say so.
+        # Either this member is no longer the host, and the request is retried with the next one, or too many
+        # proposals are waiting for a quorum, and the request is refused.
         with suppress(failover.NotHost):
             request.refuse("the table is too busy now; try again")
 
 
 async def _go_on(host: failover.Host, pace: Pace, is_paused: IsPaused) -> NoReturn:
-    """Propose what is due, for ever. Ends by cancellation, with the tenure."""
+    """Propose timeouts, timer ticks and bot moves as they become due. Canceled when this member stops hosting."""
     looked_ms, gives_up = int(host.time * 1_000), True
     while True:
         table, now_ms = _table(host), int(host.time * 1_000)
@@ -177,14 +180,14 @@ async def _go_on(host: failover.Host, pace: Pace, is_paused: IsPaused) -> NoRetu
             wait_ms = pace.poll_ms if todo.due_ms is None else min(pace.poll_ms, todo.due_ms - now_ms)
             await trio.sleep(max(1, wait_ms) / 1_000)
         elif not await _committed(host, todo.command):
-            # A player was faster: decide again on the new table. Or a member's program does not know that bots can
-            # give up: so they play on.
+            # Either a player moved first, so plan again from the new table, or a member runs an older version
+            # without `GiveUp`, so the bots must keep playing.
             gives_up &= not (isinstance(todo.command, GiveUp) and _table(host) is table)
             await trio.sleep(pace.poll_ms / 1_000)
 
 
 async def _look_round(host: failover.Host, pace: Pace, present: Present) -> NoReturn:
-    """Note who went and who came back, for ever."""
+    """Keep the seats' connection status up to date. Canceled when this member stops hosting."""
     while True:
         members = present()
         command = None if members is None else watch(_table(host), members)
@@ -193,11 +196,11 @@ async def _look_round(host: failover.Host, pace: Pace, present: Present) -> NoRe
 
 
 async def _committed(host: failover.Host, command: Command) -> bool:
-    """Commit a command of the host's own; tell whether the table accepted it."""
+    """Commit a command from the host itself, and return True if the state machine accepted it."""
     try:
         reply = await host.commit(encode_order(Order(command)))
     except (failover.NotHost, failover.OutcomeUnknown):
-        return False  # if the tenure is over, a cancellation is on its way; what is due, the next host will see
+        return False  # if hosting has ended, cancellation follows, and the next host proposes whatever is due
     return not isinstance(decode_reply_untrusted(reply), Refused)
 
 

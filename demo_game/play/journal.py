@@ -1,9 +1,10 @@
-"""What a player writes down, as JSON lines: each answer it got, each command that was applied, what happened.
+"""A player's journal: a JSON Lines file of the replies received, the commands applied and the member's events.
 
-A line is flushed to the system before anything is done with what it says, so it survives the death of the process
-(not of the machine: these files are evidence for tests and for `showcase`, no storage).
-Times come from `time.perf_counter`, which all processes of a computer share. `time.monotonic` would advance in
-steps of 15.6 ms on Windows before Python 3.13.
+Each line is flushed to the operating system before the program acts on it, so the journal survives a process
+crash. It is not synced to disk, because it is only evidence for the tests and the showcase.
+
+Timestamps come from `time.perf_counter`, which all processes on a computer share. `time.monotonic` would advance
+in steps of 15.6 ms on Windows before Python 3.13.
 """
 
 from __future__ import annotations
@@ -18,12 +19,12 @@ from demo_game.table.machine import DIGEST_EVERY, Applied, Observer, digest_of
 
 
 class Journal(Observer):
-    """Appends records to a file, or drops them if there is none."""
+    """Appends JSON records to a file, or discards them if no file is given."""
 
     def __init__(self, out: TextIO | None = None) -> None:
         self._out = out
         if out is not None and out.seekable():
-            out.write("\n")  # whoever wrote before us may have been killed in the middle of a line
+            out.write("\n")  # the previous writer may have been killed in the middle of a line
 
     def __enter__(self) -> Self:
         return self
@@ -33,13 +34,13 @@ class Journal(Observer):
             self._out.close()
 
     def write(self, kind: str, **what: object) -> None:
-        """Write a record down, with its time, before returning."""
+        """Append a timestamped record and flush it."""
         if self._out is not None:
             self._out.write(json.dumps({"kind": kind, "time": time.perf_counter(), **what}) + "\n")
             self._out.flush()
 
     def applied(self, entry: Applied) -> None:
-        """Write down what this member applied."""
+        """Record a log entry that this member applied."""
         if self._out is None:
             return
         context = entry.context
@@ -56,13 +57,13 @@ class Journal(Observer):
 
 
 def read(path: Path) -> Iterator[dict[str, Any]]:
-    """Yield a journal's records; a line that a killed process left unfinished is none."""
+    """Yield the records in a journal file, skipping any line that a killed process left incomplete."""
     with path.open(encoding="utf-8", errors="replace") as lines:
         yield from parsed(lines)
 
 
 def parsed(lines: Iterable[str]) -> Iterator[dict[str, Any]]:
-    """Yield the records among these lines."""
+    """Parse journal lines and yield the valid records."""
     for line in lines:
         try:
             record = json.loads(line)

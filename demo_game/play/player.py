@@ -1,7 +1,7 @@
-"""A player without a window: takes a seat, gets ready, plays like a bot, asks for a rematch, for ever.
+"""An automatic player that takes a seat, gets ready, plays like a bot and requests a rematch, indefinitely.
 
-What it asks for next is a pure function of the table it sees; the loop around it sends that, writes the answer
-down, and only then looks at it.
+The next request is a pure function of the current table. The loop sends the request and writes the reply to the
+journal before acting on it.
 """
 
 from __future__ import annotations
@@ -34,41 +34,42 @@ from demo_game.table.commands import (
 from demo_game.table.table import Phase, Seat, Standing, Table
 
 NONCES = 64
-"""To choose from, for one game: enough that by one of them the player begins."""
+"""Number of candidate nonces per game: enough for a solo player to find one that gives them the first turn."""
 
 
 @dataclass(frozen=True, slots=True)
 class Player:
-    """Who plays, and how."""
+    """A player's identity, nonce secret and settings for automatic play."""
 
     member: bytes
     name: str
     skill: Skill = Skill.HARD
     number: int = 0
     pace_s: float = 0.3
-    """Between two requests."""
+    """Delay between two requests, in seconds."""
     heartbeat_s: float | None = None
-    """Ask for something harmless every so often even when it is not one's turn; for measuring outages."""
+    """If set, send a no-op request after this many idle seconds. Used to measure failover time."""
     secret: bytes = field(default_factory=lambda: secrets.token_bytes(32))
-    """What its nonces are made of; new in every process."""
+    """The secret from which this player's nonces are derived. Each process generates a new one."""
     linger_s: float = 0.0
-    """Before it starts a game or asks for another: time for people to look at who is there, and at who won."""
+    """Delay in seconds before starting a game or a rematch, so that viewers can read the lobby or the result."""
 
     def pause_s(self, command: Command) -> float:
-        """Return how long it waits before it asks for this."""
+        """Return the number of seconds to wait before sending this command."""
         return max(self.pace_s, self.linger_s) if isinstance(command, Start | Rematch) else self.pace_s
 
     def nonces(self, game: int) -> Iterator[bytes]:
-        """Yield the nonces that this player may use for the table's game with this number."""
+        """Yield this player's candidate nonces for the game with this number."""
         for number in range(NONCES):
             choice = bytes([number]) if number else b""
             yield hashlib.sha256(self.secret + game.to_bytes(4, "big") + choice).digest()[: luck.NONCE_SIZE]
 
     def ready(self, table: Table) -> Ready:
-        """Return the command that gets this player ready.
+        """Return the `Ready` command that commits this player to a nonce.
 
-        Who plays alone has the only nonce, and takes one by which the person begins: then nobody waits for bots
-        before the first move, or finds a third of the land gone.
+        A solo player's nonce alone determines the seed, so pick one that gives the player the first turn.
+        Otherwise they would have to wait for the bots and could lose a third of their land before their first
+        move.
         """
         place = table.seat_of(self.member, self.number)
         nonces = list(self.nonces(table.game))
@@ -77,7 +78,7 @@ class Player:
         return Ready(luck.nonce_hash(nonces[0], self.member, self.number))
 
     def nonce(self, table: Table) -> bytes | None:
-        """Return the nonce that this player's seat is committed to; None if an earlier run of the player was."""
+        """Return the nonce that this seat committed to, or None if this process has not made the commitment."""
         seat = table.seats[table.seat_of(self.member, self.number)]
         for nonce in self.nonces(table.game):
             if luck.nonce_hash(nonce, self.member, self.number) == seat.nonce_hash:
@@ -86,12 +87,12 @@ class Player:
 
 
 def _first_of(table: Table, nonce: bytes) -> int:
-    """Return the place at the table that begins if this is the only nonce."""
+    """Return the index of the seat that would move first if this were the only nonce."""
     return rules.seating(luck.seed_of([nonce], table.game + 1), len(table.seats))[0]
 
 
 def next_request(table: Table, player: Player) -> Command | None:
-    """Decide what a player asks for next; None = nothing to do but watch."""
+    """Return the automatic player's next command, or None if there is nothing to do."""
     place = table.seat_of(player.member, player.number)
     if place < 0:
         return Join(player.name) if table.phase is Phase.LOBBY else None
@@ -112,7 +113,9 @@ def next_request(table: Table, player: Player) -> Command | None:
 
 
 def _in_lobby(table: Table, seat: Seat, player: Player) -> Command | None:
-    """Get ready; when the table is full and all are, start."""
+    """Return `Ready` if the player is not ready yet, or `Start` once the table is full and all players are
+    ready.
+    """
     if player.nonce(table) is None:
         return player.ready(table)
     full = len(table.seats) >= table.options.players
@@ -121,9 +124,11 @@ def _in_lobby(table: Table, seat: Seat, player: Player) -> Command | None:
 
 
 async def play(member: failover.Member, player: Player, journal: Journal) -> None:
-    """Play until cancelled. A cancelled request may still happen; the journal then has no answer for it."""
+    """Play until canceled. A request in flight at cancellation may still be applied, with no reply in the
+    journal.
+    """
     journal.write("player", member=player.member.hex(), name=player.name)
-    serial = secrets.randbits(48)  # so that no run of this player repeats the bytes of an earlier one
+    serial = secrets.randbits(48)  # random start, so that a restarted player never repeats an order's bytes
     heard = trio.current_time()
     while True:
         table = _table(member)
@@ -138,7 +143,7 @@ async def play(member: failover.Member, player: Player, journal: Journal) -> Non
         if not isinstance(command, Back):
             await trio.sleep(player.pause_s(command))
             if next_request(_table(member), player) != command:
-                continue  # somebody else was faster, or the turn is over
+                continue  # the table changed during the delay, so the command is stale
         serial += 1
         accepted = await ask(member, Order(command, player.number, serial), journal)
         heard = trio.current_time()
@@ -149,10 +154,10 @@ async def play(member: failover.Member, player: Player, journal: Journal) -> Non
 
 
 async def ask(member: failover.Member, order: Order, journal: Journal) -> bool:
-    """Send an order and write the answer down; tell whether it was accepted.
+    """Send an order, write the reply to the journal, and return True if the order was accepted.
 
-    The answer to a request in flight when the host dies comes from the next one. If nobody can say whether it
-    happened, the table will show: the order names its turn and step, so asking again cannot do it twice.
+    If the host fails while a request is in flight, the next host sends the reply. If the outcome is unknown,
+    retrying is safe: a move carries its turn and step, so it cannot be applied twice.
     """
     body = encode_order(order)
     try:
@@ -165,7 +170,7 @@ async def ask(member: failover.Member, order: Order, journal: Journal) -> bool:
 
 
 async def _until_changed(member: failover.Member, table: Table, at_most_s: float) -> None:
-    """Wait for the own table to catch up: an answer may be faster than the entry it answers for."""
+    """Wait for the local table to change, because a reply can arrive before its entry is applied locally."""
     with trio.move_on_after(at_most_s):
         while member.state is table:  # noqa: ASYNC110 - the view is one reference; nobody sets an event for it
             await trio.sleep(0.002)

@@ -1,7 +1,7 @@
-"""The present game, kept in memory while it is played, so that it can be saved at any time and at its end.
+"""Records the current game in memory, so that a replay can be saved at any time.
 
-Entries are applied in the member's thread, and a window asks from its own: what is handed out is immutable, and
-taken under a lock that is held for the time of a copy.
+Entries are applied on the member's thread, while the window requests replays from its own thread. Replays are
+immutable and are copied out under a briefly held lock.
 """
 
 from __future__ import annotations
@@ -25,18 +25,21 @@ from demo_game.table.machine import Applied, Observer, digest_of, whole_ms
 from demo_game.table.table import Phase, Table
 
 ORDERS_SIZE_MAX: Final = 8 * 2**20
-"""Bytes of all orders kept: nobody fills the others' memory with long ones, and the file stays below its limit."""
+"""Limit on the total size of the recorded orders, in bytes.
+
+It stops a player from filling other players' memory with long orders, and keeps the file below its size limit.
+"""
 ORDER_SIZE_MAX: Final = 65_535
-"""What the coding takes; the library lets one byte more pass."""
+"""The largest order that the replay format can hold, in bytes. The library allows one byte more."""
 
 
 @dataclass(slots=True)
 class _Recording:
-    """One game so far."""
+    """The entries and hash chain recorded so far for one game."""
 
     start: Table
     last: Table
-    """After the last entry that was kept."""
+    """The table after the last recorded entry."""
     chain: bytes
     claims: list[Claim]
     entries: list[Entry] = field(default_factory=list)
@@ -45,10 +48,10 @@ class _Recording:
 
 
 class GameRecorder(Observer):
-    """Keeps the entries of the present game.
+    """Records the log entries of the current game.
 
-    A game is kept from the `Start` that was accepted in its lobby to the next one; a member that comes in later
-    has it from the table that it got. In the lobby nothing is kept, but the game before can still be had.
+    A recording runs from one accepted `Start` command to the next. A member that joins mid-game records from the
+    snapshot it received. Nothing is recorded in the lobby, but the previous game's replay remains available.
     """
 
     def __init__(self) -> None:
@@ -56,7 +59,7 @@ class GameRecorder(Observer):
         self._recording: _Recording | None = None
 
     def applied(self, entry: Applied) -> None:
-        """Keep an entry, if a game is on."""
+        """Record an applied entry, unless the table stays in the lobby or the recording is full."""
         recording = self._recording
         if entry.before.phase is Phase.LOBBY:
             if entry.after.phase is Phase.LOBBY:
@@ -84,13 +87,15 @@ class GameRecorder(Observer):
             recording.orders_size, recording.chain, recording.last = size, chain, applied.after
 
     def restored(self, table: Table) -> None:
-        """Begin again with this table: in mid-game at once, in the lobby with the next game."""
+        """Restart the recording from a snapshot: immediately if a game is in progress, otherwise with the next
+        game.
+        """
         recording = None if table.phase is Phase.LOBBY else _recording(table)
         with self._lock:
             self._recording = recording
 
     def replay(self) -> Replay | None:
-        """Return the present game so far, or the last one; None if there was none yet. For any thread."""
+        """Return a replay of the current or most recent game, or None if there is none. Thread-safe."""
         with self._lock:
             recording = self._recording
             if recording is None or not recording.entries:

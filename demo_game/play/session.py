@@ -1,7 +1,6 @@
-"""A process at the table: opens a member of the library, plays through it, leaves in good order.
+"""A game session: opens a failover member, plays through it and shuts it down gracefully.
 
-The only module besides the host function and the player that calls failover. Ctrl+C and SIGTERM end the block, and
-leaving the block hands the host's role over.
+Ctrl+C and SIGTERM end the session. If this member is the host, it hands over to another member on the way out.
 """
 
 from __future__ import annotations
@@ -33,16 +32,16 @@ from demo_game.table.table import Phase, Table
 log = logging.getLogger("demo_game")
 
 SAVE_LOOK_S = 0.02
-"""How often it is looked whether a game is over: players that are programs begin the next one soon."""
+"""Interval between checks for a finished game. It is short because automatic players start a rematch quickly."""
 INVITE_USES = 64
-"""One ticket does for the whole table, and for spectators."""
+"""Number of uses per ticket or short code, enough for all players and spectators to share one."""
 CODE_VALID_S = 86_400.0
-"""As long as the ticket: nobody is there to ask for another one."""
+"""Lifetime of a headless host's short code. It matches the ticket's, since no user is there to request another."""
 
 
 @dataclass(frozen=True, slots=True)
 class Opening:
-    """How a process comes to its table."""
+    """The settings for creating, joining or resuming a game session."""
 
     name: str
     data: Path
@@ -51,22 +50,23 @@ class Opening:
     port: int = 0
     bind: str = "::"
     addresses: tuple[str, ...] = ()
-    """Where others reach this process from elsewhere, as `failover.open_member` takes them."""
+    """Public addresses at which other members can reach this one; passed to `failover.open_member`."""
     pace: Pace = field(default_factory=Pace)
     journal: Journal = field(default_factory=Journal)
     plays: Callable[[bytes], Player] | None = None
-    """Makes a player, by the member's id, that plays the seat of a window; None = people do."""
+    """Given the member ID, creates the automatic player that plays in a window. None means that a human plays."""
     save_replay: Path | None = None
-    """Save each game here when it is over, and the present one on leaving."""
+    """If set, save a replay to this file after each game and when the session ends."""
 
 
 @asynccontextmanager
 async def at_table(opening: Opening, agreement: Agreement | None = None) -> AsyncIterator[failover.Member]:
-    """Open the member. Leaving hands over and keeps the seat; cancellation does the same.
+    """Open a member for a game session. On exit or cancellation, it hands over hosting but keeps its seat.
 
     Args:
-        opening: how it comes to the table.
-        agreement: hears which digests the others have; without one, they are told this member's all the same.
+        opening: The session's settings.
+        agreement: Collects the other members' digests. This member broadcasts its own digests even if this is
+            None.
     """
     opening.data.mkdir(parents=True, exist_ok=True)
     agreement = agreement or Agreement()
@@ -100,8 +100,10 @@ async def at_table(opening: Opening, agreement: Agreement | None = None) -> Asyn
 
 
 async def _agree(member: failover.Member, agreement: Agreement) -> None:
-    """Tell the others this member's digests, and hear theirs, until it is closed; the reason is reported
-    elsewhere."""
+    """Exchange state digests with the other members until this member closes.
+
+    The reason for closing is reported elsewhere.
+    """
     with suppress(failover.Closed):
         while True:
             for said in member.poll_unreliable():
@@ -114,7 +116,7 @@ async def _agree(member: failover.Member, agreement: Agreement) -> None:
 
 @asynccontextmanager
 async def _saved(machine: Hexhold, recorder: GameRecorder, path: Path | None) -> AsyncIterator[None]:
-    """Save each game when it is over, and the present one when the block, with the member in it, is left."""
+    """Save a replay after each game, and once more when the enclosed block exits."""
     if path is None:
         yield
         return
@@ -133,7 +135,7 @@ async def _save_each(machine: Hexhold, recorder: GameRecorder, path: Path) -> No
         table = machine.view()
         if table.phase is Phase.OVER and table.game != saved:
             saved = table.game
-            # In a thread: the disk may be slow, and a host must not be.
+            # Save in a worker thread, so that a slow disk cannot stall the host.
             await trio.to_thread.run_sync(_save, recorder, path)
         await trio.sleep(SAVE_LOOK_S)
 
@@ -146,12 +148,12 @@ def _save(recorder: GameRecorder, path: Path) -> None:
 
 
 def members_in_reach(member: failover.Member) -> frozenset[bytes]:
-    """Return the members that this one hears, itself included."""
+    """Return the IDs of the connected members, including this one."""
     return frozenset(each.member for each in member.status().members if each.is_connected)
 
 
 async def until_told(work: Callable[[], Awaitable[None]]) -> None:
-    """Run `work` until it returns or the process is told to end (Ctrl+C, SIGTERM, a closed terminal)."""
+    """Run `work` until it returns or the process gets a shutdown signal (Ctrl+C, SIGTERM or a closed terminal)."""
     async with trio.open_nursery() as nursery:
 
         async def run() -> None:
@@ -166,7 +168,7 @@ async def until_told(work: Callable[[], Awaitable[None]]) -> None:
 
 
 async def report_events(member: failover.Member, journal: Journal) -> None:
-    """Write down what happens to this member, as long as it lasts."""
+    """Write the member's events to the log and the journal until the member closes."""
     async for event in member.events():
         log.info("%s", event)
         what = {each.name: str(getattr(event, each.name)) for each in fields(event)}
@@ -179,19 +181,19 @@ async def headless(
     wishes: tuple[Command, ...],
     say: Callable[[str], None] | None = None,
 ) -> None:
-    """Sit at the table as a bot until told to end.
+    """Play automatically, without an interface, until the process gets a shutdown signal.
 
     Args:
-        opening: how it comes to its table.
-        player_of: makes the player, by the member's id.
-        wishes: asked for once, after the founder took the seat.
-        say: gets the lines by which others join the founder's table, `Ticket: ...` first; None = nobody is told.
+        opening: The session's settings.
+        player_of: Creates the player from the member ID.
+        wishes: Lobby setup commands, sent once after the table's creator has taken a seat.
+        say: Called with each line of joining instructions, starting with `Ticket: ...`. None suppresses them.
     """
 
     async def work() -> None:
         async with at_table(opening) as member, trio.open_nursery() as nursery:
             nursery.start_soon(report_events, member, opening.journal)
-            await member.read_barrier()  # a returning player sees the present table, not an empty one
+            await member.read_barrier()  # so that a returning player sees the current table, not an empty one
             if opening.found:
                 ticket = await member.invite(uses=INVITE_USES)
                 opening.journal.write("ticket", ticket=ticket)
@@ -205,9 +207,9 @@ async def headless(
 
 
 async def _give_code(member: failover.Member, opening: Opening, say: Callable[[str], None]) -> None:
-    """Open a short code until the game begins; without a network for it, the ticket must do."""
+    """Offer a short code until the game starts. If the network does not allow that, players can use the ticket."""
     if ipaddress.ip_address(opening.bind).is_loopback or table_of(member).phase is Phase.PLAY:
-        return  # nobody else would hear of it, or need it
+        return  # the code would be unreachable (loopback) or unnecessary (game in progress)
     try:
         code = await member.short_code(uses=INVITE_USES, valid_s=CODE_VALID_S)
     except (failover.OutcomeUnknown, failover.PortInUse, failover.Unreachable) as error:
@@ -221,10 +223,10 @@ async def _give_code(member: failover.Member, opening: Opening, say: Callable[[s
 
 
 async def wish(member: failover.Member, wishes: tuple[Command, ...], journal: Journal) -> None:
-    """Ask for options and bots at a new table, as soon as this member has a seat there."""
+    """Send the lobby setup commands (options and bots) for a new table once this member has a seat."""
     table = table_of(member)
     if table.hosts > 1:
-        return  # not new: it has been set as people wanted it
+        return  # a resumed table keeps the settings that its players chose
     while table.seat_of(member.id, 0) < 0 and table.phase is Phase.LOBBY:
         await trio.sleep(0.02)
         table = table_of(member)
@@ -233,14 +235,14 @@ async def wish(member: failover.Member, wishes: tuple[Command, ...], journal: Jo
 
 
 def wishes_of(players: int, size: int, turn_s: int, rounds: int, bots: tuple[Skill, ...]) -> tuple[Command, ...]:
-    """Return the commands that make a table as the command line describes it."""
+    """Return the lobby setup commands for the given command-line options."""
     options = ((Option.PLAYERS, players), (Option.MAP, size), (Option.TURN, turn_s), (Option.ROUNDS, rounds))
     from_options = tuple(SetOption(option, value) for option, value in options)
     return from_options + tuple(AddBot(skill) for skill in bots)
 
 
 def table_of(member: failover.Member) -> Table:
-    """Return the newest table that this member knows."""
+    """Return this member's latest view of the table."""
     table = member.state
     assert isinstance(table, Table)
     return table

@@ -1,6 +1,6 @@
-"""A witness from the game's own command line: a third vote for two players, without a copy of the game.
+"""Runs a witness for one game: a third voter that lets a two-player game survive a crash, and holds no game state.
 
-`failover witness` does the same for many games at once, as a service; this is the one for an evening.
+`failover witness` does the same as a long-running service for many games. This one is meant for a single session.
 """
 
 from __future__ import annotations
@@ -23,28 +23,28 @@ Say = Callable[[str], None]
 
 @dataclass(frozen=True, slots=True)
 class Post:
-    """Where a witness stands."""
+    """The settings for running a witness."""
 
     data: Path
     name: str = "witness"
     ticket: str | None = None
-    """None: go on with the storage of an earlier run."""
+    """The ticket or short code to join with, or None to resume from an existing storage file."""
     port: int = 0
     bind: str = "::"
     addresses: tuple[str, ...] = ()
-    """Where players reach it from elsewhere, as `failover.open_witness` takes them."""
+    """Public addresses at which players can reach the witness; passed to `failover.open_witness`."""
 
     @property
     def storage(self) -> Path:
-        """Its file."""
+        """The path of the witness's storage file."""
         return self.data / STORAGE
 
 
 async def witness(post: Post, say: Say) -> None:
-    """Be a witness until told to end, or until the players removed it.
+    """Run a witness until the process gets a shutdown signal or the players remove the witness.
 
     Raises:
-        FailoverError: as `failover.open_witness` does, and what stopped it.
+        FailoverError: If the witness cannot be opened, or stops because of an error.
     """
 
     async def work() -> None:
@@ -56,7 +56,9 @@ async def witness(post: Post, say: Say) -> None:
 
 
 async def _stand(post: Post, say: Say) -> bool:
-    """Be open once; tell whether to open again, since the players went on without a quorum."""
+    """Run the witness until it stops. Return True if it must reopen because the players continued without a
+    quorum.
+    """
     async with (
         failover.open_witness(
             storage=post.storage,
@@ -77,7 +79,7 @@ async def _stand(post: Post, say: Say) -> bool:
 
 
 async def _until_stopped(opened: failover.Witness, say: Say) -> BaseException | None:
-    """Wait until it ends by itself; return what stopped it, None if the players removed it."""
+    """Wait for the witness to stop. Return the error that stopped it, or None if the players removed it."""
     async for event in opened.events():
         if isinstance(event, failover.MemberLeft) and event.member == opened.id:
             say("The players removed this witness: it is done.")
@@ -88,7 +90,9 @@ async def _until_stopped(opened: failover.Witness, say: Say) -> BaseException | 
 
 
 async def _tell_of_vote(opened: failover.Witness, say: Say) -> NoReturn:
-    """Say when it begins to vote, and when it ceases to: that depends on how many players vote."""
+    """Print a message whenever the witness gains or loses its vote, which depends on the number of voting
+    players.
+    """
     voted = False
     while True:
         members = opened.status().members

@@ -1,1 +1,1 @@
-"""A game in a file: written, checked, told."""
+"""Replay files: their format, verification, statistics and transcripts."""

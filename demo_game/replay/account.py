@@ -1,4 +1,4 @@
-"""What a game's numbers say of each seat: its attacks and their chances, the dice it got, the land it lost."""
+"""Per-seat statistics computed from a replay: attacks and their odds, reinforcements and territories lost."""
 
 from __future__ import annotations
 
@@ -14,40 +14,42 @@ from demo_game.table.commands import Accepted
 
 @dataclass(slots=True)
 class SeatAccount:
-    """One seat's game."""
+    """One seat's statistics for a game."""
 
     brought: list[int] = field(default_factory=list)
-    """Dice that the end of each turn brought."""
+    """The number of reinforcement dice earned at the end of each of the seat's turns."""
     best: tuple[int, int] = (0, 0)
-    """The most territories that it had at the end of a turn of its own, and in which round."""
+    """The most territories that the seat held at the end of one of its turns, and the round in which it did."""
     attacks: int = 0
     won: int = 0
     hoped: float = 0.0
-    """Attacks that it would have won with average dice."""
+    """The expected number of attacks won: the sum of the win probabilities of all the seat's attacks."""
     lost: dict[int, dict[int, int]] = field(default_factory=dict)
-    """Territories taken from it: by round, and who took how many."""
+    """Territories lost, as a mapping from round to attacking seat to count."""
 
     @property
     def attack_rate(self) -> float:
-        """Attacks in a turn, on average."""
+        """The average number of attacks per turn."""
         return self.attacks / max(1, len(self.brought))
 
     @property
     def surprise(self) -> float:
-        """How far the attacks won are from what was to be expected, in standard deviations at most."""
+        """The seat's luck: attacks won minus expected wins, divided by an upper bound on the standard
+        deviation.
+        """
         return (self.won - self.hoped) / max(1.0, math.sqrt(self.attacks) / 2)
 
     @property
     def odds(self) -> float:
-        """The average chance of its attacks, 0 to 1."""
+        """The average win probability of the seat's attacks, from 0 to 1."""
         return self.hoped / max(1, self.attacks)
 
 
 def account_of(replay: Replay) -> list[SeatAccount]:
-    """Play a replay again, and return what each seat did, in the order of moves.
+    """Re-run a replay and return each seat's statistics, in turn order.
 
     Raises:
-        BadReplay: as `tables` does.
+        BadReplay: If an entry cannot be applied.
     """
     seats = [SeatAccount() for _ in replay.names]
     before = replay.start.position

@@ -1,4 +1,4 @@
-"""What a list says of a replay: who played, how it ended, and a table from its middle, for a small picture."""
+"""Summarizes a replay for the replay list: the players, the result and a mid-game table for the thumbnail."""
 
 from __future__ import annotations
 
@@ -10,25 +10,25 @@ from demo_game.table.table import Table
 
 @dataclass(frozen=True, slots=True)
 class Preview:
-    """One replay in short."""
+    """The summary of one replay that the replay list shows."""
 
     middle: Table
-    """Halfway between the first move and the last: at the end, one colour may have everything."""
+    """The table halfway through the game, for the thumbnail. The final map is often a single color."""
     last: Table
 
     @property
     def winner(self) -> str:
-        """The winner's name; empty if the game was not over."""
+        """The winner's name, or "" if the game was unfinished."""
         position = self.last.position
         outcome = position.outcome if position is not None else None
         return self.last.seats[outcome.winner].name if outcome is not None else ""
 
 
 def preview_of(replay: Replay) -> Preview:
-    """Play a replay again, and return it in short.
+    """Re-run a replay and return its summary.
 
     Raises:
-        BadReplay: as `tables` does.
+        BadReplay: If an entry cannot be applied.
     """
     last, moments = replay.start, [replay.start]
     for _, table, _ in tables(replay):

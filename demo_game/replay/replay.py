@@ -1,9 +1,9 @@
-"""A game in a file: the table at its beginning and every entry since, so that anybody can play it again.
+"""The replay file format: the initial table and every log entry after it, which is enough to re-run the game.
 
-A file is `MAGIC` and the coding of a `Replay` (see `coding`). It claims a digest of the table after every eighth
-entry and after every change of phase, and a chain of hashes over everything in it, so that a change anywhere is
-found and its place is known (`verify`). Whoever changes a file and computes all of it again has made another game
-that is in order by itself: only a comparison with another player's file tells the two apart.
+A file consists of `MAGIC` followed by an encoded `Replay` (see `coding`). It holds a digest of the table after
+every eighth entry and after every phase change, and a hash chain over all of its contents, so `verify` can detect
+and locate any modification. The file is not signed: a forger can recompute all the hashes, and only a comparison
+with another player's file reveals that.
 """
 
 from __future__ import annotations
@@ -26,70 +26,73 @@ from demo_game.table.table import Table, has_controls
 
 MAGIC: Final = b"Hexhold replay\n"
 VERSION: Final = 2
-"""Of the format. All before it are read, too: those of version 1 hold no table with later fields (`coding`)."""
+"""Version of the file format. Older versions are readable too; version 1 has no `LATER` fields (see `coding`)."""
 ENTRIES_MAX: Final = 50_000
 FILE_SIZE_MAX: Final = 16 * 2**20
 DIGEST_EVERY: Final = 8
-"""A digest costs as much as coding the whole table, about 50 us; by index, so that all members take the same."""
+"""Interval between digests, in log entries. A digest encodes the whole table, which takes about 50 microseconds.
+
+The entries are chosen by log index, so all members pick the same ones.
+"""
 DIGEST_SIZE: Final = 16
 LINK_SIZE: Final = 8
 SEAL_SIZE: Final = 32
 
 
 class BadReplay(Exception):
-    """This is no replay, or none that this program can play; the text says why, in one line."""
+    """The file is not a replay that this version can play. The message gives the reason in one line."""
 
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One command as every member applied it."""
+    """One command from the replicated log, as every member applied it."""
 
     index: U64
-    """Its place in the log. Places between two entries are the library's own."""
+    """The entry's log index. Gaps between indexes are the library's internal entries."""
     term: U64
-    """Of the host that appended it."""
+    """The Raft term of the host that appended the entry."""
     time_ms: U64
-    """Cluster time."""
+    """The entry's cluster time in milliseconds."""
     sender: bytes
-    """The authenticated member; empty for the host's own commands."""
+    """ID of the authenticated sender, or empty for the host's own commands."""
     order: bytes
-    """As it came, also what was refused."""
+    """The encoded order exactly as it was received. Refused orders are recorded too."""
 
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """What the file says of the table after an entry."""
+    """The checksums that a replay file stores for one entry, which `verify` recomputes."""
 
     link: bytes
-    """The first 8 bytes of the chain of hashes up to here."""
+    """The first 8 bytes of the hash chain up to and including this entry."""
     digest: bytes = b""
-    """Of the table, 16 bytes, where one is due; empty elsewhere."""
+    """The 16-byte digest of the table after this entry, or empty if no digest is due."""
 
 
 @dataclass(frozen=True, slots=True)
 class Replay:
-    """A game, or as much of one as a member saw."""
+    """A recorded game, or the part of it that one member saw."""
 
     version: U16
     names: tuple[str, ...]
-    """The seats' names at the end, in the order of moves."""
+    """The players' names at the end of the recording, in turn order."""
     is_cut: bool
-    """The game went on, but only this much of it (`ENTRIES_MAX`) is kept."""
+    """Whether the recording was truncated at a size limit, such as `ENTRIES_MAX`, while the game continued."""
     start: Table
-    """In the lobby just before the game; or as it was when this member came in."""
+    """The initial table: the lobby just before the game, or the state at which this member joined."""
     entries: tuple[Entry, ...]
     claims: tuple[Claim, ...]
-    """One for the start, and one for each entry."""
+    """The checksums for the initial table, followed by those for each entry."""
     digest: bytes
-    """Of the table at the end."""
+    """The digest of the final table."""
     seal: bytes
-    """The end of the chain, over all of the above."""
+    """The final hash of the chain, which covers all the other fields."""
 
     def save(self, path: Path) -> None:
-        """Write the file. It is there whole or not at all; an older one of this name goes.
+        """Write the replay to `path` atomically, replacing any existing file.
 
         Raises:
-            OSError: it could not be written.
+            OSError: If the file cannot be written.
         """
         part = path.with_name(f".{path.name}.{secrets.token_hex(4)}")
         try:
@@ -103,10 +106,10 @@ class Replay:
 
 
 def load_untrusted(path: Path) -> Replay:
-    """Read a file that anybody may have written. That it can be read proves nothing yet: see `verify`.
+    """Load an untrusted replay file. This checks only the format; use `verify` to check the contents.
 
     Raises:
-        BadReplay: there is no such file, or it is no replay of this version.
+        BadReplay: If the file cannot be read or is not a replay in a supported version.
     """
     try:
         with path.open("rb") as file:
@@ -120,7 +123,7 @@ def load_untrusted(path: Path) -> Replay:
 
 
 def decode_replay_untrusted(data: bytes) -> Replay:
-    """Read a file's bytes; `BadReplay` for any that no `save` wrote."""
+    """Decode the contents of a replay file. Raises BadReplay if they are malformed."""
     if len(data) > FILE_SIZE_MAX:
         raise BadReplay(f"no replay is larger than {FILE_SIZE_MAX // 2**20} MiB")
     if not data.startswith(MAGIC):
@@ -139,7 +142,7 @@ def decode_replay_untrusted(data: bytes) -> Replay:
 
 
 def _misfit(replay: Replay) -> str | None:
-    """Return which part has not the size it must have."""
+    """Check the sizes of a replay's fields and its player names. Return the first problem found, or None."""
     if not 0 < len(replay.entries) <= ENTRIES_MAX:
         return "no entries, or too many"
     if len(replay.claims) != len(replay.entries) + 1:
@@ -154,10 +157,10 @@ def _misfit(replay: Replay) -> str | None:
 
 
 def tables(replay: Replay) -> Iterator[tuple[Entry, Table, Reply]]:
-    """Play it again: yield each entry, the table after it, and its answer.
+    """Re-run a replay, yielding each entry with the resulting table and the reply.
 
     Raises:
-        BadReplay: the table at the start is one that no game leads to, and the rules cannot go on from it.
+        BadReplay: If the rules fail on an entry because the initial table is not a valid game state.
     """
     table = replay.start
     for entry in replay.entries:
@@ -168,15 +171,15 @@ def tables(replay: Replay) -> Iterator[tuple[Entry, Table, Reply]]:
         yield entry, table, reply
 
 
-# What the rules run into on a table that no game leads to, however much of it was looked at before.
+# Exceptions that the rules may raise on a forged table that passed validation.
 _IMPOSSIBLE = (ArithmeticError, AssertionError, LookupError, ValueError, struct.error)
 
 
 def digest_untrusted(table: Table) -> bytes:
-    """Return the digest of a table out of a replay.
+    """Return the digest of a table that was computed from an untrusted replay.
 
     Raises:
-        BadReplay: it holds a number larger than any game leads to.
+        BadReplay: If the table contains a number that is too large to encode.
     """
     try:
         return digest_of(table)
@@ -184,21 +187,21 @@ def digest_untrusted(table: Table) -> bytes:
         raise BadReplay("a number in the table is larger than any game leads to") from error
 
 
-# --- the chain -----------------------------------------------------------------------
+# --- hash chain ----------------------------------------------------------------------
 
 
 def is_due(entry: Entry, before: Table, after: Table) -> bool:
-    """Tell whether a digest is claimed of the table after this entry."""
+    """Return True if the replay stores a digest of the table after this entry."""
     return entry.index % DIGEST_EVERY == 0 or before.phase is not after.phase
 
 
 def first_of_chain(start: Table) -> bytes:
-    """Return the hash that the chain begins with, over the table at the start."""
+    """Return the first hash of the chain, which covers the initial table."""
     return hashlib.sha256(MAGIC + encode(start)).digest()
 
 
 def next_of_chain(chain: bytes, entry: Entry, digest: bytes) -> bytes:
-    """Return the hash over all before, an entry, and the table's digest if one is due."""
+    """Extend the hash chain with an entry and the table's digest, which is empty if none is due."""
     return hashlib.sha256(chain + encode(entry) + digest).digest()
 
 
@@ -213,27 +216,27 @@ class _End:
 def end_of_chain(
     chain: bytes, names: tuple[str, ...], digest: bytes, *, is_cut: bool, version: int = VERSION
 ) -> bytes:
-    """Return the seal: the hash over the chain and what the file says besides."""
+    """Return the replay's seal: the final hash over the chain and the file's remaining fields."""
     return hashlib.sha256(chain + encode(_End(version, names, is_cut, digest))).digest()
 
 
 def names_of(table: Table) -> tuple[str, ...]:
-    """Return the seats' names, in their order."""
+    """Return the players' names in seat order."""
     return tuple(seat.name for seat in table.seats)
 
 
 def sealed(
     start: Table, entries: Sequence[Entry], claims: Sequence[Claim], chain: bytes, last: Table, *, is_cut: bool
 ) -> Replay:
-    """Return the replay of what was kept.
+    """Build a `Replay` from a recording, and compute its final digest and seal.
 
     Args:
-        start: the table before the first entry.
-        entries: what was applied since.
-        claims: one for the start, and one for each entry.
-        chain: after the last entry.
-        last: the table after it.
-        is_cut: whether more was applied than was kept.
+        start: The table before the first entry.
+        entries: The recorded entries.
+        claims: The checksums for the initial table and for each entry.
+        chain: The hash chain after the last entry.
+        last: The table after the last entry.
+        is_cut: Whether the recording was truncated.
     """
     names, digest = names_of(last), digest_of(last)
     seal = end_of_chain(chain, names, digest, is_cut=is_cut)

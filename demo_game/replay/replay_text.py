@@ -1,4 +1,4 @@
-"""A replay told in lines: attacks with their dice, turns, changes of host, what was said. Pure."""
+"""Formats a replay as a transcript of attacks, turns, host migrations and chat messages. Does no I/O."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ from demo_game.table.table import Line, LineKind, Phase, Table
 
 
 def retold(replay: Replay) -> Iterator[str]:
-    """Yield the whole story, each line with the seconds of cluster time since the first entry.
+    """Yield the transcript's lines, each prefixed with the seconds of cluster time since the first entry.
 
     Raises:
-        BadReplay: as `tables` does.
+        BadReplay: If an entry cannot be applied.
     """
     before, began_ms = replay.start, replay.entries[0].time_ms
     if before.phase is not Phase.LOBBY:
@@ -40,13 +40,13 @@ def retold(replay: Replay) -> Iterator[str]:
 
 
 def lines_of(before: Table, entry: Entry, after: Table, reply: Reply) -> list[str]:
-    """Return what there is to tell of one entry, in the order in which it happened; nothing of a refusal."""
+    """Return the transcript lines for one entry, in chronological order. A refused order produces none."""
     if not isinstance(reply, Accepted):
         return []
     try:
         command = decode_order_untrusted(entry.order).command
     except Malformed:
-        return []  # never accepted
+        return []  # unreachable: a malformed order is never accepted
     lines = [_fought(before, reply.battle)] if reply.battle is not None else _done(before, command, after)
     lines += [_said(after, line) for line in new_lines(before, after)]
     if before.phase is Phase.REVEAL and after.phase is Phase.PLAY:
@@ -58,7 +58,7 @@ def lines_of(before: Table, entry: Entry, after: Table, reply: Reply) -> list[st
 
 
 def _fought(before: Table, battle: Battle) -> str:
-    """Return an attack with all its dice; the seats are those before it, which are the same after it."""
+    """Describe an attack and both rolls. An attack does not change the seats, so names are taken from `before`."""
     attacker, defender = before.seats[battle.seat].name, before.seats[battle.foe].name
     move = rules.move_text(rules.Attack(battle.source, battle.target))
     how = "beats" if battle.captured else "fails against"
@@ -70,7 +70,7 @@ def _dice(dice: bytes) -> str:
 
 
 def _done(before: Table, command: Command, after: Table) -> list[str]:
-    """Return what a command did that is no attack; most of them are told by the table's own lines."""
+    """Describe a command other than an attack. Most need no text here, because they add their own chat line."""
     match command:
         case Start():
             return ["The game begins: the nonces are shown."]
@@ -86,7 +86,7 @@ def _done(before: Table, command: Command, after: Table) -> list[str]:
 
 
 def new_lines(before: Table, after: Table) -> tuple[Line, ...]:
-    """Return the lines that one entry added to the table's; the oldest ones may have gone at the same time."""
+    """Return the chat lines that one entry added, allowing for old lines that were dropped at the same time."""
     if before.lines == after.lines:
         return ()
     for count in range(1, len(after.lines)):
@@ -113,7 +113,7 @@ def _where(table: Table) -> str:
 
 
 def is_seen(before: Table, after: Table) -> bool:
-    """Tell whether a picture of the table after an entry shows anything new; a tick of the clock is nothing."""
+    """Return True if an entry made a visible change to the table. Turn timer ticks do not count."""
     return _looks(before) != _looks(after)
 
 

@@ -1,9 +1,8 @@
-"""Is a replay in order, and are two of them the same game? Everything in them is computed again.
+"""Verifies a replay by re-running it, and checks whether two replays record the same game.
 
-What it proves: no part of this file was changed by itself, and by the rules its orders lead to these tables and
-dice. What it does not: that they are the orders that were given. Whoever computes all claims again can make
-another game that is in order by itself; but it is another game than the one in the other players' files
-(`compare`).
+Verification proves that the file is internally consistent: its hashes match, and its orders produce the recorded
+tables and dice under the rules. It does not prove that the players really gave those orders, because a forger can
+recompute every hash. A forged game does differ from the other players' files, which `compare` detects.
 """
 
 from __future__ import annotations
@@ -30,29 +29,29 @@ from demo_game.table.table import Phase, Table
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """What became of one replay, played again."""
+    """The result of verifying one replay."""
 
     problem: str
-    """The first thing that is not in order; empty if it is verified."""
+    """The first problem found, or "" if the replay is valid."""
     index: int | None
-    """Of the entry where that was found; None if it is about no single one."""
+    """Log index of the entry with the problem, or None if no single entry is at fault."""
     table: Table
-    """At the end, or where the problem was found."""
+    """The final table, or the last valid table before the problem."""
     entries: int
-    """Played again so far."""
+    """Number of entries that were verified successfully."""
     host_changes: int
-    """How often another member became host."""
+    """Number of host migrations in the verified entries."""
     digest: bytes
-    """Of the table, as computed here; empty if there was none to be had."""
+    """The digest of the final table, or empty if verification failed."""
 
     @property
     def is_right(self) -> bool:
-        """Whether all is in order."""
+        """Whether the replay passed verification."""
         return not self.problem
 
     @property
     def rounds(self) -> int:
-        """Rounds begun."""
+        """The number of rounds that were started."""
         return self.table.position.round if self.table.position else 0
 
     @property
@@ -63,20 +62,20 @@ class Finding:
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
-    """What two replays have in common."""
+    """The result of comparing two replays."""
 
     common: int
-    """Entries that are in both, and the same, with the same table after each."""
+    """Number of entries that are identical in both replays and produce identical tables."""
     problem: str
-    """Why they are not the same game; empty if they are."""
+    """Why the replays are not the same game, or "" if they are."""
 
 
 class _Wrong(Exception):
-    """This is not in order."""
+    """A replay failed one of the verification checks."""
 
 
 def verify(replay: Replay) -> Finding:
-    """Play a replay again and compare everything it claims; stops at the first difference."""
+    """Re-run a replay and check all of its stored checksums, stopping at the first mismatch."""
     table, count, host_changes = replay.start, 0, 0
     entry: Entry | None = None
     try:
@@ -125,9 +124,10 @@ def _check_end(replay: Replay, chain: bytes, last: Table) -> None:
 
 
 def compare(one: Replay, other: Replay) -> Comparison:
-    """Compare two verified replays where both have entries: each entry, and the table after it.
+    """Compare the entries and resulting tables of two verified replays where their log ranges overlap.
 
-    Two members need not have the same of a game: one may have come later, or saved earlier.
+    Two replays of the same game can cover different ranges, because one member may have joined later or saved
+    earlier.
     """
     low = max(each.entries[0].index for each in (one, other))
     high = min(each.entries[-1].index for each in (one, other))

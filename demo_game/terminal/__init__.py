@@ -1,1 +1,1 @@
-"""Hexhold in a terminal: the board as text, moves typed as lines, replays."""
+"""The terminal interface: a text rendering of the board, typed commands and replay playback."""

@@ -1,8 +1,8 @@
-"""The board as text: for terminals, logs, and machines without a display.
+"""Renders the board as text, for terminals, logs and computers without a display.
 
-One pure function makes a picture out of a scene, for a given width and height; 80 x 24 shows everything. A cell of
-the map is two characters wide. Territories of one owner that touch get different shades, so that borders show
-without lines; each one's glyph and dice stand in its middle.
+`render` is a pure function of a scene and a terminal size; 80 x 24 is enough for the standard map. Each map cell
+is two characters wide. Adjacent territories of the same owner get different shades, so that borders are visible
+without lines. Each territory shows its owner's glyph and its dice count at its center.
 """
 
 from __future__ import annotations
@@ -21,44 +21,44 @@ from demo_game.rules.rules import Position
 from demo_game.table.table import AWAY_MS, Line, LineKind, Phase, Seat, Standing, Table
 
 _SHADES = (100, 80, 64, 90)
-"""Per cent of the owner's colour for neighbouring territories of one owner."""
+"""Brightness levels, in percent of the owner's color, that distinguish adjacent territories of one owner."""
 _SIDE_MIN = 18
 _TONES = {"silent": AMBER, "moved": GREEN, "alone": RED}
 
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """A row of the network panel."""
+    """One member's row in the network panel."""
 
     name: str
     role: str
-    """`host`, `voter`, `warm`, `gone`, or `player` where nothing more is known."""
+    """`host`, `voter`, `warm` (a learner), `gone` (disconnected), or `player` if the role is unknown."""
     rtt_ms: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Scene:
-    """What a picture shows."""
+    """Everything needed to render one frame in the terminal."""
 
     table: Table
     now_ms: int = 0
-    """Cluster time."""
+    """The current cluster time in milliseconds."""
     me: bytes = b""
-    """The member that looks; empty for a spectator."""
+    """ID of the local player's member, or empty for a spectator."""
     machines: tuple[Machine, ...] = ()
     banner: str = ""
     tone: str = "moved"
-    """`silent` (amber), `moved` (green) or `alone` (red)."""
+    """Selects the banner's color: `silent` (amber), `moved` (green) or `alone` (red)."""
     digest: str = ""
-    """For instance `9c1e77a0 on 3 of 3`."""
+    """The state digest line for the side panel, such as `9c1e77a0 on 3 of 3`."""
     names: bool = False
-    """Show the territories' names, for players who type moves."""
+    """Whether to label territories with their names, which players need in order to type moves."""
     story: tuple[str, ...] = ()
-    """Lines that only this machine knows, such as how long a change of host took."""
+    """Extra event log lines that are not replicated, such as the duration of a host migration."""
 
 
 def picture(scene: Scene, width: int = 80, height: int = 24) -> Text:
-    """Return the scene in exactly `width` columns and `height` - 1 rows (the last row is left to the cursor)."""
+    """Render a scene in exactly `width` columns and `height` - 1 rows, leaving the last row for the cursor."""
     rows = height - 1
     board = _board(scene)
     board_width = cell_len(board[0].plain) if board else 0
@@ -82,7 +82,7 @@ def picture(scene: Scene, width: int = 80, height: int = 24) -> Text:
 
 
 def _joined(left: Text, right: Text, column: int) -> Text:
-    """Put two lines side by side, the right one from `column` on."""
+    """Join two lines side by side, with `right` starting at `column`."""
     line = left.copy()
     line.truncate(column - 1, overflow="ellipsis")
     line.append(" " * (column - cell_len(line.plain)))
@@ -93,11 +93,11 @@ def _style(colour: Colour, *, bold: bool = False) -> Style:
     return Style(color=code(colour), bold=bold)
 
 
-# --- the map -------------------------------------------------------------------------
+# --- map -----------------------------------------------------------------------------
 
 
 def _board(scene: Scene) -> list[Text]:
-    """Return the map's rows; before the first game its place holds the lobby's words."""
+    """Return the rows of the map, or the rows of the lobby if no game has been dealt."""
     table = scene.table
     position = table.position
     if position is None:
@@ -116,7 +116,7 @@ def _board(scene: Scene) -> list[Text]:
 
 
 def _put(line: Text, scene: Scene, position: Position, shades: tuple[int, ...], cell: int) -> None:
-    """Append one cell of the map."""
+    """Append one map cell to `line`."""
     territory = position.land.cells[cell]
     if territory == SEA:
         on_bridge = any(cell in bridge for bridge in position.land.bridges)
@@ -129,13 +129,16 @@ def _put(line: Text, scene: Scene, position: Position, shades: tuple[int, ...], 
         return
     ground = shaded(SEATS[colour], shades[territory])
     name = _named_here(position.land, cell) if scene.names else ""
-    # The letter is invisible where there are colours, and all there is to see where there are none.
+    # The owner's letter is invisible on a color terminal, and identifies the owner on a monochrome one.
     ink = shaded(ground, 40) if name else ground
     line.append(name or "abcdefgh"[colour] * 2, Style(color=code(ink), bgcolor=code(ground), bold=bool(name)))
 
 
 def _named_here(land: Land, cell: int) -> str:
-    """Return the territory's name if this cell carries it: the one right of the dice, or else the one left."""
+    """Return the territory's name if it belongs in this cell, otherwise "".
+
+    The name goes to the right of the dice count, or to the left if there is no room.
+    """
     territory, width = land.cells[cell], land.size.width
     centre = land.centres[territory]
     right = centre + 1 if (centre + 1) % width and land.cells[centre + 1] == territory else centre - 1
@@ -144,7 +147,7 @@ def _named_here(land: Land, cell: int) -> str:
 
 @lru_cache(maxsize=16)
 def _shades(land: Land, owners: bytes) -> tuple[int, ...]:
-    """Give each territory a shade that no earlier neighbour of the same owner has."""
+    """Assign each territory a shade that differs from its neighbors of the same owner, using greedy coloring."""
     shades: list[int] = []
     for territory, owner in enumerate(owners):
         near = {shades[n] for n in land.neighbours[territory] if n < territory and owners[n] == owner}
@@ -153,7 +156,7 @@ def _shades(land: Land, owners: bytes) -> tuple[int, ...]:
 
 
 def _lobby(table: Table) -> list[Text]:
-    """Return the lobby: seats, who is ready, what is to be played."""
+    """Return the rows of the lobby: the game settings, the seats and their ready state."""
     options = table.options
     clock = f"{options.turn_s} s a turn" if options.turn_s else "no clock"
     lines = [
@@ -175,11 +178,11 @@ def _lobby(table: Table) -> list[Text]:
     return [_joined(line, Text(), 61) for line in lines]
 
 
-# --- around it -----------------------------------------------------------------------
+# --- header and side panel -----------------------------------------------------------
 
 
 def _header(scene: Scene, width: int) -> Text:
-    """Return the top line: the banner if there is one, else whose turn it is, and the clock as a bar."""
+    """Return the top line: the banner if there is one, otherwise the current player and the turn timer bar."""
     if scene.banner:
         style = Style(color=code(BACKGROUND), bgcolor=code(_TONES[scene.tone]), bold=True)
         return Text(set_cell_size(f"  {scene.banner}", width), style)
@@ -204,7 +207,7 @@ def _header(scene: Scene, width: int) -> Text:
 
 
 def _dice(table: Table) -> Text:
-    """Return the last battle, with all its dice."""
+    """Return a line that shows both rolls of the last battle."""
     battle = table.battle
     if battle is None:
         return Text()
@@ -219,7 +222,9 @@ def _dice(table: Table) -> Text:
 
 
 def _side(scene: Scene, width: int, rows: int) -> list[Text]:
-    """Return the panel at the right: players, network, proof, story. The story takes the rows that are left."""
+    """Return the side panel: players, network, event log, and state digest and seal. The log fills the spare
+    rows.
+    """
     table = scene.table
     lines = [_player(scene, place, width) for place in range(len(table.seats))]
     if scene.machines and rows >= len(lines) + len(scene.machines) + 6:
@@ -243,7 +248,7 @@ def _title(words: str, width: int) -> Text:
 
 
 def _player(scene: Scene, place: int, width: int) -> Text:
-    """Return a player's row: turn, glyph, name, crown, why the player is away, territories, income, stock."""
+    """Return a player's row: turn marker, glyph, name, host crown, status, territories, income and reserve."""
     table = scene.table
     seat = table.seats[place]
     numbers = ""
@@ -262,7 +267,7 @@ def _player(scene: Scene, place: int, width: int) -> Text:
 
 
 def _note(seat: Seat, now_ms: int, *, wide: bool) -> str:
-    """Return why somebody else plays a seat, or soon will."""
+    """Return a status note if a bot plays the seat or its player is disconnected, otherwise ""."""
     if seat.standing is not Standing.PLAYING:
         return "a bot plays"
     if seat.away_ms:
@@ -273,7 +278,7 @@ def _note(seat: Seat, now_ms: int, *, wide: bool) -> str:
 
 
 def _fitted(text: str, width: int) -> str:
-    """Return text in exactly this many columns, with an ellipsis if it was cut."""
+    """Pad or truncate text to exactly `width` columns, ending with an ellipsis if it was truncated."""
     if cell_len(text) <= width:
         return set_cell_size(text, width)
     return set_cell_size(set_cell_size(text, max(0, width - 1)).rstrip() + "…", width)
@@ -288,7 +293,7 @@ def _machine(machine: Machine, width: int) -> Text:
 
 
 def _story(scene: Scene, width: int, room: int) -> list[Text]:
-    """Return the newest lines, wrapped, the last at the bottom."""
+    """Return the most recent event log lines, word-wrapped, with the newest last."""
     lines: list[Text] = []
     table_lines = [_told(scene.table, line) for line in scene.table.lines[-room:]]
     for words, colour in table_lines + [(text, GREEN) for text in scene.story]:
@@ -305,7 +310,7 @@ def _told(table: Table, line: Line) -> tuple[str, Colour]:
 
 
 def _wrapped(words: str, width: int) -> list[str]:
-    """Break a line between words; a word longer than a line is cut."""
+    """Word-wrap text to `width` columns, truncating any word that is longer than a line."""
     lines = [""]
     for word in words.split(" "):
         longer = f"{lines[-1]} {word}".strip()

@@ -1,7 +1,8 @@
-"""Hexhold for people in a terminal: the board as text, moves typed as lines.
+"""Interactive play in a terminal: prints the board and reads typed commands. The next paragraph is the in-game
+help.
 
-ready, start, B3xC1 (or b3 c1), end, say TEXT, bot hard, map small, turn 60, rounds 20, players 4,
-surrender, rematch, code (read it aloud to people who want to join from this network), quit
+Commands: ready, start, B3xC1 or b3 c1 (attack), end, say TEXT, bot hard, map small, turn 60, rounds 20, players 4,
+surrender, rematch, code (show a code for players on this network), quit
 """
 
 from __future__ import annotations
@@ -47,7 +48,7 @@ from demo_game.terminal.board_text import Scene, picture
 
 LINES_KEPT = 2
 TICK_S = 0.1
-"""How often the table is looked at."""
+"""Interval at which the table is polled for changes, in seconds."""
 
 HELP = __doc__.split("\n\n", 1)[1]
 _OPTIONS = {"players": Option.PLAYERS, "turn": Option.TURN, "rounds": Option.ROUNDS}
@@ -55,7 +56,9 @@ _PLAIN: dict[str, Callable[[], Command]] = {"start": Start, "surrender": Surrend
 
 
 def command_of(line: str, table: Table, player: Player) -> Command:
-    """Read a line that a player typed; ValueError, with words for the player, if it says nothing."""
+    """Parse a line typed by the player. Raises ValueError, with a message for the player, if it is not a
+    command.
+    """
     word, _, rest = line.strip().partition(" ")
     word = word.lower()
     if word == "say":
@@ -94,12 +97,12 @@ def _move_of(line: str, table: Table) -> Command:
 
 
 async def play_in_terminal(opening: Opening, wishes: tuple[Command, ...], *, solo: bool) -> None:
-    """Host or join, and play by typing, until `quit`, the end of what is typed, or a signal."""
+    """Host or join a game and play it in the terminal until `quit`, end of input or a shutdown signal."""
 
     async def work() -> None:
         agreement = Agreement()
         async with at_table(opening, agreement) as member, trio.open_nursery() as nursery:
-            await member.read_barrier()  # a returning player sees the present table, not an empty one
+            await member.read_barrier()  # so that a returning player sees the current table, not an empty one
             seat = _Seat(member, Player(member.id, opening.name), Console(highlight=False), agreement)
             if opening.found and not solo:
                 ticket = await member.invite(uses=INVITE_USES)
@@ -117,12 +120,12 @@ async def play_in_terminal(opening: Opening, wishes: tuple[Command, ...], *, sol
 
 
 def invitation_with(ticket: str) -> str:
-    """Say how others join. As an argument, the ticket would stand in the shell's history."""
+    """Return joining instructions. The ticket is pasted at a prompt to keep it out of the shell history."""
     return f"Your friends type  demo-game join  and paste this when it asks:  {ticket}"
 
 
 def _read_line() -> str:
-    """Return the next line; nothing at the end, and where the input cannot be read, as that of `nohup`."""
+    """Read a line from standard input. Return "" at end of input or if it is unreadable, as under `nohup`."""
     try:
         return sys.stdin.readline()
     except OSError:
@@ -130,25 +133,27 @@ def _read_line() -> str:
 
 
 def _looks(table: Table) -> object:
-    """Return what a new picture is worth drawing for; the clock alone is not."""
+    """Return the parts of the table whose change triggers a redraw. The turn timer is deliberately left out."""
     return table.turn, table.step, table.seats, table.host, table.lines
 
 
 class _Seat:
-    """One person at a terminal."""
+    """The terminal interface for one human player."""
 
     def __init__(self, member: failover.Member, player: Player, console: Console, agreement: Agreement) -> None:
         self.member, self.player, self.console, self.agreement = member, player, console, agreement
         self.banner = ""
         self.invitation = ""
-        """Shown under the lobby for as long as there is one."""
+        """The joining instructions, shown below the board while the table is in the lobby."""
         self.code = ""
-        """Open until the game begins: nobody on the network is answered for longer than people want to join."""
+        """The active short code, or "". It is closed when the game starts, so that it is exposed no longer than
+        needed.
+        """
         self._said: deque[str] = deque(maxlen=LINES_KEPT)
         self._is_playing = False
 
     async def give_code(self) -> None:
-        """Open a short code and show it; without a network for it, the ticket must do."""
+        """Create a short code and print it. If the network does not allow that, players can use the ticket."""
         try:
             self.code = await self.member.short_code(uses=INVITE_USES)
         except (failover.OutcomeUnknown, failover.PortInUse, failover.Unreachable) as error:
@@ -157,7 +162,7 @@ class _Seat:
         self.say(f"On this network they join with:  {self.code}")
 
     def say(self, text: str) -> None:
-        """Show a line, and show it again under the next picture."""
+        """Print a message, and keep it visible below the board on later redraws."""
         if text != self.invitation:
             self._said.append(text)
         self._print(text)
@@ -166,7 +171,9 @@ class _Seat:
         self.console.print(text, markup=False, soft_wrap=True)
 
     async def ask(self, command: Command) -> bool:
-        """Send a command; a refusal is shown, never swallowed."""
+        """Send a command and return True if it was accepted. Refusals and errors are always shown to the
+        player.
+        """
         body = encode_order(Order(command, self.player.number, secrets.randbits(48)))
         try:
             reply = decode_reply_untrusted(await self.member.request(body))
@@ -178,7 +185,9 @@ class _Seat:
         return not isinstance(reply, Refused)
 
     async def attend(self, solo: bool) -> None:
-        """Do what needs no decision (take the seat, show the nonce), and show the board when it changed."""
+        """Perform the automatic steps, such as taking a seat and revealing the nonce, and redraw the board on
+        changes.
+        """
         await self.ask(Join(self.player.name))
         shown: Table | None = None
         while True:
@@ -201,7 +210,7 @@ class _Seat:
             await trio.sleep(TICK_S)
 
     def show(self, table: Table) -> None:
-        """Print the board in place of the last one, and under it what was said."""
+        """Redraw the board, with the most recent messages below it."""
         width, height = self.console.size
         below = [self.invitation] if self.invitation and table.phase is Phase.LOBBY else []
         below += self._said
@@ -216,7 +225,7 @@ class _Seat:
             self._print(line)
 
     async def hear(self) -> None:
-        """Tell about changes of host."""
+        """Announce host migrations and loss of quorum to the player."""
         previous = ""
         async for event in self.member.events():
             if isinstance(event, failover.HostChanged):
@@ -231,7 +240,7 @@ class _Seat:
                 self.say(f"  {event.reachable} of {event.voters} reachable: waiting for {missing}.")
 
     async def listen(self) -> None:
-        """Read lines until `quit` or the end of the input. Where there is none at all, play goes on without."""
+        """Handle typed commands until `quit` or end of input. If the process has no input at all, keep running."""
         was_read = False
         while line := await trio.to_thread.run_sync(_read_line, abandon_on_cancel=True):
             was_read = True
@@ -249,5 +258,6 @@ class _Seat:
                     await self.ask(command_of(line, table_of(self.member), self.player))
                 except ValueError as error:
                     self.say(f"  {error}")
-        if not was_read and not stdin_is_terminal():  # a service, a container, `nohup`: nobody types here
+        # No interactive input, as in a service, a container or `nohup`.
+        if not was_read and not stdin_is_terminal():
             await trio.sleep_forever()

@@ -1,4 +1,4 @@
-"""Replays in a terminal: as boards, one after the other, or as lines."""
+"""Plays replays in a terminal, either as an animated board or as a transcript."""
 
 from __future__ import annotations
 
@@ -18,22 +18,22 @@ from demo_game.terminal.board_text import Scene, picture
 
 STEP_S = 0.3
 BANNER_STEPS = 8
-"""How long a change of host stands across the top."""
+"""Number of playback steps for which a host migration banner stays visible."""
 
 
 def as_lines(replay: Replay) -> None:
-    """Print the story."""
+    """Print the replay's transcript."""
     for line in retold(replay):
         click.echo(line)
 
 
 def as_boards(replay: Replay, path: Path, speed: float) -> None:
-    """Show every board on the terminal, then leave the last one standing; Ctrl+C ends it earlier.
+    """Animate the replay in the terminal and leave the last board on screen. Ctrl+C stops playback early.
 
     Args:
-        replay: verified.
-        path: where it comes from, to be shown.
-        speed: this many times as fast as a step every 0.3 s.
+        replay: A verified replay.
+        path: The replay's file, whose name is displayed.
+        speed: Playback speed multiplier. At 1, each step takes 0.3 seconds.
     """
     console = Console(highlight=False)
     last = Scene(replay.start)
@@ -46,10 +46,10 @@ def as_boards(replay: Replay, path: Path, speed: float) -> None:
 
 
 def scenes(replay: Replay, name: str) -> Iterator[Scene]:
-    """Yield what there is to see, step by step; an entry that shows nothing new is no step.
+    """Yield one scene for each entry that visibly changes the table.
 
     Raises:
-        BadReplay: as `tables` does.
+        BadReplay: If an entry cannot be applied.
     """
     before, banner, steps_left = replay.start, "", 0
     for number, (entry, table, _) in enumerate(tables(replay), 1):
