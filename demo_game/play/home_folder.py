@@ -23,7 +23,7 @@ def home() -> Path:
         earlier = platformdirs.user_data_path("hexhold")
         return earlier if earlier.is_dir() else platformdirs.user_data_path("hexhold", appauthor=False)
     except RuntimeError:  # the user is unknown to the system and HOME is not set
-        raise OSError("this account has no home folder: set HOME, or name a folder with --data") from None
+        raise OSError("cannot find your home folder: set HOME, or choose a folder with --data") from None
 
 
 def new_data_folder(within: Path | None = None) -> Path:

@@ -164,7 +164,7 @@ async def _answer(request: failover.Request) -> None:
         # Either this member is no longer the host, and the request is retried with the next one, or too many
         # proposals are waiting for a quorum, and the request is refused.
         with suppress(failover.NotHost):
-            request.refuse("the table is too busy now; try again")
+            request.refuse("the host is busy; try again in a moment")
 
 
 async def _go_on(host: failover.Host, pace: Pace, is_paused: IsPaused) -> NoReturn:

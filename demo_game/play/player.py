@@ -172,7 +172,7 @@ async def ask(member: failover.Member, order: Order, journal: Journal) -> bool:
 async def _until_changed(member: failover.Member, table: Table, at_most_s: float) -> None:
     """Wait for the local table to change, because a reply can arrive before its entry is applied locally."""
     with trio.move_on_after(at_most_s):
-        while member.state is table:  # noqa: ASYNC110 - the view is one reference; nobody sets an event for it
+        while member.state is table:  # noqa: ASYNC110 - no event signals a new view
             await trio.sleep(0.002)
 
 

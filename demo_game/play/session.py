@@ -144,7 +144,7 @@ def _save(recorder: GameRecorder, path: Path) -> None:
     replay = recorder.replay()
     if replay is not None:
         replay.save(path)
-        log.info("%s%s", path, ": the game went on, but no more was kept of it" if replay.is_cut else " is saved")
+        log.info("saved replay to %s%s", path, " (truncated at the recording limit)" if replay.is_cut else "")
 
 
 def members_in_reach(member: failover.Member) -> frozenset[bytes]:
@@ -163,7 +163,7 @@ async def until_told(work: Callable[[], Awaitable[None]]) -> None:
         nursery.start_soon(run)
         with trio.open_signal_receiver(*ending_signals()) as signals:
             async for number in signals:
-                log.info("told to end by signal %d", number)
+                log.info("received signal %d; shutting down", number)
                 nursery.cancel_scope.cancel()
 
 
@@ -213,11 +213,11 @@ async def _give_code(member: failover.Member, opening: Opening, say: Callable[[s
     try:
         code = await member.short_code(uses=INVITE_USES, valid_s=CODE_VALID_S)
     except (failover.OutcomeUnknown, failover.PortInUse, failover.Unreachable) as error:
-        log.info("no short code: %s", error)
+        log.info("could not create a short code: %s", error)
         return
     opening.journal.write("code", code=code)
     say(f"Short code: {code}")
-    while table_of(member).phase is not Phase.PLAY:  # noqa: ASYNC110 - the table is one reference; nobody sets an event
+    while table_of(member).phase is not Phase.PLAY:  # noqa: ASYNC110 - no event signals a new table
         await trio.sleep(0.1)
     member.close_short_code()
 

@@ -50,7 +50,7 @@ async def witness(post: Post, say: Say) -> None:
     async def work() -> None:
         post.data.mkdir(parents=True, exist_ok=True)
         while await _stand(post, say):
-            say("The players went on as another line of the game: following them.")
+            say("The players continued the game without this witness. Rejoining them.")
 
     await until_told(work)
 
@@ -82,7 +82,7 @@ async def _until_stopped(opened: failover.Witness, say: Say) -> BaseException | 
     """Wait for the witness to stop. Return the error that stopped it, or None if the players removed it."""
     async for event in opened.events():
         if isinstance(event, failover.MemberLeft) and event.member == opened.id:
-            say("The players removed this witness: it is done.")
+            say("The players removed this witness. Exiting.")
             return None
         if isinstance(event, failover.Stopped):
             return event.error
@@ -99,9 +99,9 @@ async def _tell_of_vote(opened: failover.Witness, say: Say) -> NoReturn:
         players = sorted(info.name for info in members if info.kind == "voter")
         votes = any(info.votes for info in members if info.member == opened.id)
         if votes and not voted:
-            say(f"Voting, as a witness of {_listed(players)}: if one of them crashes, play goes on.")
+            say(f"Voting as a witness for {_listed(players)}. If one of them crashes, the game continues.")
         elif voted and not votes:
-            say(f"Not voting now: {_listed(players)} need no other vote.")
+            say(f"Standing by: {_listed(players)} do not need an extra vote right now.")
         voted = votes
         await trio.sleep(LOOK_S)
 

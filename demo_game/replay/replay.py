@@ -125,34 +125,36 @@ def load_untrusted(path: Path) -> Replay:
 def decode_replay_untrusted(data: bytes) -> Replay:
     """Decode the contents of a replay file. Raises BadReplay if they are malformed."""
     if len(data) > FILE_SIZE_MAX:
-        raise BadReplay(f"no replay is larger than {FILE_SIZE_MAX // 2**20} MiB")
+        raise BadReplay(f"file is too large for a replay (the limit is {FILE_SIZE_MAX // 2**20} MiB)")
     if not data.startswith(MAGIC):
-        raise BadReplay("this is no replay of Hexhold")
+        raise BadReplay("not a Hexhold replay")
     body = data[len(MAGIC) :]
     version = int.from_bytes(body[:2], "big")
     if not 1 <= version <= VERSION:
-        raise BadReplay(f"a replay of version {version}, and this program plays versions 1 to {VERSION}")
+        raise BadReplay(
+            f"unsupported replay version {version}; this version of Hexhold plays versions 1 to {VERSION}"
+        )
     try:
         replay = decode_untrusted(Replay, body)
     except Malformed as error:
-        raise BadReplay(f"damaged: {error}") from None
+        raise BadReplay(f"the replay is damaged: {error}") from None
     if problem := _misfit(replay) or objection(replay.start):
-        raise BadReplay(f"damaged: {problem}")
+        raise BadReplay(f"the replay is damaged: {problem}")
     return replay
 
 
 def _misfit(replay: Replay) -> str | None:
     """Check the sizes of a replay's fields and its player names. Return the first problem found, or None."""
     if not 0 < len(replay.entries) <= ENTRIES_MAX:
-        return "no entries, or too many"
+        return "it has no entries or too many"
     if len(replay.claims) != len(replay.entries) + 1:
-        return "not one claim for each entry"
+        return "the number of checksums does not match the number of entries"
     if any(len(each.link) != LINK_SIZE or len(each.digest) not in (0, DIGEST_SIZE) for each in replay.claims):
-        return "a claim of another size"
+        return "a checksum has the wrong size"
     if len(replay.digest) != DIGEST_SIZE or len(replay.seal) != SEAL_SIZE:
-        return "a seal of another size"
+        return "the final digest or seal has the wrong size"
     if any(map(has_controls, replay.names)):
-        return "a name that cannot be shown"
+        return "a player name contains control characters"
     return None
 
 
@@ -167,7 +169,7 @@ def tables(replay: Replay) -> Iterator[tuple[Entry, Table, Reply]]:
         try:
             table, reply = carry_out_untrusted(table, entry.order, entry.sender or None, entry.time_ms)
         except _IMPOSSIBLE as error:
-            raise BadReplay(f"entry {entry.index} cannot be played: no game leads to this table") from error
+            raise BadReplay(f"cannot apply entry {entry.index}: the game state is invalid") from error
         yield entry, table, reply
 
 
@@ -184,7 +186,7 @@ def digest_untrusted(table: Table) -> bytes:
     try:
         return digest_of(table)
     except struct.error as error:
-        raise BadReplay("a number in the table is larger than any game leads to") from error
+        raise BadReplay("the game state contains a number that is out of range") from error
 
 
 # --- hash chain ----------------------------------------------------------------------

@@ -30,13 +30,13 @@ def retold(replay: Replay) -> Iterator[str]:
     """
     before, began_ms = replay.start, replay.entries[0].time_ms
     if before.phase is not Phase.LOBBY:
-        yield f"   0.0 s  In the middle of {_where(before)}."
+        yield f"   0.0 s  The recording starts during {_where(before)}."
     for entry, after, reply in tables(replay):
         for line in lines_of(before, entry, after, reply):
             yield f"{(entry.time_ms - began_ms) / 1_000:6.1f} s  {line}"
         before = after
     if replay.is_cut:
-        yield "          The game went on, but no more was kept of it."
+        yield "          The recording ends here, but the game continued."
 
 
 def lines_of(before: Table, entry: Entry, after: Table, reply: Reply) -> list[str]:
@@ -51,7 +51,7 @@ def lines_of(before: Table, entry: Entry, after: Table, reply: Reply) -> list[st
     lines += [_said(after, line) for line in new_lines(before, after)]
     if before.phase is Phase.REVEAL and after.phase is Phase.PLAY:
         order = ", ".join(seat.name for seat in after.seats)
-        lines.append(f"The map is dealt, seal {after.seal.hex()}. They play in this order: {order}.")
+        lines.append(f"The map is dealt (dice seal {after.seal.hex()}). Turn order: {order}.")
     if after.phase is Phase.PLAY and _round(after) > _round(before):
         lines.append(_where(after).capitalize() + ".")
     return lines
@@ -61,8 +61,8 @@ def _fought(before: Table, battle: Battle) -> str:
     """Describe an attack and both rolls. An attack does not change the seats, so names are taken from `before`."""
     attacker, defender = before.seats[battle.seat].name, before.seats[battle.foe].name
     move = rules.move_text(rules.Attack(battle.source, battle.target))
-    how = "beats" if battle.captured else "fails against"
-    return f"{attacker} {move}: {_dice(battle.attack)} {how} {_dice(battle.defence)} of {defender}"
+    how = "beats" if battle.captured else "loses to"
+    return f"{attacker} {move}: {_dice(battle.attack)} {how} {defender}'s {_dice(battle.defence)}"
 
 
 def _dice(dice: bytes) -> str:
@@ -73,15 +73,18 @@ def _done(before: Table, command: Command, after: Table) -> list[str]:
     """Describe a command other than an attack. Most need no text here, because they add their own chat line."""
     match command:
         case Start():
-            return ["The game begins: the nonces are shown."]
+            return ["The game is starting."]
         case EndTurn() | Timeout() if before.position is not None and after.position is not None:
-            seat, how = before.position.seat, "ends the turn" if isinstance(command, EndTurn) else "is out of time"
+            seat, how = (
+                before.position.seat,
+                "ends the turn" if isinstance(command, EndTurn) else "runs out of time",
+            )
             dice = sum(after.position.dice) - sum(before.position.dice)
-            return [f"{before.seats[seat].name} {how}, and gets {dice} {'die' if dice == 1 else 'dice'}."]
+            return [f"{before.seats[seat].name} {how} and gets {dice} {'die' if dice == 1 else 'dice'}."]
         case Away(member):
-            return [f"{before.name_of(member)} is out of reach."]
+            return [f"{before.name_of(member)} disconnected."]
         case Back(member) if member:
-            return [f"{before.name_of(member)} is there again."]
+            return [f"{before.name_of(member)} reconnected."]
     return []
 
 
@@ -100,7 +103,7 @@ def _said(table: Table, line: Line) -> str:
     if line.kind is not LineKind.CHAT:
         return line.shown
     place = table.colour_place(line.colour)
-    return f"{table.seats[place].name if place >= 0 else 'somebody'}: “{line.text}”"
+    return f"{table.seats[place].name if place >= 0 else 'Former player'}: “{line.text}”"
 
 
 def _round(table: Table) -> int:
@@ -109,7 +112,7 @@ def _round(table: Table) -> int:
 
 def _where(table: Table) -> str:
     position = table.position
-    return "the game's beginning" if position is None else f"round {position.round} of {position.rounds}"
+    return "game setup" if position is None else f"round {position.round} of {position.rounds}"
 
 
 def is_seen(before: Table, after: Table) -> bool:

@@ -94,33 +94,33 @@ def verify(replay: Replay) -> Finding:
     except (_Wrong, BadReplay) as problem:
         if isinstance(problem, BadReplay):
             return Finding(str(problem), None, table, count, host_changes, b"")
-        where = f"entry {entry.index}" if entry else "the end" if count else "the start"
+        where = f"entry {entry.index}" if entry else "end of replay" if count else "start of replay"
         return Finding(f"{where}: {problem}", entry.index if entry else None, table, count, host_changes, b"")
     return Finding("", None, table, count, host_changes, replay.digest)
 
 
 def _check_order(before: Entry | None, now: Entry) -> None:
     if before is not None and now.index <= before.index:
-        raise _Wrong("it does not come after the one before it")
+        raise _Wrong("the log index is not greater than the previous entry's")
     if before is not None and now.time_ms < before.time_ms:
-        raise _Wrong("its time is before that of the entry before it")
+        raise _Wrong("the timestamp is earlier than the previous entry's")
 
 
 def _check(computed: Claim, claimed: Claim) -> None:
     if computed.digest != claimed.digest:
-        raise _Wrong("the table is another than claimed")
+        raise _Wrong("the game state does not match the stored digest")
     if computed.link != claimed.link:
-        raise _Wrong("it is not what was written")
+        raise _Wrong("the contents do not match the stored checksum")
 
 
 def _check_end(replay: Replay, chain: bytes, last: Table) -> None:
     names, digest = names_of(last), digest_untrusted(last)
     if replay.names != names:
-        raise _Wrong("the names are not those of the players")
+        raise _Wrong("the listed names do not match the players in the game")
     if replay.digest != digest:
-        raise _Wrong("the table is another than claimed")
+        raise _Wrong("the game state does not match the stored digest")
     if replay.seal != end_of_chain(chain, names, digest, is_cut=replay.is_cut, version=replay.version):
-        raise _Wrong("it is not what was written")
+        raise _Wrong("the contents do not match the stored checksum")
 
 
 def compare(one: Replay, other: Replay) -> Comparison:
@@ -132,10 +132,10 @@ def compare(one: Replay, other: Replay) -> Comparison:
     low = max(each.entries[0].index for each in (one, other))
     high = min(each.entries[-1].index for each in (one, other))
     if low > high:
-        return Comparison(0, "they have no entry in common")
+        return Comparison(0, "the replays have no entries in common")
     both = [[(e, t) for e, t, _ in tables(each) if low <= e.index <= high] for each in (one, other)]
     for count, (ours, theirs) in enumerate(zip_longest(*both)):
         if ours != theirs:
             index = min(each[0].index for each in (ours, theirs) if each)
-            return Comparison(count, f"they differ at entry {index}")
+            return Comparison(count, f"the replays differ at entry {index}")
     return Comparison(len(both[0]), "")

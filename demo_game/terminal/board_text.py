@@ -66,7 +66,7 @@ def picture(scene: Scene, width: int = 80, height: int = 24) -> Text:
     side = _side(scene, side_width, rows - 1)
     is_cut = board_width > width - _SIDE_MIN - 1 or len(board) > rows - 2
     if is_cut and scene.table.position is not None:
-        needed = f"This map needs a terminal of {board_width + _SIDE_MIN + 1} x {len(board) + 3}."
+        needed = f"This map needs a {board_width + _SIDE_MIN + 1} x {len(board) + 3} terminal."
         board[0] = Text(set_cell_size(needed, board_width), _style(AMBER, bold=True))
     above = max(0, (rows - 2 - len(board)) // 2)
     left = [Text()] * above + board
@@ -158,11 +158,11 @@ def _shades(land: Land, owners: bytes) -> tuple[int, ...]:
 def _lobby(table: Table) -> list[Text]:
     """Return the rows of the lobby: the game settings, the seats and their ready state."""
     options = table.options
-    clock = f"{options.turn_s} s a turn" if options.turn_s else "no clock"
+    clock = f"{options.turn_s} s per turn" if options.turn_s else "No turn timer"
     lines = [
         Text("HEXHOLD", _style(TEXT, bold=True)),
-        Text("a hex dice war that outlives its host", _style(QUIET)),
-        Text(f"{options.size.name} map · {clock} · {options.rounds} rounds", _style(QUIET)),
+        Text("A game of dice and conquest that outlives its host", _style(QUIET)),
+        Text(f"{options.size.name.capitalize()} map · {clock} · {options.rounds} rounds", _style(QUIET)),
         Text(),
     ]
     for number in range(options.players):
@@ -171,9 +171,9 @@ def _lobby(table: Table) -> list[Text]:
             line = Text(f" {GLYPHS[seat.colour]} ", _style(SEATS[seat.colour], bold=True))
             line.append(set_cell_size(seat.name, 34), _style(TEXT))
             done = not seat.is_person or seat.nonce_hash
-            line.append("ready" if done else "choosing", _style(GREEN if done else QUIET))
+            line.append("Ready" if done else "Not ready", _style(GREEN if done else QUIET))
         else:
-            line = Text(" · open seat", _style(QUIET))
+            line = Text(" · Open seat", _style(QUIET))
         lines.append(line)
     return [_joined(line, Text(), 61) for line in lines]
 
@@ -190,10 +190,10 @@ def _header(scene: Scene, width: int) -> Text:
     seat = table.on_turn
     line = Text(" HEXHOLD ", _style(TEXT, bold=True))
     if seat is None or table.position is None:
-        words = {Phase.LOBBY: "lobby", Phase.REVEAL: "drawing the seed", Phase.OVER: "game over"}
+        words = {Phase.LOBBY: "Lobby", Phase.REVEAL: "Starting the game", Phase.OVER: "Game over"}
         return line.append(words.get(table.phase, ""), _style(QUIET))
-    line.append(f"round {table.position.round}/{table.position.rounds}  ", _style(QUIET))
-    whose = "your turn" if scene.me and seat.member == scene.me else f"{seat.name}'s turn"
+    line.append(f"Round {table.position.round}/{table.position.rounds}  ", _style(QUIET))
+    whose = "Your turn" if scene.me and seat.member == scene.me else f"{seat.name}'s turn"
     line.append(f"{GLYPHS[seat.colour]} ", _style(SEATS[seat.colour], bold=True)).append(
         whose, _style(TEXT, bold=True)
     )
@@ -217,7 +217,7 @@ def _dice(table: Table) -> Text:
         line.append(f"{GLYPHS[colour]} ", _style(SEATS[colour], bold=True))
         line.append(" ".join(map(str, dice)), _style(QUIET)).append(f" = {sum(dice)}", _style(TEXT, bold=True))
         if place == battle.seat and dice is battle.attack:
-            line.append(" beats " if battle.captured else " fails against ", _style(QUIET))
+            line.append(" beats " if battle.captured else " loses to ", _style(QUIET))
     return line
 
 
@@ -232,13 +232,13 @@ def _side(scene: Scene, width: int, rows: int) -> list[Text]:
         lines += [_machine(machine, width) for machine in scene.machines]
     foot = []
     if scene.digest:
-        words = scene.digest if width < 24 else f"state {scene.digest}"
+        words = scene.digest if width < 24 else f"State {scene.digest}"
         foot.append(Text(set_cell_size(words, width), _style(QUIET)))
     if table.seal:
-        foot.append(Text(set_cell_size(f"seal {table.seal.hex()}", width), _style(QUIET)))
+        foot.append(Text(set_cell_size(f"Seal {table.seal.hex()}", width), _style(QUIET)))
     room = rows - len(lines) - len(foot) - 2
     if room > 0:
-        lines += [Text(), _title("STORY", width), *_story(scene, width, room)]
+        lines += [Text(), _title("EVENTS", width), *_story(scene, width, room)]
     lines += [Text()] * (rows - len(lines) - len(foot))
     return lines + foot
 
@@ -269,10 +269,10 @@ def _player(scene: Scene, place: int, width: int) -> Text:
 def _note(seat: Seat, now_ms: int, *, wide: bool) -> str:
     """Return a status note if a bot plays the seat or its player is disconnected, otherwise ""."""
     if seat.standing is not Standing.PLAYING:
-        return "a bot plays"
+        return "bot playing"
     if seat.away_ms:
         away_s = max(0, now_ms - seat.away_ms) // 1000
-        since = f"away {away_s // 60}:{away_s % 60:02}"
+        since = f"offline {away_s // 60}:{away_s % 60:02}"
         return f"{since}, bot at 0:{AWAY_MS // 1000}" if wide else since
     return ""
 
@@ -304,7 +304,7 @@ def _story(scene: Scene, width: int, room: int) -> list[Text]:
 def _told(table: Table, line: Line) -> tuple[str, Colour]:
     if line.kind is LineKind.CHAT:
         place = table.colour_place(line.colour)
-        name = table.seats[place].name if place >= 0 else "somebody"
+        name = table.seats[place].name if place >= 0 else "Former player"
         return f"{name}: {line.text}", palette.TEXT
     return line.shown, AMBER if line.kind is LineKind.HOST else QUIET
 

@@ -90,7 +90,7 @@ def _move_of(line: str, table: Table) -> Command:
     try:
         move = rules.move_of(text)
     except ValueError:
-        raise ValueError(f"{line.strip()[:20]!r} says nothing to me; type help") from None
+        raise ValueError(f"Unknown command {line.strip()[:20]!r}. Type help for a list of commands.") from None
     if isinstance(move, rules.Attack):
         return Attack(table.turn, table.step, move.source, move.target)
     return EndTurn(table.turn, table.step)
@@ -121,7 +121,7 @@ async def play_in_terminal(opening: Opening, wishes: tuple[Command, ...], *, sol
 
 def invitation_with(ticket: str) -> str:
     """Return joining instructions. The ticket is pasted at a prompt to keep it out of the shell history."""
-    return f"Your friends type  demo-game join  and paste this when it asks:  {ticket}"
+    return f"To join, your friends run  demo-game join  and paste this ticket:  {ticket}"
 
 
 def _read_line() -> str:
@@ -157,9 +157,9 @@ class _Seat:
         try:
             self.code = await self.member.short_code(uses=INVITE_USES)
         except (failover.OutcomeUnknown, failover.PortInUse, failover.Unreachable) as error:
-            self.say(f"  No short code: {error}")
+            self.say(f"  Could not create a code: {error}")
             return
-        self.say(f"On this network they join with:  {self.code}")
+        self.say(f"Players on this network can join with the code:  {self.code}")
 
     def say(self, text: str) -> None:
         """Print a message, and keep it visible below the board on later redraws."""
@@ -233,11 +233,11 @@ class _Seat:
                 gap_ms = event.silence_ms + event.election_ms
                 if event.cause != "founded":
                     why = f"{previous} {CAUSE_VERBS[event.cause]}. " if previous not in ("", name) else ""
-                    self.banner = f"{why}{name} hosts now: {gap_ms:.0f} ms. Same dice."
+                    self.banner = f"{why}{name} is now the host ({gap_ms:.0f} ms). Same dice."
                 previous = name
             elif isinstance(event, failover.QuorumLost):
                 missing = first_of(event.missing or ("the others",))
-                self.say(f"  {event.reachable} of {event.voters} reachable: waiting for {missing}.")
+                self.say(f"  Waiting for {missing} to reconnect ({event.reachable} of {event.voters} connected).")
 
     async def listen(self) -> None:
         """Handle typed commands until `quit` or end of input. If the process has no input at all, keep running."""
