@@ -7,6 +7,7 @@ reads a clock, generates random numbers or depends on set ordering.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum
@@ -58,6 +59,28 @@ class LineKind(IntEnum):
     CHAT = 0
     STORY = 1
     HOST = 2
+
+
+_DISPLAY_WORDING: Final[dict[LineKind, tuple[tuple[str, str], ...]]] = {
+    LineKind.HOST: (
+        (r"(.+) hosts now\.( Same dice\.|)", r"\1 is now the host.\2"),
+        (r"(.+) hosts again\.", r"\1 is the host again."),
+    ),
+    LineKind.STORY: (
+        (r"(.+) takes a seat\.", r"\1 joined the table."),
+        (r"(.+) leaves the table\.", r"\1 left the table."),
+        (r"(.+) was asked to leave\.", r"\1 was removed from the table."),
+        (r"(.+) surrenders: a bot plays on\.", r"\1 surrendered. A bot takes over."),
+        (r"(.+) wins: nobody else is left\.", r"\1 wins by conquest!"),
+        (r"(.+) wins: the last round is over\.", r"\1 wins after the final round!"),
+        (r"(.+) wins: the others give up\.", r"\1 wins! All opponents gave up."),
+        (r"(.+) is out, beaten by (.+)\.", r"\1 was eliminated by \2."),
+        (r"The dice do without (.+): no nonce shown in time\.", r"\1 did not respond in time to seed the dice."),
+        (r"Nobody showed a nonce\. Get ready again\.", "No player responded in time. Get ready again."),
+        (r"Another game: get ready\.", "Rematch! Get ready."),
+    ),
+}
+"""Pairs of a pattern for a stored announcement and the wording that `Line.shown` displays instead."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,7 +169,11 @@ class Line:
         Announcements are reworded here instead. The stored claim that the previous host left is dropped, because
         that host may only have been slow; disconnected players are marked at their seats.
         """
-        return self.text.partition(" left. ")[2] or self.text if self.kind is LineKind.HOST else self.text
+        text = self.text.partition(" left. ")[2] or self.text if self.kind is LineKind.HOST else self.text
+        for pattern, wording in _DISPLAY_WORDING.get(self.kind, ()):
+            if match := re.fullmatch(pattern, text):
+                return match.expand(wording)
+        return text
 
 
 @dataclass(frozen=True, slots=True)
