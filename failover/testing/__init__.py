@@ -1,21 +1,21 @@
-"""Test a game's failover: simulated computers, and checkers that know nothing of what goes wrong.
+"""Tools for testing an application's failover: a deterministic simulator and correctness checkers.
 
-    checkers.py          the guarantees: one host, one history, one vote in a term
-    linearizability/     check_linearizable: do the replies fit one machine that never fails?
-    determinism/         check_deterministic: does a state machine come to the same in every process?
-    checked.py           Checked: the same while the game is played, at once
+    checkers.py          invariant checkers: one host, one committed log, one vote per term
+    linearizability/     check_linearizable: compares a history of operations with a sequential model
+    determinism/         check_deterministic: compares a state machine's results in two processes
+    checked.py           Checked: a wrapper that checks determinism while the application runs
 
-    simulation/          simulate: whole members on simulated computers, in virtual time
-        simulate.py          what a game's author calls
-        trial.py             one seed: things go wrong, then a quorum must work again
-        faults.py            what may go wrong, and how often; schedule.py does it
-        example_game.py      what is played if no game is given
-        cluster.py           the computers; computer.py, process.py: one, and what runs on it
-        world.py             what they share: time, chance, network
-        simulated_*.py       clock, disk, disk writer, network, LAN; virtual_time.py, trio_runs.py
-        observer.py          shows the checkers what members do: member_checkers.py, bounds.py
+    simulation/          simulate: runs real members on simulated computers, in virtual time
+        simulate.py          the public entry point
+        trial.py             one seeded run: a fault phase, then a recovery phase
+        faults.py            fault kinds and their frequencies; schedule.py injects them
+        example_game.py      the default workload
+        cluster.py           a cluster of computers (computer.py), each running a process (process.py)
+        world.py             shared state: time, RNG and network
+        simulated_*.py       clock, disk, disk writer, network and LAN; also virtual_time.py and trio_runs.py
+        observer.py          reports the members' actions to the checkers (member_checkers.py, bounds.py)
 
-docs/how-to/test-your-failover.md shows how to use them. `python -m tests.simulation` runs many seeds.
+See docs/how-to/test-your-failover.md for a guide. `python -m tests.simulation` runs many seeds.
 """
 
 from __future__ import annotations

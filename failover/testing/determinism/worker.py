@@ -95,7 +95,7 @@ class Twin:
 
     def begin_anew(self) -> None:
         """Replace the worker's state machine with a new instance."""
-        self._say("anew")
+        self._say("reset")
 
     def begin_apply(self, command: bytes, context: Context) -> None:
         """Send a command to the worker. Call `applied` to get the result."""
@@ -168,9 +168,9 @@ class Worker:
 
     def __init__(self, make: Callable[[], StateMachine]) -> None:
         self._make = make
-        self.anew()
+        self.reset()
 
-    def anew(self) -> None:
+    def reset(self) -> None:
         """Replace the state machine with a new instance."""
         self._machine = self._make()
         self._taking: _Taking | None = None
