@@ -5,12 +5,12 @@ import trio
 import failover
 
 
-class Counter:  # the state: equal on every member
+class Counter:  # the state machine, replicated on every member
     total = 0
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
-        self.total += 1  # deterministic, whatever the bytes are
-        return b"%d" % self.total  # the reply, to whoever asked
+        self.total += 1  # must be deterministic for any command
+        return b"%d" % self.total  # the reply to the member that sent the request
 
     def view(self) -> int:
         return self.total
@@ -26,11 +26,11 @@ class Counter:  # the state: equal on every member
 
 
 async def main(storage: str, ticket: str | None) -> None:
-    async with failover.open_member(Counter(), storage=storage, ticket=ticket, found=ticket is None) as member:
+    async with failover.open_member(Counter(), storage=storage, ticket=ticket, create=ticket is None) as member:
         if ticket is None:
             print(await member.invite(uses=8), flush=True)
         for _ in range(100):
-            total = await member.request(b"one more")  # to whoever is host; done once, even if the host changes
+            total = await member.request(b"one more")  # applied exactly once, even across a host migration
             print(total.decode(), flush=True)
             await trio.sleep(1)
 

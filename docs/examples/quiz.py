@@ -1,7 +1,7 @@
-"""A quiz at the terminal, for an asyncio program. Type the answer and Enter; whoever is first gets the point.
+"""A terminal quiz built on asyncio. Type an answer and press Enter; the first correct answer scores a point.
 
-python quiz.py ada              hosts, and prints a ticket
-python quiz.py ben TICKET       joins
+python quiz.py ada              creates the game and prints a ticket
+python quiz.py ben TICKET       joins the game
 """
 
 import asyncio
@@ -13,16 +13,16 @@ import failover
 from failover.machines import PLAIN, Rules
 
 QUESTIONS = [
-    ("How much is 7 * 8?", "56"),
+    ("What is 7 * 8?", "56"),
     ("Which planet is the largest?", "jupiter"),
-    ("How many bits has a byte?", "8"),
+    ("How many bits are in a byte?", "8"),
     ("What is the capital of Peru?", "lima"),
-    ("Which metal is liquid in a warm room?", "mercury"),
+    ("Which metal is liquid at room temperature?", "mercury"),
 ]
 
 
 class Quiz(Rules):
-    """What must survive the host: which question it is, and who has how many points."""
+    """The replicated state, which survives a host migration: the current question and the scores."""
 
     def first_state(self):
         return {"number": 0, "points": {}}
@@ -43,15 +43,15 @@ class Quiz(Rules):
 
 
 async def serve(host):
-    """Runs on one machine at a time, in the member's thread, and so on trio."""
+    """Run the host's logic. This function uses trio because it runs in the member's background thread."""
     async with trio.open_nursery() as nursery:
-        nursery.start_soon(give_up, host)
+        nursery.start_soon(skip_unanswered, host)
         async for request in host.requests():
             await request.propose()
 
 
-async def give_up(host):
-    """After 30 s without the right answer comes the next question."""
+async def skip_unanswered(host):
+    """Skip to the next question after 30 seconds without a correct answer."""
     while True:
         number = host.state["number"]
         await trio.sleep(30)
@@ -59,7 +59,7 @@ async def give_up(host):
 
 
 async def show(member):
-    """Print each question, and who hosts now."""
+    """Print each new question and each host migration."""
     shown = None
     while True:
         for event in member.poll():
@@ -73,15 +73,15 @@ async def show(member):
 
 
 async def main(name, ticket=None):
-    options = {"serve": serve, "name": name, "ticket": ticket, "found": ticket is None}
+    options = {"serve": serve, "name": name, "ticket": ticket, "create": ticket is None}
     async with failover.start_member(Quiz(), **options) as member:
         if ticket is None:
             print("For the others:", await member.invite(uses=8), flush=True)
-        showing = asyncio.create_task(show(member))
+        display_task = asyncio.create_task(show(member))
         while line := await asyncio.to_thread(sys.stdin.readline):
             answer = ["answer", member.state["number"], name, line]
             print(PLAIN.decode(await member.request(PLAIN.encode(answer))), flush=True)
-        showing.cancel()
+        display_task.cancel()
 
 
 if __name__ == "__main__":

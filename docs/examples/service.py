@@ -1,10 +1,10 @@
-"""A web page of which exactly one server runs, on one of three machines. Here all three are this one: start
+"""A web server that runs on exactly one of three computers. To try it locally, run these in three terminals:
 
 python service.py 7701
 python service.py 7702
 python service.py 7703
 
-at three terminals, look at http://127.0.0.1:8080, and stop the one that says that it serves.
+Then open http://127.0.0.1:8080 and stop the process that is serving the page. Another process takes over.
 """
 
 import sys
@@ -14,8 +14,8 @@ import trio
 import failover
 from failover.machines import PLAIN, Rules
 
-MACHINES = ("127.0.0.1:7701", "127.0.0.1:7702", "127.0.0.1:7703")
-SECRET = b"at least 16 bytes that only these machines know"
+ADDRESSES = ("127.0.0.1:7701", "127.0.0.1:7702", "127.0.0.1:7703")
+SECRET = b"at least 16 bytes that only these computers know"
 PAGE_PORT = 8080
 
 
@@ -29,27 +29,27 @@ class Visits(Rules):
 
 
 async def serve(host):
-    """Runs on one machine at a time; the port is open there and nowhere else."""
+    """Serve the page. This function runs only on the host, so only the host listens on the port."""
 
-    async def answer(stream):
+    async def handle_connection(stream):
         async with stream:
             await stream.receive_some(65_536)
-            number = PLAIN.decode(await host.commit(PLAIN.encode("visit")))  # counted, whoever fails now
+            number = PLAIN.decode(await host.commit(PLAIN.encode("visit")))  # the count survives a host crash
             page = f"You are visitor {number}.\n".encode()
             head = f"HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {len(page)}\r\n\r\n".encode()
             await stream.send_all(head + page)
 
     print("this one serves the page", flush=True)
     async with trio.open_nursery() as nursery:
-        nursery.start_soon(trio.serve_tcp, answer, PAGE_PORT)
-        async for request in host.requests():  # of other members; here nobody asks
+        nursery.start_soon(trio.serve_tcp, handle_connection, PAGE_PORT)
+        async for request in host.requests():  # requests from members (this example sends none)
             await request.propose()
 
 
 async def main(port):
-    group = failover.Group(addresses=MACHINES, secret=SECRET)
+    group = failover.Group(addresses=ADDRESSES, secret=SECRET)
     options = {"serve": serve, "group": group, "bind": "127.0.0.1", "port": port, "name": str(port)}
-    options["settings"] = failover.Settings.steady()  # no stall below a second moves the service
+    options["settings"] = failover.Settings.steady()  # tolerate stalls of up to a second without a failover
     async with failover.open_member(Visits(), storage=f"service-{port}.db", **options):
         await trio.sleep_forever()
 

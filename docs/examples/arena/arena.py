@@ -1,7 +1,7 @@
-"""An arena for a few friends: collect coins, and keep away from the ghost.
+"""A small real-time multiplayer game: collect coins and avoid the ghost.
 
-The rules, and what goes over the network. `pygame_window.py` and `pyglet_window.py` draw it: copy this file and
-one of them.
+This file contains the rules and the networking. Copy it together with one of the two renderers,
+`pygame_window.py` or `pyglet_window.py`.
 """
 
 import math
@@ -15,12 +15,12 @@ from failover.machines import PLAIN, Rules
 WIDTH, HEIGHT = 960, 540
 REACH = 22
 SPEED = 4
-PLACE = struct.Struct("<32shh")  # a member, and where it is; the ghost is a member of zeros
+POSITION = struct.Struct("<32shh")  # member ID, x, y; the ghost uses an all-zero ID
 GHOST = bytes(32)
 
 
 class Arena(Rules):
-    """What must survive and be equal everywhere: who plays, where coins lie, who has how many."""
+    """The replicated state, which survives a host migration: the players, their scores and the coins."""
 
     def first_state(self):
         return {"players": {}, "coins": [[x, 270] for x in range(100, WIDTH, 110)]}
@@ -31,90 +31,90 @@ class Arena(Rules):
             case ["join", str(name)]:
                 players[context.sender] = {"name": name[:12], "coins": 0}
             case ["take", int(x), int(y)] if [x, y] in coins and context.sender in players:
-                coins.remove([x, y])  # of two who were there, the one whose move came first has it
+                coins.remove([x, y])  # if two players reach a coin, the first command in the log wins
                 coins.append([context.random.randint(30, WIDTH - 30), context.random.randint(70, HEIGHT - 30)])
                 players[context.sender]["coins"] += 1
-            case ["caught", bytes(who)] if context.sender is None and who in players:  # the host says so
-                players[who]["coins"] //= 2
+            case ["caught", bytes(player)] if context.sender is None and player in players:  # host only
+                players[player]["coins"] //= 2
             case _:
                 return False
         return True
 
 
 async def serve(host):
-    """Runs on one machine at a time: takes everybody's moves, leads the ghost, tells all where everybody is."""
+    """Run the host's logic: propose the players' moves, move the ghost and broadcast all positions."""
     async with trio.open_nursery() as nursery:
-        nursery.start_soon(lead_ghost, host)
+        nursery.start_soon(run_ghost, host)
         async for request in host.requests():
             await request.propose()
 
 
-async def lead_ghost(host):
-    places, heard, ghost, sleeps_until = {}, {}, (WIDTH / 2, 80), host.time + 3
+async def run_ghost(host):
+    positions, last_seen, ghost, idle_until = {}, {}, (WIDTH / 2, 80), host.time + 3
     while True:
         for item in host.poll_unreliable():
-            if len(item.body) == PLACE.size:  # it comes from another machine: look before you unpack
-                places[item.sender], heard[item.sender] = PLACE.unpack(item.body)[1:], host.time
-        places = {member: place for member, place in places.items() if host.time - heard[member] < 2}
-        if places and host.time > sleeps_until:
-            prey = min(places, key=lambda member: math.dist(places[member], ghost))
-            ghost = closer(ghost, places[prey], 2)
-            if math.dist(ghost, places[prey]) < REACH:
+            if len(item.body) == POSITION.size:  # validate network input before unpacking it
+                positions[item.sender], last_seen[item.sender] = POSITION.unpack(item.body)[1:], host.time
+        positions = {member: pos for member, pos in positions.items() if host.time - last_seen[member] < 2}
+        if positions and host.time > idle_until:
+            prey = min(positions, key=lambda member: math.dist(positions[member], ghost))
+            ghost = move_toward(ghost, positions[prey], 2)
+            if math.dist(ghost, positions[prey]) < REACH:
                 host.propose(PLAIN.encode(["caught", prey]))
-                sleeps_until = host.time + 3
-        everybody = [(GHOST, *map(int, ghost)), *((member, *place) for member, place in places.items())]
-        host.send_unreliable(b"".join(PLACE.pack(*each) for each in everybody[:28]))
+                idle_until = host.time + 3
+        entities = [(GHOST, *map(int, ghost)), *((member, *pos) for member, pos in positions.items())]
+        host.send_unreliable(b"".join(POSITION.pack(*each) for each in entities[:28]))
         await trio.sleep(1 / 60)
 
 
-def closer(place, target, step):
-    """A step from one place towards another."""
-    distance = max(math.dist(place, target), step)
-    return tuple(a + (b - a) * step / distance for a, b in zip(place, target, strict=True))
+def move_toward(position, target, step):
+    """Return the position that is at most `step` pixels closer to `target`."""
+    distance = max(math.dist(position, target), step)
+    return tuple(a + (b - a) * step / distance for a, b in zip(position, target, strict=True))
 
 
 class Game:
-    """One player's side. `frame` is called for every picture, and never waits for anything."""
+    """One player's client. The renderer calls `frame` once per frame, and that call never blocks."""
 
     def __init__(self, name, ticket=None, **options):
         self.member = failover.start_member(
-            Arena(), serve=serve, name=name, ticket=ticket, found=ticket is None, **options
+            Arena(), serve=serve, name=name, ticket=ticket, create=ticket is None, **options
         )
         self.member.request(PLAIN.encode(["join", name]))
         self.code = self.member.short_code(uses=8)
         self.own = (WIDTH / 2, HEIGHT / 2)
-        self.shown = {}  # where others are drawn: on their way to where they were last
-        self.news, self.asked = "", set()
+        self.shown = {}  # drawn positions, which move smoothly toward the last positions received
+        self.status, self.requested = "", set()
 
     def frame(self, right, down):
-        """Move by -1, 0 or 1 to the right and down."""
+        """Advance by one frame. `right` and `down` are the player's input: -1, 0 or 1."""
         self.own = (
             min(max(self.own[0] + right * SPEED, 20), WIDTH - 20),
             min(max(self.own[1] + down * SPEED, 60), HEIGHT - 20),
         )
-        self.member.send_unreliable(PLACE.pack(self.member.id, *map(int, self.own)))
+        self.member.send_unreliable(POSITION.pack(self.member.id, *map(int, self.own)))
         for item in self.member.poll_unreliable():
-            if item.is_from_host and len(item.body) % PLACE.size == 0:
-                places = {member: place for member, *place in PLACE.iter_unpack(item.body)}
-                self.shown = {each: closer(self.shown.get(each, at), at, 2 * SPEED) for each, at in places.items()}
+            if item.is_from_host and len(item.body) % POSITION.size == 0:
+                positions = {member: position for member, *position in POSITION.iter_unpack(item.body)}
+                self.shown = {m: move_toward(self.shown.get(m, p), p, 2 * SPEED) for m, p in positions.items()}
         self.shown[self.member.id] = self.own
         for event in self.member.poll():
             if isinstance(event, failover.HostChanged) and event.reason != "founded":
-                self.news = f"{event.name} hosts now: {event.silence_ms + event.election_ms:.0f} ms"
+                self.status = f"{event.name} hosts now: {event.silence_ms + event.election_ms:.0f} ms"
             if isinstance(event, failover.QuorumLost):
-                self.news = f"Waiting for {' and '.join(event.missing) or 'the others'}"
+                self.status = f"Waiting for {' and '.join(event.missing) or 'the others'}"
         for x, y in self.member.state["coins"]:
-            if math.dist(self.own, (x, y)) < REACH and (x, y) not in self.asked:
-                self.asked.add((x, y))  # asked once; the rules decide
+            if math.dist(self.own, (x, y)) < REACH and (x, y) not in self.requested:
+                self.requested.add((x, y))  # request each coin once; the rules decide which player gets it
                 self.member.request(PLAIN.encode(["take", x, y]))
 
     def players(self):
-        """Name, coins, place, and whether this is the player in front of this window."""
+        """Yield (name, coins, position, is_local_player) for each visible player."""
         for member, player in self.member.state["players"].items():
             if member in self.shown:
                 yield player["name"], player["coins"], self.shown[member], member == self.member.id
 
     def title(self):
-        """A line for the top of the window."""
+        """Return the status line for the top of the window."""
         code = self.code.result() if self.code.done() and not self.code.exception() else "..."
-        return f"{self.news or 'Arrow keys move you.'}   Friends on this network join with {code}"
+        return f"{self.status or 'Use the arrow keys to move.'}   Friends on this network can join with {code}"

@@ -1,7 +1,7 @@
-"""The arena in a window of pygame-ce.
+"""Renders the arena with pygame-ce.
 
-python pygame_window.py ada               hosts, and shows a short code
-python pygame_window.py ben K7QF-3MDA     joins with it
+python pygame_window.py ada               creates the game and shows a short code
+python pygame_window.py ben K7QF-3MDA     joins the game with that code
 """
 
 import sys
@@ -9,26 +9,26 @@ import sys
 import pygame
 from arena import GHOST, HEIGHT, WIDTH, Game
 
-NIGHT, GOLD, WHITE, QUIET = (16, 20, 30), (240, 190, 60), (235, 238, 245), (150, 160, 180)
+BACKGROUND, GOLD, WHITE, GRAY = (16, 20, 30), (240, 190, 60), (235, 238, 245), (150, 160, 180)
 OWN, OTHERS = (90, 200, 250), (250, 130, 110)
 
 
 def draw(screen, font, game):
-    screen.fill(NIGHT)
+    screen.fill(BACKGROUND)
     for x, y in game.member.state["coins"]:
         pygame.draw.circle(screen, GOLD, (x, y), 8)
-    for name, coins, place, is_own in game.players():
-        pygame.draw.circle(screen, OWN if is_own else OTHERS, place, 14)
-        write(screen, font, f"{name} {coins}", place[0], place[1] - 28, WHITE)
+    for name, coins, position, is_own in game.players():
+        pygame.draw.circle(screen, OWN if is_own else OTHERS, position, 14)
+        draw_text(screen, font, f"{name} {coins}", position[0], position[1] - 28, WHITE)
     if GHOST in game.shown:
         pygame.draw.circle(screen, WHITE, game.shown[GHOST], 18, width=4)
-    write(screen, font, game.title(), WIDTH / 2, 24, QUIET)
+    draw_text(screen, font, game.title(), WIDTH / 2, 24, GRAY)
     pygame.display.flip()
 
 
-def write(screen, font, text, x, y, colour):
-    picture = font.render(text, True, colour)
-    screen.blit(picture, picture.get_rect(center=(x, y)))
+def draw_text(screen, font, text, x, y, color):
+    surface = font.render(text, True, color)
+    screen.blit(surface, surface.get_rect(center=(x, y)))
 
 
 def main(name, ticket=None):
@@ -37,7 +37,7 @@ def main(name, ticket=None):
     screen, clock = pygame.display.set_mode((WIDTH, HEIGHT)), pygame.time.Clock()
     pygame.display.set_caption(f"Arena: {name}")
     font = pygame.font.Font(None, 24)
-    with game.member:  # leaving the block hands over, if this machine hosts
+    with game.member:  # if this member is the host, leaving the block hands over the role
         while not pygame.event.get(pygame.QUIT):
             pygame.event.pump()
             keys = pygame.key.get_pressed()

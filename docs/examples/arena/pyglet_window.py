@@ -1,7 +1,7 @@
-"""The arena in a window of pyglet.
+"""Renders the arena with pyglet.
 
-python pyglet_window.py ada               hosts, and shows a short code
-python pyglet_window.py ben K7QF-3MDA     joins with it
+python pyglet_window.py ada               creates the game and shows a short code
+python pyglet_window.py ben K7QF-3MDA     joins the game with that code
 """
 
 import sys
@@ -10,28 +10,28 @@ import pyglet
 from arena import GHOST, HEIGHT, WIDTH, Game
 from pyglet.window import key
 
-NIGHT = (16 / 255, 20 / 255, 30 / 255, 1)
-GOLD, WHITE, QUIET = (240, 190, 60, 255), (235, 238, 245, 255), (150, 160, 180, 255)
+BACKGROUND = (16 / 255, 20 / 255, 30 / 255, 1)
+GOLD, WHITE, GRAY = (240, 190, 60, 255), (235, 238, 245, 255), (150, 160, 180, 255)
 OWN, OTHERS = (90, 200, 250, 255), (250, 130, 110, 255)
 
 
-class Picture:
-    """Circles and texts are kept from picture to picture: pyglet takes long to make new ones."""
+class Renderer:
+    """Reuses circles and labels between frames, because creating them is slow in pyglet."""
 
     def __init__(self):
         self.batch, self.circles, self.texts = pyglet.graphics.Batch(), [], []
 
     def draw(self, circles, texts):
-        for number, (x, y, radius, colour) in enumerate(circles):
+        for number, (x, y, radius, color) in enumerate(circles):
             if number == len(self.circles):
                 self.circles.append(pyglet.shapes.Circle(0, 0, 1, batch=self.batch))
             circle = self.circles[number]
-            circle.position, circle.radius, circle.color = (x, HEIGHT - y), radius, colour  # y goes up here
-        for number, (x, y, text, colour) in enumerate(texts):
+            circle.position, circle.radius, circle.color = (x, HEIGHT - y), radius, color  # the y axis points up
+        for number, (x, y, text, color) in enumerate(texts):
             if number == len(self.texts):
                 self.texts.append(pyglet.text.Label(anchor_x="center", anchor_y="center", batch=self.batch))
             label = self.texts[number]
-            label.position, label.color = (x, HEIGHT - y, 0), colour
+            label.position, label.color = (x, HEIGHT - y, 0), color
             if label.text != text:
                 label.text = text
         for unused in (*self.circles[len(circles) :], *self.texts[len(texts) :]):
@@ -39,33 +39,33 @@ class Picture:
         self.batch.draw()
 
 
-def show(picture, game):
+def show(renderer, game):
     circles = [(x, y, 8, GOLD) for x, y in game.member.state["coins"]]
-    texts = [(WIDTH / 2, 24, game.title(), QUIET)]
+    texts = [(WIDTH / 2, 24, game.title(), GRAY)]
     for name, coins, (x, y), is_own in game.players():
         circles.append((x, y, 14, OWN if is_own else OTHERS))
         texts.append((x, y - 28, f"{name} {coins}", WHITE))
     if GHOST in game.shown:
         circles.append((*game.shown[GHOST], 18, WHITE))
-    picture.draw(circles, texts)
+    renderer.draw(circles, texts)
 
 
 def main(name, ticket=None):
-    game, picture = Game(name, ticket), Picture()
+    game, renderer = Game(name, ticket), Renderer()
     window, keys = pyglet.window.Window(WIDTH, HEIGHT, f"Arena: {name}"), key.KeyStateHandler()
     window.push_handlers(keys)
-    pyglet.gl.glClearColor(*NIGHT)
+    pyglet.gl.glClearColor(*BACKGROUND)
 
     @window.event
     def on_draw():
         window.clear()
-        show(picture, game)
+        show(renderer, game)
 
     def frame(_):
         game.frame(keys[key.RIGHT] - keys[key.LEFT], keys[key.DOWN] - keys[key.UP])
 
     pyglet.clock.schedule_interval(frame, 1 / 60)
-    with game.member:  # leaving the block hands over, if this machine hosts
+    with game.member:  # if this member is the host, leaving the block hands over the role
         pyglet.app.run(1 / 60)
 
 

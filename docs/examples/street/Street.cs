@@ -1,11 +1,11 @@
-// A small game for several players, each with a copy of it:
+// A small multiplayer game that uses the sidecar. Build and run it with:
 //
-//     mcs Street.cs FailoverClient.cs && mono Street.exe --found --name=ada
+//     mcs Street.cs FailoverClient.cs && mono Street.exe --create --name=ada
 //
-// Players walk on a street that goes round in a ring: a and Enter is a step to the left, d and Enter one to the right,
-// and nobody may step on somebody else. The first program prints a ticket for the others: --ticket=TICKET. With --bot it
-// walks by itself. All other arguments are those of `failover sidecar`. The same game is here in other languages, and
-// all of them play together. In Unity, make the game in Start of a MonoBehaviour, and call game.Update() in its Update.
+// Players walk on a circular street and cannot step onto an occupied cell. Type a or d and press Enter to step left or
+// right. The first player's program prints a ticket, and the others join with --ticket=TICKET. With --bot, the player moves
+// automatically. All other arguments are passed to `failover sidecar`. The versions of this game in other languages can join
+// the same session. In Unity, create the game in a MonoBehaviour's Start method and call game.Update() from its Update method.
 using System;
 using System.Collections.Concurrent;
 using System.Collections.Generic;
@@ -17,9 +17,9 @@ using System.Threading.Tasks;
 class Street : SidecarGame
 {
     const int Cells = 24;
-    Map players = new Map(); // by their members
+    Map players = new Map(); // keyed by member ID
 
-    // --- the rules, which are the same in every player's copy ---
+    // --- game rules, which must be identical for every player ---
 
     public override void Restore(object state) => players = (Map)state ?? new Map();
 
@@ -31,17 +31,17 @@ class Street : SidecarGame
 
     public override object Apply(Map command)
     {
-        var who = command.Get<string>("from");
-        var body = command.Get<Map>("body") ?? new Map(); // any value may come
+        var sender = command.Get<string>("from");
+        var body = command.Get<Map>("body") ?? new Map(); // the body can be any JSON value
         var taken = players.Values.Select(each => ((Map)each).Get<long>("cell")).ToList();
-        if (body.ContainsKey("name") && !players.ContainsKey(who))
+        if (body.ContainsKey("name") && !players.ContainsKey(sender))
         {
             var free = Enumerable.Range(0, Cells).Select(cell => (long)cell).FirstOrDefault(cell => !taken.Contains(cell));
-            players[who] = new Map { { "name", $"{body["name"]}" }, { "cell", free }, { "steps", 0L } };
+            players[sender] = new Map { { "name", $"{body["name"]}" }, { "cell", free }, { "steps", 0L } };
         }
         var step = body.Get<long>("step");
-        if (!players.ContainsKey(who) || Math.Abs(step) != 1) return "type a or d, and Enter";
-        var player = (Map)players[who];
+        if (!players.ContainsKey(sender) || Math.Abs(step) != 1) return "type a or d, and Enter";
+        var player = (Map)players[sender];
         var next = (player.Get<long>("cell") + step + Cells) % Cells;
         if (taken.Contains(next)) return "somebody is there";
         player["cell"] = next;
@@ -49,9 +49,9 @@ class Street : SidecarGame
         return $"step {player["steps"]}";
     }
 
-    // --- the screen ---
+    // --- display ---
 
-    public override void Hear(Map message)
+    public override void OnMessage(Map message)
     {
         if (message.Get<string>("type") == "host_changed" && message.Get<string>("reason") != "founded")
             Console.WriteLine($"{message["name"]} hosts: {Ms(message["silence_ms"]) + Ms(message["election_ms"]):0} ms");
@@ -61,26 +61,26 @@ class Street : SidecarGame
 
     async Task Step(long step)
     {
-        var begun = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         object answer;
         try { answer = await Request(new Map { { "step", step } }); }
         catch (SidecarException error) { answer = error.Message; }
-        Console.WriteLine($"{answer}, {begun.ElapsedMilliseconds} ms");
+        Console.WriteLine($"{answer}, {stopwatch.ElapsedMilliseconds} ms");
     }
 
     void Show()
     {
         var all = players.Values.Cast<Map>().ToList();
-        var signs = Enumerable.Range(0, Cells).Select(cell => all.Where(each => each.Get<long>("cell") == cell)
+        var symbols = Enumerable.Range(0, Cells).Select(cell => all.Where(each => each.Get<long>("cell") == cell)
             .Select(each => each.Get<string>("name").Substring(0, 1)).FirstOrDefault() ?? ".");
-        Console.WriteLine(string.Concat(signs) + string.Concat(all.Select(each => $"  {each["name"]} {each["steps"]}")));
+        Console.WriteLine(string.Concat(symbols) + string.Concat(all.Select(each => $"  {each["name"]} {each["steps"]}")));
     }
 
-    async Task Begin(string[] args)
+    async Task Join(string[] args)
     {
         await Start(string.Join(" ", args.Where(each => each != "--bot")));
         await Request(new Map { { "name", Name } });
-        if (args.Contains("--found")) Console.WriteLine($"ticket: {await Ask("invite", new Map { { "uses", 8 } })}");
+        if (args.Contains("--create")) Console.WriteLine($"ticket: {await Ask("invite", new Map { { "uses", 8 } })}");
     }
 
     static void Main(string[] args)
@@ -90,18 +90,18 @@ class Street : SidecarGame
         var keys = new Thread(() => { for (string key; (key = Console.ReadLine()) != null;) typed.Enqueue(key); });
         keys.IsBackground = true;
         keys.Start();
-        var dice = new Random();
-        var doing = game.Begin(args);
-        for (; keys.IsAlive && !doing.IsFaulted; Thread.Sleep(10))
+        var rng = new Random();
+        var pending = game.Join(args);
+        for (; keys.IsAlive && !pending.IsFaulted; Thread.Sleep(10))
         {
-            game.Update(); // once a frame
-            if (!doing.IsCompleted) continue;
-            if (args.Contains("--bot")) doing = game.Step(dice.Next(2) * 2 - 1);
+            game.Update(); // call once per frame
+            if (!pending.IsCompleted) continue;
+            if (args.Contains("--bot")) pending = game.Step(rng.Next(2) * 2 - 1);
             if (!typed.TryDequeue(out var key)) continue;
-            doing = game.Step(key == "a" ? -1 : key == "d" ? 1 : 0);
+            pending = game.Step(key == "a" ? -1 : key == "d" ? 1 : 0);
             game.Show();
         }
-        if (doing.IsFaulted) Console.Error.WriteLine(doing.Exception.InnerException);
+        if (pending.IsFaulted) Console.Error.WriteLine(pending.Exception.InnerException);
         game.Close();
     }
 }

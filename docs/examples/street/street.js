@@ -1,18 +1,18 @@
-// A small game for several players, each with a copy of it: `node street.js --found --name ada`, or street.html.
+// A small multiplayer game that uses the sidecar. Run `node street.js --create --name ada`, or open street.html.
 //
-// Players walk on a street that goes round in a ring: a and Enter is a step to the left, d and Enter one to the
-// right, and nobody may step on somebody else. The first program prints a ticket for the others: `--ticket TICKET`.
-// With --bot it walks by itself. All other arguments are those of `failover sidecar`. The same game is here in other
-// languages, and all of them play together.
+// Players walk on a circular street and cannot step onto an occupied cell. Type a or d and press Enter to step left
+// or right. The first player's program prints a ticket, and the others join with `--ticket TICKET`. With --bot, the
+// player moves automatically. All other arguments are passed to `failover sidecar`. The versions of this game in
+// other languages can join the same session.
 "use strict";
 
 const CELLS = 24;
 const Base = typeof require === "undefined" ? SidecarGame : require("./failover_client.js").SidecarGame;
 
-// The rules, which are the same in every player's copy.
+// The game rules, which must be identical for every player.
 class Street extends Base {
   restore(state) {
-    this.players = state || {}; // by their members
+    this.players = state || {}; // keyed by member ID
   }
 
   snapshot() {
@@ -20,12 +20,12 @@ class Street extends Base {
   }
 
   digest() {
-    const who = Object.keys(this.players).sort();
-    return who.map((each) => `${each} ${this.players[each].cell} ${this.players[each].steps}`).join(" ");
+    const ids = Object.keys(this.players).sort();
+    return ids.map((each) => `${each} ${this.players[each].cell} ${this.players[each].steps}`).join(" ");
   }
 
   apply({ from, body }) {
-    const { name, step } = Object(body); // any value may come, also from another player's program
+    const { name, step } = Object(body); // another player's program may send any JSON value
     const taken = Object.values(this.players).map((each) => each.cell);
     if (name !== undefined && !(from in this.players)) {
       const free = [...Array(CELLS).keys()].find((cell) => !taken.includes(cell)) ?? 0;
@@ -40,13 +40,13 @@ class Street extends Base {
     return `step ${player.steps}`;
   }
 
-  // --- the screen ---
+  // --- display ---
 
-  hear(message) {
+  onMessage(message) {
     if (message.type === "host_changed" && message.reason !== "founded") {
       this.print(`${message.name} hosts: ${Math.round(message.silence_ms + message.election_ms)} ms`);
     }
-    if (message.type === "closed") this.print("the sidecar has gone");
+    if (message.type === "closed") this.print("disconnected from the sidecar");
   }
 
   print(line) {
@@ -54,9 +54,9 @@ class Street extends Base {
   }
 
   async step(step) {
-    const begun = performance.now();
+    const started = performance.now();
     const answer = await this.request({ step }).catch((error) => error.message);
-    this.print(`${answer}, ${Math.round(performance.now() - begun)} ms`);
+    this.print(`${answer}, ${Math.round(performance.now() - started)} ms`);
   }
 
   async walk() {
@@ -71,7 +71,7 @@ async function main(args) {
   const game = new Street();
   await game.start(args.filter((each) => each !== "--bot"));
   await game.request({ name: game.name });
-  if (args.includes("--found")) game.print(`ticket: ${await game.ask("invite", { uses: 8 })}`);
+  if (args.includes("--create")) game.print(`ticket: ${await game.ask("invite", { uses: 8 })}`);
   if (args.includes("--bot")) return game.walk();
   for await (const key of require("node:readline").createInterface(process.stdin)) {
     await game.step({ a: -1, d: 1 }[key] ?? 0);

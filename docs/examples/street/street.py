@@ -1,9 +1,9 @@
-"""A small game for several players, each with a copy of it: `python street.py --found --name ada`.
+"""A small multiplayer game that uses the sidecar. Start it with `python street.py --create --name ada`.
 
-Players walk on a street that goes round in a ring: a and Enter is a step to the left, d and Enter one to the
-right, and nobody may step on somebody else. The first program prints a ticket for the others: `--ticket TICKET`.
-With --bot it walks by itself. All other arguments are those of `failover sidecar`. The same game is here in other
-languages, and all of them play together.
+Players walk on a circular street and cannot step onto an occupied cell. Type a or d and press Enter to step left
+or right. The first player's program prints a ticket, and the others join with `--ticket TICKET`. With `--bot`, the
+player moves automatically. All other arguments are passed to `failover sidecar`. The versions of this game in
+other languages can join the same session.
 """
 
 import asyncio
@@ -17,37 +17,37 @@ CELLS = 24
 
 
 class Street(SidecarGame):
-    """The rules, which are the same in every player's copy."""
+    """The game rules, which must be identical for every player."""
 
     def restore(self, state):
-        self.players = state or {}  # by their members
+        self.players = state or {}  # keyed by member ID
 
     def snapshot(self):
         return self.players
 
     def digest(self):
-        return " ".join(f"{who} {each['cell']} {each['steps']}" for who, each in sorted(self.players.items()))
+        return " ".join(f"{key} {each['cell']} {each['steps']}" for key, each in sorted(self.players.items()))
 
     def apply(self, command):
-        who = command["from"]
-        body = command["body"] if isinstance(command["body"], dict) else {}  # any value may come
+        sender = command["from"]
+        body = command["body"] if isinstance(command["body"], dict) else {}  # the body can be any JSON value
         step = body.get("step")
         taken = [each["cell"] for each in self.players.values()]
         if "name" in body:
             free = min(set(range(CELLS)) - set(taken), default=0)
-            self.players.setdefault(who, {"name": str(body["name"]), "cell": free, "steps": 0})
-        if who not in self.players or type(step) is not int or abs(step) != 1:
+            self.players.setdefault(sender, {"name": str(body["name"]), "cell": free, "steps": 0})
+        if sender not in self.players or type(step) is not int or abs(step) != 1:
             return "type a or d, and Enter"
-        player = self.players[who]
+        player = self.players[sender]
         cell = (player["cell"] + step) % CELLS
         if cell in taken:
             return "somebody is there"
         player["cell"], player["steps"] = cell, player["steps"] + 1
         return f"step {player['steps']}"
 
-    # --- the screen ---
+    # --- display ---
 
-    def hear(self, message):
+    def on_message(self, message):
         if message["type"] == "host_changed" and message["reason"] != "founded":
             print(f"{message['name']} hosts: {message['silence_ms'] + message['election_ms']:.0f} ms", flush=True)
 
@@ -57,19 +57,19 @@ class Street(SidecarGame):
         print("".join(cells.get(cell, ".") for cell in range(CELLS)) + scores, flush=True)
 
     async def step(self, step):
-        begun = time.monotonic()
+        started = time.monotonic()
         try:
             answer = await self.request({"step": step})
         except SidecarError as error:
             answer = str(error)
-        print(f"{answer}, {1000 * (time.monotonic() - begun):.0f} ms", flush=True)
+        print(f"{answer}, {1000 * (time.monotonic() - started):.0f} ms", flush=True)
 
 
 async def main(*arguments):
     game = Street()
     await game.start(*[each for each in arguments if each != "--bot"])
     await game.request({"name": game.name})
-    if "--found" in arguments:
+    if "--create" in arguments:
         print("ticket:", await game.ask("invite", uses=8), flush=True)
     if "--bot" in arguments:
         while True:

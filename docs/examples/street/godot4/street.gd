@@ -1,20 +1,20 @@
-# A small game for several players, each with a copy of it: godot --path . -- --found --name ada
+# A small multiplayer game that uses the sidecar. Start it with: godot --path . -- --create --name ada
 #
-# Players walk on a street that goes round in a ring: a is a step to the left, d one to the right, and nobody may step
-# on somebody else. The first program prints a ticket for the others: --ticket TICKET. With --bot it walks by itself.
-# All other arguments are those of `failover sidecar`. The same game is here in other languages, and all of them play
-# together.
+# Players walk on a circular street and cannot step onto an occupied cell. Press a or d to step left or right. The
+# first player's program prints a ticket, and the others join with --ticket TICKET. With --bot, the player moves
+# automatically. All other arguments are passed to `failover sidecar`. The versions of this game in
+# other languages can join the same session.
 extends "res://failover_client_godot4.gd"
 
 const CELLS := 24
-const COLOURS := [Color("c8553d"), Color("2f6690"), Color("588157"), Color("8e5ea2"), Color("b7791f")]
+const COLORS := [Color("c8553d"), Color("2f6690"), Color("588157"), Color("8e5ea2"), Color("b7791f")]
 
-var players := {}  # by their members
+var players := {}  # keyed by member ID
 var canvas := Node2D.new()
-var said := Label.new()
+var status_label := Label.new()
 
 
-# --- the rules, which are the same in every player's copy ---
+# --- game rules, which must be identical for every player ---
 
 
 func restore(state):
@@ -26,25 +26,25 @@ func snapshot():
 
 
 func digest():
-	var who := players.keys()
-	who.sort()
-	return " ".join(who.map(func(each): return "%s %d %d" % [each, players[each].cell, players[each].steps]))
+	var ids := players.keys()
+	ids.sort()
+	return " ".join(ids.map(func(each): return "%s %d %d" % [each, players[each].cell, players[each].steps]))
 
 
 func apply(command):
-	var body = command.body if command.body is Dictionary else {} # any value may come
-	var asked = body.get("step")
+	var body = command.body if command.body is Dictionary else {} # the body can be any JSON value
+	var raw_step = body.get("step")
 	var taken := players.values().map(func(each): return int(each.cell))
 	if body.has("name") and not players.has(command.from):
 		var free := 0
 		while free < CELLS - 1 and taken.has(free):
 			free += 1
 		players[command.from] = {"name": str(body.name), "cell": free, "steps": 0}
-	var way := int(asked) if typeof(asked) in [TYPE_INT, TYPE_FLOAT] else 0
-	if not players.has(command.from) or absi(way) != 1:
+	var direction := int(raw_step) if typeof(raw_step) in [TYPE_INT, TYPE_FLOAT] else 0
+	if not players.has(command.from) or absi(direction) != 1:
 		return "type a or d"
 	var player: Dictionary = players[command.from]
-	var cell := posmod(int(player.cell) + way, CELLS)
+	var cell := posmod(int(player.cell) + direction, CELLS)
 	if taken.has(cell):
 		return "somebody is there"
 	player.cell = cell
@@ -52,14 +52,14 @@ func apply(command):
 	return "step %d" % player.steps
 
 
-# --- the screen ---
+# --- display ---
 
 
 func _ready() -> void:
 	add_child(canvas)
-	add_child(said)
+	add_child(status_label)
 	canvas.position = Vector2(400, 300)
-	said.position = Vector2(20, 20)
+	status_label.position = Vector2(20, 20)
 	canvas.draw.connect(_draw_street)
 	var arguments := Array(OS.get_cmdline_user_args())
 	play(await start(arguments.filter(func(each): return each != "--bot")), arguments)
@@ -67,10 +67,10 @@ func _ready() -> void:
 
 func play(answer: Dictionary, arguments: Array) -> void:
 	if answer.has("error"):
-		return tell(answer.words)
+		return show_status(answer.words)
 	await request({"name": player_name})
-	if arguments.has("--found"):
-		tell("ticket: %s" % (await ask("invite", {"uses": 8})).get("value"))
+	if arguments.has("--create"):
+		show_status("ticket: %s" % (await ask("invite", {"uses": 8})).get("value"))
 	while arguments.has("--bot") and is_connected_to_sidecar():
 		await step([-1, 1].pick_random())
 		await get_tree().create_timer(0.02).timeout
@@ -81,21 +81,21 @@ func _unhandled_key_input(event: InputEvent) -> void:
 		step(-1 if event.keycode == KEY_A else 1)
 
 
-func step(way: int) -> void:
-	var begun := Time.get_ticks_msec()
-	var answer := await request({"step": way})
-	tell("%s, %d ms" % [answer.get("value", answer.get("words")), Time.get_ticks_msec() - begun])
+func step(direction: int) -> void:
+	var started := Time.get_ticks_msec()
+	var answer := await request({"step": direction})
+	show_status("%s, %d ms" % [answer.get("value", answer.get("words")), Time.get_ticks_msec() - started])
 
 
-func hear(message):
+func on_message(message):
 	if message.type == "host_changed" and message.reason != "founded":
-		tell("%s hosts: %d ms" % [message.name, message.silence_ms + message.election_ms])
+		show_status("%s hosts: %d ms" % [message.name, message.silence_ms + message.election_ms])
 	canvas.queue_redraw()
 
 
-func tell(line: String) -> void:
+func show_status(line: String) -> void:
 	print(line)
-	said.text = line
+	status_label.text = line
 	canvas.queue_redraw()
 
 
@@ -106,9 +106,9 @@ func _draw_street() -> void:
 		if each.is_host:
 			canvas.draw_string(ThemeDB.fallback_font, Vector2(-40, -30), "%s hosts" % each.name)
 	var number := 0
-	for who in players:
-		var colour: Color = COLOURS[number % COLOURS.size()]
-		canvas.draw_circle(Vector2(0, -240).rotated(TAU * players[who].cell / CELLS), 26, colour)
-		var text := "%s %d" % [players[who].name, players[who].steps]
-		canvas.draw_string(ThemeDB.fallback_font, Vector2(-40, 20 * number), text, HORIZONTAL_ALIGNMENT_LEFT, -1, 16, colour)
+	for member_id in players:
+		var color: Color = COLORS[number % COLORS.size()]
+		canvas.draw_circle(Vector2(0, -240).rotated(TAU * players[member_id].cell / CELLS), 26, color)
+		var text := "%s %d" % [players[member_id].name, players[member_id].steps]
+		canvas.draw_string(ThemeDB.fallback_font, Vector2(-40, 20 * number), text, HORIZONTAL_ALIGNMENT_LEFT, -1, 16, color)
 		number += 1
