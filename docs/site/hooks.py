@@ -1,4 +1,4 @@
-"""What MkDocs cannot know: pages at the top of the repository, and that docs/README.md is the navigation."""
+"""MkDocs hooks that add the repository's top-level pages and build the navigation from docs/README.md."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ from mkdocs.structure.files import File, Files
 
 ROOT = Path(__file__).parents[2]
 TOP = {"README.md": "start.md", "CONTRIBUTING.md": "contributing.md", "CHANGELOG.md": "changelog.md"}
-"""Files beside docs/, and their names on the site, where README.md is the index of docs/."""
+"""Maps top-level files to their names on the site, where the name README.md belongs to the index of docs/."""
 LICENSE = "LICENSE"
 LINK = re.compile(r"(?<=\]\()([^)\s:#]+)(?=[)#])")
 
 
 def on_config(config: Any) -> Any:
-    """Make the navigation of the tables in docs/README.md: a section for each reader, every page once."""
+    """Build the navigation from docs/README.md, with one section per heading and each page listed once."""
     index = (ROOT / "docs" / "README.md").read_text(encoding="utf-8")
     seen: set[str] = set()
-    config.nav = [{"Begin": ["README.md", {"What it is": TOP["README.md"]}, "glossary.md", TOP["CHANGELOG.md"]]}]
+    config.nav = [{"Start": ["README.md", {"Overview": TOP["README.md"]}, "glossary.md", TOP["CHANGELOG.md"]]}]
     for section in index.split("\n## ")[1:]:
         pages = []
         for title, path in re.findall(r"\[([^\]]+)\]\(([^)#]+\.md)\)", section):
@@ -35,20 +35,20 @@ def on_config(config: Any) -> Any:
 
 
 def on_files(files: Files, config: Any) -> Files:
-    """Add what stands beside docs/."""
+    """Add the top-level pages and the license, which are outside docs/."""
     for name, uri in {**TOP, LICENSE: LICENSE}.items():
         files.append(File.generated(config, uri, abs_src_path=str(ROOT / name)))
     return files
 
 
 def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
-    """Have links lead to where files are on the site."""
+    """Rewrite relative links to match the locations of files on the site."""
     uri: str = page.file.src_uri
     depth = uri.count("/")
 
-    def moved(match: re.Match[str]) -> str:
+    def rewrite_link(match: re.Match[str]) -> str:
         link = match[1]
-        if uri in TOP.values():  # it stood one folder higher
+        if uri in TOP.values():  # in the repository, this page is one directory above docs/
             return TOP.get(link, link.removeprefix("docs/"))
         if (ROOT / "docs" / uri).parent.joinpath(link).is_dir():
             return f"{link}/../README.md"
@@ -56,9 +56,9 @@ def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
         is_outside = link.count("../") == depth + 1 and name in TOP
         return "../" * depth + TOP[name] if is_outside else link
 
-    return LINK.sub(moved, markdown)
+    return LINK.sub(rewrite_link, markdown)
 
 
 def on_page_content(html: str, **_: Any) -> str:
-    """In code in a table, a code host wants `\\|` for `|`; here the backslash would be shown."""
+    """Unescape `\\|`. GitHub needs the backslash for code in a table, but MkDocs would display it."""
     return html.replace("\\|", "|")

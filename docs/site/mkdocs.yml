@@ -1,14 +1,14 @@
 # mkdocs build --strict -f docs/site/mkdocs.yml     writes build/site
 site_name: failover
-site_description: Keeps a multiplayer game alive when its host leaves
+site_description: Host migration for multiplayer games and single-instance services
 docs_dir: ..
 site_dir: ../../build/site
 exclude_docs: |
   site/*
   !site/page.css
 extra_css: [site/page.css]
-hooks: [hooks.py]   # the pages at the top of the repository, and the navigation by reader
-theme: {name: readthedocs, highlightjs: false}   # colours come from Pygments: nothing is loaded from elsewhere
+hooks: [hooks.py]   # adds the top-level pages and builds the navigation
+theme: {name: readthedocs, highlightjs: false}   # Pygments highlights code, so no external scripts are loaded
 plugins: [search]
 markdown_extensions:
   - toc: {permalink: true}
