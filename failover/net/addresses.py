@@ -1,4 +1,4 @@
-"""Addresses: an ip in its one canonical text form, and a port. Names of machines are resolved elsewhere."""
+"""Network addresses: an IP address in canonical form and a port. `host_names` handles DNS names."""
 
 from __future__ import annotations
 
@@ -12,28 +12,29 @@ from failover.ids import MemberId
 _FAMILY_NONE, _FAMILY_IPV4, _FAMILY_IPV6 = 0, 4, 6
 PACKED_SIZE_MAX = 19
 ADDRESSES_MAX = 8
-"""Candidates that one member may name; more would make it a tool for spraying others with datagrams."""
+"""The most addresses that one member may advertise. This limits its power to direct traffic at third parties."""
 SHORT_ID_SIZE = 12
-"""Bytes of a member's id that name it to a relay: with them a relayed datagram still fits into 1,200 bytes."""
+"""The length of the member ID prefix in RELAY frames, chosen so that a relayed datagram fits in 1,200 bytes."""
 LOW_PORT = 1024
 _BROADCAST = ipaddress.ip_address("255.255.255.255")
 
 
 class Address(NamedTuple):
-    """Where a datagram goes to or came from."""
+    """An IP address and a UDP port: the source or the destination of a datagram."""
 
     ip: str
-    """IPv4 or IPv6, canonical, without brackets or scope."""
+    """The IPv4 or IPv6 address in canonical form, without brackets or a scope ID."""
     port: int
+    """The UDP port, from 0 to 65535."""
 
     def __str__(self) -> str:
         return f"[{self.ip}]:{self.port}" if ":" in self.ip else f"{self.ip}:{self.port}"
 
 
 def parse(text: str) -> Address:
-    """The address in "1.2.3.4:5678" or "[2001:db8::1]:5678".
+    """Parse an address such as "1.2.3.4:5678" or "[2001:db8::1]:5678".
 
-    Raises BadAddress, with one line that says what would do.
+    Raises BadAddress, with a one-line explanation, if the string is not a valid address.
     """
     host, colon, port_text = text.strip().rpartition(":")
     if not colon or not host:
@@ -52,7 +53,7 @@ def parse(text: str) -> Address:
 
 
 def ip_of(address: Address) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
-    """Its IP. What only spells an IPv4 address as an IPv6 one (::ffff:127.0.0.1) goes where that one goes."""
+    """Return the IP address, converting an IPv4-mapped IPv6 address (::ffff:127.0.0.1) to plain IPv4."""
     ip = ipaddress.ip_address(address.ip)
     return (ip.ipv4_mapped or ip) if isinstance(ip, ipaddress.IPv6Address) else ip
 
@@ -62,7 +63,7 @@ def _quote(text: str) -> str:
 
 
 def pack(address: Address | None) -> bytes:
-    """On the wire: family (0 none, 4, 6), port (u16), and 4 or 16 bytes of ip in network order."""
+    """Encode an address as its family (0 for none, 4 or 6), port (u16) and 4 or 16 IP bytes in network order."""
     if address is None:
         return bytes([_FAMILY_NONE])
     raw = ipaddress.ip_address(address.ip.partition("%")[0]).packed
@@ -71,13 +72,13 @@ def pack(address: Address | None) -> bytes:
 
 
 def pack_list(addresses: tuple[Address, ...]) -> bytes:
-    """A count (u8), then each address packed; what is beyond the bound is left out."""
+    """Encode a count (u8) and then each address. Addresses beyond `ADDRESSES_MAX` are omitted."""
     kept = addresses[:ADDRESSES_MAX]
     return bytes([len(kept)]) + b"".join(pack(address) for address in kept)
 
 
 def unpack_untrusted(data: bytes, offset: int) -> tuple[Address | None, int]:
-    """The packed address at `offset`, and the offset behind it. Raises MalformedBytes."""
+    """Decode the address at `offset`, and return it with the next offset. Raises MalformedBytes if invalid."""
     family = data[offset] if offset < len(data) else -1
     if family == _FAMILY_NONE:
         return None, offset + 1
@@ -90,7 +91,9 @@ def unpack_untrusted(data: bytes, offset: int) -> tuple[Address | None, int]:
 
 
 def unpack_list_untrusted(data: bytes, offset: int) -> tuple[tuple[Address, ...], int]:
-    """The packed list at `offset`, and the offset behind it. Raises MalformedBytes."""
+    """Decode the address list at `offset`, and return it with the next offset. Raises MalformedBytes if
+    invalid.
+    """
     if offset >= len(data) or data[offset] > ADDRESSES_MAX:
         raise MalformedBytes("address count")
     found = []
@@ -104,16 +107,16 @@ def unpack_list_untrusted(data: bytes, offset: int) -> tuple[tuple[Address, ...]
 
 
 def short_id(member: MemberId) -> bytes:
-    """The start of a member's id. To find another key with the same start takes 2**96 tries."""
+    """Return the prefix of a member ID. Finding another key with the same prefix takes 2**96 attempts."""
     return member[:SHORT_ID_SIZE]
 
 
 class RelayedAddress(NamedTuple):
-    """To, or from, a member by way of a common member."""
+    """A route to or from a member through another member that acts as a relay."""
 
     relay: MemberId
     member: bytes
-    """The other end's `short_id`."""
+    """The `short_id` of the member at the far end of the route."""
 
     def __str__(self) -> str:
         return f"through {self.relay.hex()[:8]}"
@@ -123,12 +126,12 @@ AnyAddress = Address | RelayedAddress
 
 
 def is_in_anothers_name(source: AnyAddress, member: MemberId) -> bool:
-    """Whether a relay says that a datagram of this member comes from somebody else."""
+    """Return whether a datagram from `member` arrived through a relay that names a different sender."""
     return type(source) is RelayedAddress and source.member != short_id(member)
 
 
 def kind_of(place: AnyAddress | None) -> str:
-    """In one word, for people: "lan", "direct" (over the internet), "relayed", or "" for none."""
+    """Describe an address for display: "lan", "direct" (over the internet), "relayed", or "" for None."""
     if place is None:
         return ""
     if isinstance(place, RelayedAddress):
@@ -137,16 +140,17 @@ def kind_of(place: AnyAddress | None) -> str:
 
 
 def is_fair(claimed: Address, own: Iterable[Address]) -> bool:
-    """Whether to send anything to an address because somebody said that a member is there.
+    """Return whether it is safe to send to an unverified address that was reported for a member.
 
-    Else one member could turn the others against a third party. Never to multicast or broadcast. To loopback only
-    from a machine that has nothing else, or it could be made to talk to itself; to a port below 1024 only if this
-    member listens on one too.
+    Without this filter, one member could direct the others' traffic at a third party. Multicast and broadcast
+    addresses are always rejected. Loopback is allowed only if all of this member's `own` addresses are loopback,
+    so that it cannot be aimed at services on its own computer. A port below 1024 is allowed only if this member
+    also listens on such a port.
     """
     ip = ip_of(claimed)
     mine = [(ip_of(address), address.port) for address in own]
     if mine and all(each.version != ip.version for each, _ in mine):
-        return False  # no way from here to there
+        return False  # this member has no address of that IP version
     if ip.is_multicast or ip.is_unspecified or ip == _BROADCAST or claimed.port == 0:
         return False
     if ip.is_loopback and not all(each.is_loopback for each, _ in mine):

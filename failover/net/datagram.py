@@ -1,4 +1,4 @@
-"""The first bytes and the sizes of datagrams."""
+"""The types, header bytes and size limits of datagrams."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ EXIT_NOTICE_HEADER = bytes([TYPE_EXIT_NOTICE, VERSION, 0, 0])
 """Followed by a 32-byte secret, in the clear: the member that held the channel keys is dead by then."""
 EXIT_NOTICE_SIZE = len(EXIT_NOTICE_HEADER) + 32
 DATAGRAM_SIZE_MAX = 1152
-"""An end-to-end datagram; with 48 bytes to spare below 1200, so that a relayed one never fragments either."""
+"""The largest end-to-end datagram. Relaying adds 48 bytes, for a total of 1,200, which avoids IP fragmentation."""
 HEADER_SIZE = 16
 TAG_SIZE = 16
 FRAMES_SIZE_MAX = DATAGRAM_SIZE_MAX - HEADER_SIZE - TAG_SIZE
 RELAYING_SIZE_MAX = 1200
-"""A datagram on the socket; more than `DATAGRAM_SIZE_MAX` only if it passes on another member's."""
+"""The largest datagram on the socket. Only one that carries a relayed datagram exceeds `DATAGRAM_SIZE_MAX`."""

@@ -1,10 +1,10 @@
-"""Handshakes and keys.
+"""Handshakes and encryption. Start with the overview in handshake.py.
 
-noise.py               the Noise handshake itself
-handshake.py           the datagrams that carry it
-handshake_replay.py    which initiations are new
-handshake_limits.py    how many are answered
-cookies.py             under load, a source must first show that it can be reached
-channel.py             seals and opens datagrams after a handshake; replay_window.py drops repeated ones
-copy_detection.py      whether a member's storage is a copy or an old backup
+noise.py               the Noise IKpsk2 key exchange
+handshake.py           the INITIATION and RESPONSE datagrams that carry the key exchange
+handshake_replay.py    replay protection for initiations
+handshake_limits.py    rate limits for initiations
+cookies.py             address validation under load, against denial of service
+channel.py             encrypts and decrypts DATA datagrams; replay_window.py rejects duplicates
+copy_detection.py      detects that a member's storage is a copy or an old backup
 """

@@ -1,8 +1,11 @@
-"""A channel: keys and counters after a handshake. Seals and opens DATA datagrams; knows nothing of their frames.
+"""An encrypted channel: the keys and counters that result from a handshake.
+
+A channel encrypts (seals) and decrypts (opens) DATA datagrams, and treats their frames as opaque bytes. The
+layout, by byte offset, is:
 
     0: type 4, version, 0, 0 · 4: receiver index u32 · 8: counter u64 · 16: ciphertext and tag
 
-The first 16 bytes are the associated data; the nonce is four zeros and the counter.
+The first 16 bytes are the associated data. The nonce is four zero bytes followed by the counter.
 """
 
 from __future__ import annotations
@@ -22,14 +25,14 @@ if TYPE_CHECKING:
     from failover.net.crypto.handshake import InitiationPayload
 
 COUNTER_MAX = 2**60
-"""Nothing is sealed beyond; the rekey comes at 2**40 at the latest (WireGuard, 6.1)."""
+"""The hard limit on datagrams per key. A rekey starts much earlier, at 2**40 at the latest (WireGuard, 6.1)."""
 REKEY_AFTER_DATAGRAMS = 2**40
 
 _NONCE_START = bytes(4)
 
 
 class Channel:
-    """One direction of sealing, one of opening, and what the owner must know about their age."""
+    """The send and receive keys from one handshake, with the metadata that determines when they expire."""
 
     __slots__ = (
         "_head",
@@ -71,27 +74,27 @@ class Channel:
         self._replay = ReplayWindow()
         self._head = bytes([TYPE_DATA, VERSION, 0, 0]) + remote_index.to_bytes(4, "little")
         self.counter = 0
-        """Of the next datagram; with the key it never repeats."""
+        """The counter of the next outgoing datagram. It is the nonce, so it must never repeat under one key."""
         self.bytes_sealed = self.bytes_opened = self.datagrams_opened = 0
-        """Of frames; `failover.net.measuring` adds the rest."""
+        """Traffic totals. The byte counts cover frames only; `peer.traffic` adds the headers and tags."""
         self.local_index = local_index
         self.initiated = initiated
         """Whether this side sent the initiation."""
         self.confirmed = confirmed
-        """Whether the other side has shown that it holds the keys: until then nothing is sealed here."""
+        """Whether the peer has proved that it holds the keys. The channel must not send before then."""
         self.created = created
         self.retire_at = float("inf")
-        """Set when a newer channel took over: from here on it does not even receive."""
+        """When the channel stops receiving. It is infinite until a newer channel takes over."""
         self.peer_incarnation = peer_incarnation
         self.generation = generation
-        """In which the peer was when it was made."""
+        """The generation that the peer was in at the time of the handshake."""
         self.address = address
-        """Where the handshake's datagram came from."""
+        """The source address of the peer's handshake datagram."""
         self.claims = claims
-        """What the initiator said of itself; believed when it has shown that it holds the keys."""
+        """The payload of the peer's initiation. It is trusted only once the channel is confirmed."""
 
     def seal(self, frames: bytes) -> bytes:
-        """The DATA datagram that carries `frames` (at most `FRAMES_SIZE_MAX` bytes; 48 more for a RELAY)."""
+        """Encrypt `frames` into a DATA datagram. The limit is `FRAMES_SIZE_MAX` bytes, or 48 more for a RELAY."""
         counter = self.counter
         assert self.confirmed and counter < COUNTER_MAX and len(frames) <= RELAYING_SIZE_MAX - 32
         self.counter = counter + 1
@@ -101,9 +104,9 @@ class Channel:
         return header + self._seal(_NONCE_START + packed, frames, header)
 
     def open_untrusted(self, datagram: bytes) -> bytes:
-        """The frames in `datagram`, which the caller found to be DATA for this channel, of a possible size.
+        """Decrypt a DATA datagram and return its frames. The caller has checked its type, size and receiver index.
 
-        Raises MalformedBytes for what does not authenticate and for what was seen before; the channel is unharmed.
+        Raises MalformedBytes, leaving the channel unchanged, if the datagram is forged, replayed or too old.
         """
         packed = datagram[8:16]
         counter = int.from_bytes(packed, "little")
@@ -119,5 +122,5 @@ class Channel:
         return frames
 
     def arrived(self) -> tuple[int, int]:
-        """Of the last thousand or so datagrams of the peer: how many arrived, and how many it sealed."""
+        """Return how many of the peer's last thousand or so datagrams arrived, and how many it sent."""
         return self._replay.arrived()

@@ -1,9 +1,12 @@
-"""Which run of a member was met, and the proof of it: what tells a member that its storage is a copy or a backup.
+"""Detects that a member is running from a copy or an old backup of its storage.
 
-Each run of a member has a number, its *incarnation*, and a *seal*, which only the owner of the member's private
-key can make, and which is random: where a clock stands still, a backup may come to a number that was there before.
-Peers cannot read seals; they keep the newest one, and show it to a run that does not know of it. So nobody can
-make an honest member believe that there was another run of it: there is no seal to show for it.
+Each start of a member's process is an *incarnation*, with an increasing number and a *seal*. The seal is a random
+nonce plus a MAC under the member's private key. The nonce is needed because a restored backup can reuse an
+incarnation number if the clock has stalled.
+
+Peers cannot verify seals. They store the newest one for each member, and send it back to a process whose storage
+does not know that incarnation. The process verifies the seal with its own key, so a malicious peer cannot convince
+an honest member that its storage is a copy.
 """
 
 from __future__ import annotations
@@ -18,15 +21,15 @@ from failover.ids import MemberId, immutable
 NONCE_SIZE, MAC_SIZE = 8, 16
 SEAL_SIZE = NONCE_SIZE + MAC_SIZE
 MET_MAX = 256
-"""Members whose newest run is remembered; the one that was met last comes last."""
+"""The most members whose newest incarnation is remembered. The least recently updated one is evicted first."""
 
 
 @immutable
 class Run:
-    """One run of a member's process."""
+    """One start of a member's process: its incarnation number and the seal that authenticates it."""
 
     incarnation: int
-    """0 = none."""
+    """The incarnation number, or 0 for none."""
     seal: bytes
 
 
@@ -34,21 +37,21 @@ NO_RUN = Run(0, bytes(SEAL_SIZE))
 
 
 def sealed_run(private_key: bytes, incarnation: int, nonce: bytes) -> Run:
-    """The run with its seal, as only the owner of the key makes it."""
+    """Seal an incarnation number with a MAC that only the owner of `private_key` can compute."""
     packed = incarnation.to_bytes(8, "little") + nonce
     mac = blake2s(packed, key=private_key, person=b"fo run 1", digest_size=MAC_SIZE).digest()
     return Run(incarnation, nonce + mac)
 
 
 class CopyDetector:
-    """This member's own run, and the newest of each other that was met.
+    """Tracks this member's own incarnation and the newest known incarnation of each peer.
 
     Args:
-        private_key: this member's.
-        own: this run.
-        previous: of the one before, as the storage has it; 0 = none.
-        met: what `met` was when an earlier run of this member ended.
-        counters: where what is dropped is counted.
+        private_key: This member's private key.
+        own: This member's current incarnation.
+        previous: The number of the previous incarnation according to the storage, or 0 for none.
+        met: The value of the `met` attribute that an earlier incarnation saved.
+        counters: The counters of dropped datagrams, by reason.
     """
 
     def __init__(
@@ -61,10 +64,11 @@ class CopyDetector:
     ) -> None:
         self.own = own
         self.met = dict(met)
-        """The newest run that each member proved to be; to be kept, to find copies after a restart, too."""
+        """The newest authenticated incarnation of each peer. It is persisted, to detect copies after a restart."""
         self.later: Run | None = None
-        """A run of this member that its storage does not know of: the storage is a copy or a backup. Nobody who
-        met that run gives this one a channel; it is time to stop."""
+        """An incarnation of this member that its storage does not know, which proves that the storage is a copy or
+        a backup. Peers that know that incarnation refuse this process, so it must stop.
+        """
         self.on_met: Callable[[], None] = lambda: None
         """Called when `met` has changed."""
         self.on_later: Callable[[], None] = lambda: None
@@ -74,11 +78,11 @@ class CopyDetector:
         self._counters = counters
 
     def of(self, member: MemberId) -> Run:
-        """The newest run of a member that was met."""
+        """Return the newest known incarnation of a member, or `NO_RUN`."""
         return self.met.get(member, NO_RUN)
 
     def proved(self, member: MemberId, run: Run) -> None:
-        """A member has proved that this is a run of it."""
+        """Record an incarnation that a member has authenticated, if it is the newest so far."""
         if run.incarnation > self.of(member).incarnation:
             self.met.pop(member, None)
             self.met[member] = run
@@ -87,10 +91,11 @@ class CopyDetector:
             self.on_met()
 
     def own_run_reported(self, run: Run) -> None:
-        """A peer says that it met this run of ours; believed because of the proof, whichever peer says so.
+        """Handle a peer's report of another incarnation of this member. The seal is trusted, not the peer.
 
-        An honest storage is in one place: no run is later than the one that uses it, and none lies between that
-        and the one before. Runs up to the one before are its own, whoever shows them.
+        If the storage was never copied, no incarnation is later than the current one, and none lies between the
+        previous one and the current one. Incarnations up to the previous one are the storage's own history, and
+        are ignored.
         """
         is_foreign = run.incarnation > self._previous and run != self.own
         proof = sealed_run(self._private_key, run.incarnation, run.seal[:NONCE_SIZE])

@@ -1,9 +1,32 @@
-"""The INITIATION and RESPONSE datagrams, byte for byte; docs/reference/wire-format.md has their tables.
+"""The handshake, and the encoding of its datagrams. docs/reference/wire-format.md has the byte layouts.
 
-Both are 1,152 bytes: so the first exchange proves that the path carries full datagrams, and no answer is longer
-than its question. `mac1` is keyed with the receiver's static key and the cluster's entry key: a stranger without
-a ticket cannot even ask, and costs one hash, however many entry keys are to be tried. `mac2` is keyed with a
-cookie (`cookies`), or zero.
+The design follows WireGuard. A member's ID is its static X25519 public key, so the initiator knows the responder's
+key in advance, and the Noise IKpsk2 key exchange (`noise`) takes one round trip:
+
+    initiator                            responder
+        | --- INITIATION --------------------> |   checks mac1
+        | <-- COOKIE ------------------------- |   only under load
+        | --- INITIATION with mac2 ----------> |   only after a COOKIE
+        | <-- RESPONSE ----------------------- |   the channel is provisional
+        | --- DATA (a PING) -----------------> |   the channel is confirmed
+
+Each step guards against a different threat:
+
+1. `mac1` is keyed with the receiver's static key and the cluster's entry key, which members and ticket holders
+   have. A datagram from an outsider gets no reply and costs one long hash, however many entry keys are tried.
+2. `mac2` is keyed with a cookie (`cookies`), or is all zeros. A responder under load requires it as proof of the
+   source address before it does any key exchange, and then applies rate limits (`handshake_limits`).
+3. Noise authenticates both static keys and mixes in a pre-shared key (PSK): the cluster's PSK between members, or
+   the invite's secret for a joiner. The prologue binds the handshake to the cluster ID.
+4. The incarnation and attempt numbers in the payload reject replays without a clock (`handshake_replay`), and
+   reveal a storage file that was copied or rolled back (`copy_detection`).
+5. The PSK enters only in the RESPONSE, so an INITIATION does not prove that its sender holds the keys. The
+   responder sends nothing on the new channel, and trusts none of the payload, until valid DATA confirms it.
+
+INITIATION and RESPONSE are both padded to 1,152 bytes. The handshake thus proves that the path carries full-size
+datagrams, and cannot be used for amplification, because no reply is larger than its request.
+
+The state machines of the two sides are in `peer.initiator` (retries and backoff) and `peer.responder` (checks).
 """
 
 from __future__ import annotations
@@ -36,31 +59,33 @@ _RESPONSE = Struct(f"<QQ{SEAL_SIZE}sQ{SEAL_SIZE}sB16s")
 
 @immutable
 class InitiationPayload:
-    """What the initiator says about itself."""
+    """The initiator's description of itself, encrypted inside an INITIATION."""
 
     incarnation: int
-    """Rises with every start of the member's process; durable before the first datagram."""
+    """Increases with every start of the member's process, and is persisted before the first datagram is sent."""
     previous_incarnation: int
-    """The one before. A peer that met a later one knows that the storage was rolled back or copied."""
+    """The preceding incarnation. A peer that knows a later one can tell that the storage was restored or
+    copied.
+    """
     attempt: int
-    """Rises with every initiation of one incarnation."""
+    """Increases with every initiation within one incarnation."""
     version_min: int
     version_max: int
     secrets_version: int
-    """Whose psk ends the handshake; unused with an invite."""
+    """The version of the cluster secrets whose PSK this handshake uses. It is ignored if there is an invite."""
     invite_id: bytes
-    """16 bytes; zeros = a member, else a guest, and the psk is the invite's secret."""
+    """The 16-byte ID of a joiner's invite, whose secret is then the PSK. It is all zeros for a member."""
     name: str
-    """For people. At most 64 bytes of UTF-8."""
+    """The initiator's display name, at most 64 bytes of UTF-8."""
     addresses: tuple[Address, ...] = ()
-    """Where else the initiator may be reached: candidates, never trusted to be its own."""
+    """Candidate addresses at which the initiator claims to be reachable. They are unverified."""
     seal: bytes = NO_RUN.seal
-    """Of this run; nobody but its author can judge it."""
+    """The seal of this incarnation, which only the initiator can verify (see `copy_detection`)."""
     generation: Generation = NO_GENERATION
-    """Members of two generations have a channel, but on it they say only where each of them went."""
+    """The initiator's generation. Members of different generations get a channel, but only for JOIN frames."""
 
     def pack(self) -> bytes:
-        """1,016 bytes, zeros at their end."""
+        """Encode the payload, zero-padded to 1,016 bytes."""
         name = self.name.encode()
         head = _INITIATION.pack(
             self.incarnation,
@@ -79,7 +104,7 @@ class InitiationPayload:
 
     @classmethod
     def unpack_untrusted(cls, data: bytes) -> InitiationPayload:
-        """Raises MalformedBytes for anything but exactly what `pack` writes."""
+        """Decode a payload. Raises MalformedBytes unless `data` is exactly what `pack` would produce."""
         if len(data) != INITIATION_PAYLOAD_SIZE:
             raise MalformedBytes("initiation payload size")
         head = _INITIATION.unpack_from(data)
@@ -100,32 +125,35 @@ class InitiationPayload:
 
     @property
     def run(self) -> Run:
-        """Which run of the initiator this is."""
+        """The initiator's incarnation number and seal."""
         return Run(self.incarnation, self.seal)
 
 
 @immutable
 class ResponsePayload:
-    """What the responder says."""
+    """The responder's description of itself, encrypted inside a RESPONSE."""
 
     incarnation: int
     previous_incarnation: int
-    """As in the initiation."""
+    """The responder's preceding incarnation, used to detect a restored or copied storage file."""
     version: int
-    """Chosen from the initiator's range."""
+    """The protocol version, chosen from the initiator's range."""
     observed: Address | None
-    """Where the initiation came from."""
+    """The source address of the initiation, or None if it was relayed. Behind a NAT, this is the public
+    address.
+    """
     seal: bytes = NO_RUN.seal
-    """As in the initiation."""
+    """The seal of the responder's incarnation (see `copy_detection`)."""
     met: Run = NO_RUN
-    """A run of the initiator of which its storage does not know. If there is one, this is all that is said: no
-    channel comes of it."""
+    """An incarnation of the initiator that the initiator's storage does not know. If this is set, the RESPONSE is
+    a rejection and creates no channel.
+    """
 
     generation: Generation = NO_GENERATION
-    """As in the initiation."""
+    """The generation that the responder is in."""
 
     def pack(self) -> bytes:
-        """1,060 bytes, zeros at their end."""
+        """Encode the payload, zero-padded to 1,060 bytes."""
         met = self.met
         packed = _RESPONSE.pack(
             self.incarnation,
@@ -141,7 +169,7 @@ class ResponsePayload:
 
     @classmethod
     def unpack_untrusted(cls, data: bytes) -> ResponsePayload:
-        """Raises MalformedBytes for anything but exactly what `pack` writes."""
+        """Decode a payload. Raises MalformedBytes unless `data` is exactly what `pack` would produce."""
         if len(data) != RESPONSE_PAYLOAD_SIZE:
             raise MalformedBytes("response payload size")
         incarnation, previous, seal, met, met_seal, version, generation = _RESPONSE.unpack_from(data)
@@ -152,50 +180,50 @@ class ResponsePayload:
 
     @property
     def run(self) -> Run:
-        """Which run of the responder this is."""
+        """The responder's incarnation number and seal."""
         return Run(self.incarnation, self.seal)
 
 
 def prologue(cluster: ClusterId) -> bytes:
-    """Bound into every handshake: a channel of one cluster is none of another."""
+    """Return the Noise prologue, which binds a handshake to one cluster."""
     return b"failover net 1" + cluster
 
 
 def mac1_key(receiver_static: bytes, entry_key: bytes) -> bytes:
-    """The key of mac1 for datagrams to the holder of `receiver_static`."""
+    """Derive the mac1 key for datagrams to the owner of the public key `receiver_static`."""
     return blake2s(b"failover mac1" + receiver_static + entry_key).digest()
 
 
 def body_digest(datagram: bytes) -> bytes:
-    """32 bytes over everything before mac1: both macs are made of it, so four entry keys cost one long hash."""
+    """Hash the bytes before mac1. Both MACs use this digest, so trying four entry keys costs one long hash."""
     return blake2s(datagram[:MAC1_OFFSET]).digest()
 
 
 def mac1(key: bytes, digest: bytes) -> bytes:
-    """16 bytes, for the datagram with this `body_digest`."""
+    """Compute the 16-byte mac1 of a datagram from its `body_digest`."""
     return blake2s(digest, key=key, digest_size=16).digest()
 
 
 def has_valid_mac1(key: bytes, datagram: bytes) -> bool:
-    """Compared in constant time."""
+    """Check the mac1 of a handshake datagram in constant time."""
     return hmac.compare_digest(mac1(key, body_digest(datagram)), datagram[MAC1_OFFSET:MAC2_OFFSET])
 
 
 def with_cookie(datagram: bytes, cookie: bytes) -> bytes:
-    """The same datagram with the mac2 that `cookie` gives it."""
+    """Return a copy of a handshake datagram with its mac2 computed from `cookie`."""
     found = datagram[MAC1_OFFSET:MAC2_OFFSET]
     return datagram[:MAC2_OFFSET] + cookies.mac2(cookie, body_digest(datagram), found)
 
 
 def initiation(*, sender_index: int, noise_message: bytes, key: bytes) -> bytes:
-    """The datagram of type 1. `key` is the mac1 key of the receiver."""
+    """Build an INITIATION datagram. `key` is the receiver's mac1 key."""
     body = bytes([TYPE_INITIATION, VERSION, 0, 0]) + sender_index.to_bytes(4, "little") + noise_message
     assert len(body) == MAC1_OFFSET
     return body + mac1(key, body_digest(body)) + NO_MAC2
 
 
 def response(*, sender_index: int, receiver_index: int, noise_message: bytes, key: bytes) -> bytes:
-    """The datagram of type 2. `key` is the mac1 key of the receiver, with the entry key of the initiation."""
+    """Build a RESPONSE datagram. `key` is the receiver's mac1 key, derived from the initiation's entry key."""
     indices = sender_index.to_bytes(4, "little") + receiver_index.to_bytes(4, "little")
     body = bytes([TYPE_RESPONSE, VERSION, 0, 0]) + indices + noise_message
     assert len(body) == MAC1_OFFSET
@@ -203,11 +231,11 @@ def response(*, sender_index: int, receiver_index: int, noise_message: bytes, ke
 
 
 def split_initiation(datagram: bytes) -> tuple[int, bytes]:
-    """Sender index and Noise message of a datagram of the right size."""
+    """Return the sender index and the Noise message of an INITIATION whose size has been checked."""
     return int.from_bytes(datagram[4:8], "little"), datagram[8:MAC1_OFFSET]
 
 
 def split_response(datagram: bytes) -> tuple[int, int, bytes]:
-    """Sender index, receiver index and Noise message of a datagram of the right size."""
+    """Return the sender index, receiver index and Noise message of a RESPONSE whose size has been checked."""
     sender, receiver = int.from_bytes(datagram[4:8], "little"), int.from_bytes(datagram[8:12], "little")
     return sender, receiver, datagram[12:MAC1_OFFSET]

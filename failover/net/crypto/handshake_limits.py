@@ -1,7 +1,7 @@
-"""How many initiations are computed with: when we are under load, and how much each source and all of them get.
+"""Load detection and rate limits for incoming initiations, per source and in total.
 
-Without load nobody is asked for a cookie. Under load only sources that showed one come this far, so that nobody
-can use up the share of another's address.
+Cookies are required only under load. In that case only sources with a valid cookie reach these limits, so an
+attacker cannot exhaust another address's allowance by spoofing it.
 """
 
 from __future__ import annotations
@@ -14,16 +14,18 @@ from failover.net.addresses import AnyAddress, RelayedAddress
 from failover.net.rate_limit import TokenBucket
 
 LOAD_PER_S = 20
-"""More initiations in a second than this, with a right mac1 and new, are load."""
+"""The responder is under load when more new initiations with a valid mac1 than this arrive in one second."""
 RATE_ALL, BURST_ALL = 100.0, 200.0
-"""Initiations per second that may reach the curve arithmetic, about 200 us each."""
+"""The limit on initiations per second that reach the key exchange, which takes about 200 us each."""
 RATE_SOURCE, BURST_SOURCE = 20.0, 60.0
-"""Of one source. Not below `LOAD_PER_S`: without load, made-up sources must not use up a member's share."""
+"""The limit per source. A rate below `LOAD_PER_S` would let spoofed datagrams exhaust a member's allowance before
+cookies are required.
+"""
 SOURCES_MAX = 256
 
 
 class Load:
-    """Whether more than `LOAD_PER_S` came within the last second."""
+    """Detects whether more than `LOAD_PER_S` initiations arrived within the last second."""
 
     __slots__ = ("_moments",)
 
@@ -31,7 +33,9 @@ class Load:
         self._moments: deque[float] = deque(maxlen=LOAD_PER_S)
 
     def one_more(self, now: float) -> bool:
-        """Count one; True if it is one too many. Those that are too many count too: load ends with the flood."""
+        """Count an initiation and return True if under load. Excess ones count too, so load lasts the whole
+        flood.
+        """
         moments = self._moments
         is_load = len(moments) == LOAD_PER_S and now - moments[0] < 1.0
         moments.append(now)
@@ -39,7 +43,7 @@ class Load:
 
 
 class HandshakeLimits:
-    """The buckets, of which only the most recent sources have one."""
+    """The token buckets for initiations: one shared bucket, and one for each of the most recent sources."""
 
     __slots__ = ("_all", "_sources")
 
@@ -48,7 +52,10 @@ class HandshakeLimits:
         self._sources: dict[bytes, TokenBucket] = {}
 
     def allow(self, source: AnyAddress, now: float, *, has_own_place: Callable[[], bool]) -> str | None:
-        """Take one for `source`, or say why not. A source that `has_own_place` needs none of the shared ones."""
+        """Take a token for `source`. Return None if the initiation is allowed, or else the reason for dropping it.
+
+        A source for which `is_exempt` returns True may exceed the shared limit, but not its own.
+        """
         key = network_of(source)
         bucket = self._sources.pop(key, None) or TokenBucket(RATE_SOURCE, BURST_SOURCE, now)
         self._sources[key] = bucket
@@ -62,14 +69,14 @@ class HandshakeLimits:
 
 
 def network_of(address: AnyAddress) -> bytes:
-    """What counts as one source: an IPv4 address, or the /64 of an IPv6 one, since a home has all of that.
+    """Return the rate-limiting key of a source: its IPv4 address, or its IPv6 /64, since a household has one.
 
-    For a relayed datagram it is the relay: which sender that names is its word alone.
+    A relayed datagram is charged to the relay, because the sender that the relay names is unverified.
     """
     if isinstance(address, RelayedAddress):
         return address.relay
     try:
         packed = ipaddress.ip_address(address.ip).packed
-    except ValueError:  # of a game's own transport
+    except ValueError:  # a custom transport may use addresses that are not IP addresses
         return address.ip.encode()
     return packed if len(packed) == 4 else packed[:8]

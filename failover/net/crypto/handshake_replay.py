@@ -1,8 +1,8 @@
-"""Which initiations of a peer are new: by incarnation and attempt, never by a clock.
+"""Replay protection for initiations, based on incarnation and attempt numbers rather than on a clock.
 
-Only what the peer *proved*, with DATA on the channel or with a RESPONSE, moves the bounds. An initiation alone
-proves little: whoever holds our own stolen static key can forge one of anybody (key compromise impersonation), and
-could lock the real peer out with a number that it will never reach.
+The numbers advance only when the peer authenticates them, with DATA on the new channel or with a RESPONSE. An
+initiation alone is not enough: an attacker who has stolen our static key can forge one from any peer (key
+compromise impersonation), and could lock the real peer out with a number that it will never reach.
 """
 
 from __future__ import annotations
@@ -12,43 +12,43 @@ from collections import deque
 from failover.net.crypto.copy_detection import NO_RUN, Run
 
 ACCEPTED_MAX = 8
-"""Accepted initiations that are remembered one by one; as many as fit into a few long round trips."""
+"""How many answered initiations are remembered individually: as many as fit into a few long round trips."""
 
 
 class HandshakeReplayFilter:
-    """Of one peer."""
+    """Rejects replayed and outdated initiations from one peer."""
 
     __slots__ = ("_accepted", "_before", "attempt", "run")
 
     def __init__(self, run: Run = NO_RUN) -> None:
         self.run = run
-        """The newest that the peer proved to be."""
+        """The newest incarnation that the peer has authenticated."""
         self.attempt = 0
-        """The newest of that run."""
+        """The highest authenticated attempt number of that incarnation."""
         self._before = (0, 0)
-        """The run that was the newest before it, and its newest attempt."""
+        """The number of the preceding incarnation, and its highest attempt number."""
         self._accepted: deque[tuple[int, int]] = deque(maxlen=ACCEPTED_MAX)
 
     @property
     def incarnation(self) -> int:
-        """Of the newest run."""
+        """The number of the peer's newest authenticated incarnation."""
         return self.run.incarnation
 
     def is_rolled_back(self, run: Run, previous: int) -> bool:
-        """Whether a process does not know of one that we met: its storage was rolled back or copied.
+        """Return whether the peer's process is unaware of an incarnation that this member has seen.
 
-        Every later process of an honest storage knows of the ones before it, so a replayed datagram of an honest
-        one cannot look like this: its own incarnation is an old one.
+        That means that its storage was rolled back or copied, because a process with intact storage knows its
+        predecessors. A replayed datagram cannot cause a false positive, since its own incarnation is an old one.
         """
         if run.incarnation == self.incarnation:
             return run.seal != self.run.seal
         return run.incarnation > self.incarnation > previous
 
     def judge(self, incarnation: int, attempt: int, *, is_at_its_address: bool) -> str | None:
-        """Whether the initiation may be accepted: None, or why not.
+        """Return None if the initiation may be accepted, or else the reason for dropping it.
 
-        An older one than the newest that was proved may be a straggler or a replay. If its mac2 shows that it
-        was sent just now, from where it came from, it gets an answer, which does no harm.
+        An attempt older than the newest authenticated one may be delayed or replayed. It is still answered, which
+        is harmless, if a valid mac2 shows that it was sent recently from its source address (`is_at_its_address`).
         """
         if incarnation < self.incarnation:
             return "stale incarnation"
@@ -60,16 +60,15 @@ class HandshakeReplayFilter:
         return None
 
     def is_to_be_told(self, run: Run, previous: int, attempt: int) -> bool:
-        """Whether this is the initiation of a copy, or of a storage that was copied; once for each."""
+        """Return whether an initiation must be answered with a copy warning. Each initiation gets at most one."""
         if (run.incarnation, attempt) in self._accepted:
             return False
         return self.is_rolled_back(run, previous) or self._outlived(run.incarnation, attempt)
 
     def _outlived(self, incarnation: int, attempt: int) -> bool:
-        """Whether the run before the newest still makes initiations: two processes use one storage or its copy.
+        """Return whether the preceding incarnation is still sending, so that two processes share one identity.
 
-        A straggler or a replay of that run may look like this, too, but once each: an answer to it reaches nobody
-        who could read it.
+        A delayed or replayed initiation can also match, but only once, and no live process can decrypt the reply.
         """
         if incarnation == 0 or incarnation != self._before[0] or attempt <= self._before[1]:
             return False
@@ -77,11 +76,11 @@ class HandshakeReplayFilter:
         return True
 
     def accepted(self, incarnation: int, attempt: int) -> None:
-        """It was answered."""
+        """Record that an initiation was answered."""
         self._accepted.append((incarnation, attempt))
 
     def proved(self, run: Run, attempt: int = 0) -> None:
-        """The peer's process is this one, or a later one."""
+        """Record an incarnation and an attempt number that the peer has authenticated."""
         if run.incarnation > self.incarnation:
             self._before = (self.incarnation, self.attempt)
             self.run, self.attempt = run, attempt

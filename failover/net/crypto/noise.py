@@ -1,13 +1,13 @@
-"""Noise_IKpsk2_25519_ChaChaPoly_BLAKE2s: the handshake of WireGuard, after the Noise specification.
+"""Noise_IKpsk2_25519_ChaChaPoly_BLAKE2s, the key exchange of WireGuard, as defined by the Noise specification.
 
     <- s
     ...
     -> e, es, s, ss          (the initiation)
     <- e, ee, se, psk        (the response)
 
-Prologue, payloads and ephemeral keys are arguments: nothing here draws a random number. A read that fails leaves
-its object as it was, so that a forged response changes nothing and the genuine one still works. (A library that
-cannot do this lets one spoofed datagram kill a handshake: CVE-2021-4239.)
+The caller supplies the prologue, the payloads and the ephemeral keys, so this module is deterministic. A failed
+read leaves the handshake state unchanged, so the genuine response is still accepted after a forged one. Otherwise,
+a single spoofed datagram could abort a handshake (CVE-2021-4239).
 """
 
 from __future__ import annotations
@@ -28,20 +28,21 @@ TAG_SIZE = 16
 
 
 def public_key(private_key: bytes) -> bytes:
-    """The 32 raw bytes of the public key that belongs to the 32 of `private_key`."""
+    """Return the raw 32-byte X25519 public key for a raw 32-byte private key."""
     return X25519PrivateKey.from_private_bytes(private_key).public_key().public_bytes_raw()
 
 
 def is_canonical(public: bytes) -> bool:
-    """Whether these are the bytes that stand for this point: an identity has no second spelling.
+    """Return whether `public` is the canonical encoding of its point, so that an identity has only one encoding.
 
-    X25519 ignores the highest bit and reduces the rest, so a few keys have two (Nebula, GHSA-69x3-g4r3-p962).
+    X25519 ignores the highest bit and reduces the rest, so keys have other encodings (Nebula,
+    GHSA-69x3-g4r3-p962).
     """
     return int.from_bytes(public, "little") < 2**255 - 19
 
 
 def _exchange(private_key: bytes, public: bytes) -> bytes:
-    """X25519. Refuses points of low order (an all-zero result), as RFC 7748, 6.1 allows."""
+    """Compute an X25519 shared secret. Low-order points (an all-zero result) are rejected, as in RFC 7748, 6.1."""
     try:
         return X25519PrivateKey.from_private_bytes(private_key).exchange(X25519PublicKey.from_public_bytes(public))
     except ValueError:
@@ -49,7 +50,7 @@ def _exchange(private_key: bytes, public: bytes) -> bytes:
 
 
 def is_usable(public: bytes) -> bool:
-    """Whether a handshake with the owner of this key is possible."""
+    """Return whether a public key can be used in a handshake: it must be canonical and not of low order."""
     try:
         _exchange(bytes(KEY_SIZE), public)
     except MalformedBytes:
@@ -58,7 +59,7 @@ def is_usable(public: bytes) -> bool:
 
 
 def _hkdf(chaining_key: bytes, material: bytes, count: int) -> list[bytes]:
-    """HKDF of the Noise specification, 4.3: `count` keys of 32 bytes."""
+    """Derive `count` 32-byte keys with HKDF (Noise specification, section 4.3)."""
     secret = hmac.digest(chaining_key, material, "blake2s")
     keys: list[bytes] = []
     for number in range(1, count + 1):
@@ -68,45 +69,45 @@ def _hkdf(chaining_key: bytes, material: bytes, count: int) -> list[bytes]:
 
 @immutable
 class Symmetric:
-    """The SymmetricState of the specification, 5.2, as a value: each step returns the next one."""
+    """An immutable SymmetricState (Noise specification, section 5.2). Each operation returns the next state."""
 
     chaining_key: bytes
     hash: bytes
     key: bytes = b""
-    """Of the cipher; its nonce is always 0 in this pattern, as a `mix_key` comes between any two uses."""
+    """The cipher key. Its nonce is always 0, because this pattern calls `mix_key` between any two uses."""
 
     @classmethod
     def start(cls, prologue: bytes, responder_static: bytes) -> Symmetric:
-        """Before the first message: the name of the protocol, the prologue, and the premessage `<- s`."""
+        """Return the initial state, which covers the protocol name, the prologue and the pre-message `<- s`."""
         name = PROTOCOL_NAME if len(PROTOCOL_NAME) <= 32 else blake2s(PROTOCOL_NAME).digest()
         name = name.ljust(32, b"\0")
         return cls(name, name).mix_hash(prologue).mix_hash(responder_static)
 
     def mix_hash(self, data: bytes) -> Symmetric:
-        """Bind `data` to everything that follows."""
+        """Mix `data` into the handshake hash (MixHash)."""
         return Symmetric(self.chaining_key, blake2s(self.hash + data).digest(), self.key)
 
     def mix_key(self, material: bytes) -> Symmetric:
-        """Stir in a secret."""
+        """Mix key material into the chaining key, and derive a new cipher key (MixKey)."""
         chaining_key, key = _hkdf(self.chaining_key, material, 2)
         return Symmetric(chaining_key, self.hash, key)
 
     def mix_ephemeral(self, public: bytes) -> Symmetric:
-        """The token `e` where there is a psk: the specification, 9.2, mixes it into the key too."""
+        """Process the `e` token. In PSK handshakes it is mixed into the key as well as the hash (section 9.2)."""
         return self.mix_hash(public).mix_key(public)
 
     def mix_psk(self, psk: bytes) -> Symmetric:
-        """The token `psk` (9.1)."""
+        """Process the `psk` token (MixKeyAndHash, section 9.1)."""
         chaining_key, middle, key = _hkdf(self.chaining_key, psk, 3)
         return Symmetric(chaining_key, blake2s(self.hash + middle).digest(), key)
 
     def seal(self, plaintext: bytes) -> tuple[Symmetric, bytes]:
-        """Encrypt and bind."""
+        """Encrypt `plaintext` and mix the ciphertext into the handshake hash (EncryptAndHash)."""
         sealed = ChaCha20Poly1305(self.key).encrypt(bytes(12), plaintext, self.hash)
         return self.mix_hash(sealed), sealed
 
     def open_untrusted(self, sealed: bytes) -> tuple[Symmetric, bytes]:
-        """Decrypt and bind. Raises MalformedBytes if one bit is not as it was sealed."""
+        """Decrypt and hash a ciphertext (DecryptAndHash). Raises MalformedBytes if authentication fails."""
         try:
             plaintext = ChaCha20Poly1305(self.key).decrypt(bytes(12), sealed, self.hash)
         except InvalidTag:
@@ -114,14 +115,14 @@ class Symmetric:
         return self.mix_hash(sealed), plaintext
 
     def split(self) -> TransportKeys:
-        """The end of the handshake (5.2): one key per direction."""
+        """Finish the handshake by deriving one key per direction (Split, section 5.2)."""
         first, second = _hkdf(self.chaining_key, b"", 2)
         return TransportKeys(first, second, self.hash)
 
 
 @immutable
 class TransportKeys:
-    """What both sides hold after the handshake."""
+    """The result of a handshake: one key per direction, and the handshake hash."""
 
     initiator_sends: bytes
     responder_sends: bytes
@@ -132,7 +133,7 @@ class TransportKeys:
 
 
 class Initiator:
-    """The side that knows the other's static key. Immutable: `read_response_untrusted` may be tried again."""
+    """The initiator's handshake state. It is immutable, so `read_response_untrusted` may be retried."""
 
     __slots__ = ("_ephemeral", "_state", "_static", "message")
 
@@ -148,10 +149,14 @@ class Initiator:
         state = state.mix_key(_exchange(static, responder_static))
         self._state, sealed_payload = state.seal(payload)
         self.message = ephemeral_public + sealed_static + sealed_payload
-        """The first message: ephemeral 32, sealed static 48, sealed payload."""
+        """The first Noise message: the ephemeral key (32 bytes), encrypted static key (48) and encrypted
+        payload.
+        """
 
     def read_response_untrusted(self, message: bytes, psk: bytes) -> tuple[bytes, TransportKeys]:
-        """Payload and keys. Raises MalformedBytes, and then nothing has changed."""
+        """Return the response's payload and the transport keys. Raises MalformedBytes if the response is
+        invalid.
+        """
         if len(message) < KEY_SIZE + TAG_SIZE:
             raise MalformedBytes("response too short")
         ephemeral = message[:KEY_SIZE]
@@ -163,7 +168,9 @@ class Initiator:
 
 
 class Responder:
-    """The side that was called. Made from an initiation that verified; raises MalformedBytes for any other."""
+    """The responder's handshake state. The constructor raises MalformedBytes unless the initiation is
+    authentic.
+    """
 
     __slots__ = ("_ephemeral_initiator", "_state", "initiator_static", "payload")
 
@@ -179,7 +186,7 @@ class Responder:
         self._ephemeral_initiator = ephemeral
 
     def respond(self, *, ephemeral: bytes, psk: bytes, payload: bytes) -> tuple[bytes, TransportKeys]:
-        """The second message, and the keys."""
+        """Return the second Noise message and the transport keys."""
         ephemeral_public = public_key(ephemeral)
         state = self._state.mix_ephemeral(ephemeral_public)
         state = state.mix_key(_exchange(ephemeral, self._ephemeral_initiator))

@@ -1,18 +1,27 @@
-"""The replay window of RFC 6479: which of the last 2,048 counters were seen, in a ring of words."""
+"""The anti-replay window of RFC 6479: a ring of bitmap words that records which of the last 2,048 counters
+arrived.
+"""
 
 from __future__ import annotations
 
 _WORD_BITS = 64
 _WORDS = 33
 WINDOW = (_WORDS - 1) * _WORD_BITS
-"""How far behind the highest counter a datagram may arrive. One word more is kept, as it is being cleared."""
+"""How far a counter may lag behind the highest one. The ring has one extra word, which is cleared as it
+advances.
+"""
 COUNTER_LIMIT = 2**64 - 2**13
-"""Counters from here on are refused, so that no sum near the top can overflow in another implementation."""
+"""Counters from this value up are rejected, so that arithmetic near 2**64 cannot overflow in other
+implementations.
+"""
 
 
 class ReplayWindow:
-    """Ask `is_fresh` before the tag is verified, `mark` only after: a forged counter must not move the window
-    (CVE-2016-2181, netcode issue 86)."""
+    """Detects replayed datagrams by their counters.
+
+    Call `is_fresh` before verifying the tag and `mark` only afterward, because a forged counter must not move the
+    window (CVE-2016-2181, netcode issue 86).
+    """
 
     __slots__ = ("_highest", "_words")
 
@@ -21,7 +30,9 @@ class ReplayWindow:
         self._highest = 0
 
     def is_fresh(self, counter: int) -> bool:
-        """Whether `counter` is inside the window, or ahead of it, and was not marked. Changes nothing."""
+        """Return whether `counter` is unmarked and inside or ahead of the window. This does not change the
+        window.
+        """
         if counter > self._highest:
             return counter < COUNTER_LIMIT
         if self._highest - counter >= WINDOW:
@@ -29,16 +40,16 @@ class ReplayWindow:
         return not self._words[(counter >> 6) % _WORDS] >> (counter & 63) & 1
 
     def arrived(self) -> tuple[int, int]:
-        """How many counters up to the highest were marked, and how many there are, within the newest half."""
+        """Return how many counters were marked, and how many were expected, in the newer half of the window."""
         if not self._words[(self._highest >> 6) % _WORDS]:
-            return 0, 0  # nothing was marked
+            return 0, 0  # no counter has been marked yet
         newest = self._highest >> 6
         oldest = max(0, newest - _WORDS // 2 + 1)
         marked = sum(self._words[word % _WORDS].bit_count() for word in range(oldest, newest + 1))
         return marked, self._highest + 1 - (oldest << 6)
 
     def mark(self, counter: int) -> None:
-        """Remember a counter that `is_fresh` and whose datagram authenticated."""
+        """Record the counter of a datagram that passed `is_fresh` and was then authenticated."""
         word = counter >> 6
         if counter > self._highest:
             current = self._highest >> 6
