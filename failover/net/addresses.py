@@ -38,18 +38,22 @@ def parse(text: str) -> Address:
     """
     host, colon, port_text = text.strip().rpartition(":")
     if not colon or not host:
-        raise BadAddress(f"{_quote(text)} is not an address: write 192.0.2.1:7777 or [2001:db8::1]:7777")
+        raise BadAddress(
+            f"invalid address {_quote(text)}: expected IP:port, such as 192.0.2.1:7777 or [2001:db8::1]:7777"
+        )
     bracketed = host.startswith("[") and host.endswith("]")
     if ":" in host and not bracketed:
         raise BadAddress(
-            f"{_quote(text)} is not an address: an IPv6 address stands in brackets, [2001:db8::1]:7777"
+            f"invalid address {_quote(text)}: an IPv6 address must be in brackets, as in [2001:db8::1]:7777"
         )
     if not (port_text.isascii() and port_text.isdigit() and len(port_text) <= 5 and int(port_text) <= 65_535):
-        raise BadAddress(f"{_quote(text)} has no port from 0 to 65535 after its last colon")
+        raise BadAddress(f"invalid address {_quote(text)}: the port must be a number from 0 to 65535")
     try:
         return Address(str(ipaddress.ip_address(host[1:-1] if bracketed else host)), int(port_text))
     except ValueError:
-        raise BadAddress(f"{_quote(text)} does not begin with an IP address") from None
+        raise BadAddress(
+            f"invalid address {_quote(text)}: the part before the port must be an IP address"
+        ) from None
 
 
 def ip_of(address: Address) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
@@ -101,7 +105,7 @@ def unpack_list_untrusted(data: bytes, offset: int) -> tuple[tuple[Address, ...]
     for _ in range(count):
         address, offset = unpack_untrusted(data, offset)
         if address is None:
-            raise MalformedBytes("a list holds no empty address")
+            raise MalformedBytes("empty address in an address list")
         found.append(address)
     return tuple(found), offset
 
