@@ -1,7 +1,8 @@
-"""Frames: what a decrypted DATA datagram carries, one after the other.
+"""The encoding of frames. A decrypted DATA datagram contains a sequence of them.
 
-A frame is its type (u8) and the fields below, little-endian. All frames of a datagram are read before any takes
-effect. A type that this version does not know ends the reading: its length is unknown, so what follows is dropped.
+A frame is a type byte followed by little-endian fields. All frames of a datagram are parsed before any of them
+takes effect. Parsing stops at an unknown type, whose length cannot be known, and the rest of the datagram is
+dropped.
 """
 
 from __future__ import annotations
@@ -19,9 +20,9 @@ PAD, PING, PONG, MESSAGE = 0, 1, 2, 3
 OPEN, ACCEPT, CHUNK, ACK, END = 4, 5, 6, 7, 8
 ADDRESSES, JOIN = 9, 10
 RELAY, RELAY_REFUSED, SECRETS, UNRELIABLE, CLOSE = 11, 12, 13, 14, 15
-"""SECRETS and CLOSE are reserved numbers; a version that does not know them drops them."""
+"""SECRETS and CLOSE are reserved frame types. A version that does not implement them drops them."""
 PASS_ON, PASSED_ON = 0, 1
-"""Directions of a RELAY."""
+"""The directions of a RELAY frame: to the relay for forwarding, or from the relay after forwarding."""
 
 _U16, _U32, _U64 = Struct("<H"), Struct("<I"), Struct("<Q")
 _OPEN = Struct("<BIBQB")
@@ -32,61 +33,63 @@ _BODY = Struct("<BH")
 _UNRELIABLE = Struct("<BB16sQH")
 
 MESSAGE_SIZE_MAX = FRAMES_SIZE_MAX - _BODY.size
-"""Bytes of an encoded message that still go into one datagram; larger ones travel as a transfer."""
+"""The largest encoded message that fits in one datagram, in bytes. Larger ones are sent as transfers."""
 HEADER_SIZE_MAX = 1024
-"""Bytes of the message that announces a snapshot."""
+"""The size limit of the encoded message that announces a snapshot, in bytes."""
 BITMAP_SIZE_MAX = 512
-"""4,096 chunks beyond the first one that is missing."""
+"""The size limit of an ACK bitmap, in bytes. It covers 4,096 chunks after the first missing one."""
 DIGEST_SIZE = 32
-"""SHA-256 of a snapshot's content."""
+"""The size of a snapshot's SHA-256 digest, in bytes."""
 CHUNK_SIZE = 1088
-"""Every chunk but the last. Chosen so that OPEN of a batch and a chunk fit into one datagram."""
+"""The size of every chunk except the last, chosen so that a batch's OPEN and one chunk fit in a datagram."""
 UNRELIABLE_SIZE_MAX = 1024
-"""Bytes of the application in one UNRELIABLE: they travel in one datagram or not at all."""
+"""The largest application payload of an UNRELIABLE frame, in bytes. It is never split across datagrams."""
 PING_PADDING = bytes(addresses.PACKED_SIZE_MAX)
-"""PAD frames that make a PING as long as the longest PONG: no answer is longer than its question."""
+"""PAD frames that make a PING as large as the largest PONG, so that it cannot be used for amplification."""
 
 
 class Ping(NamedTuple):
-    """ "Are you there?" Answered at once, to where it came from."""
+    """Tests a path. The receiver immediately sends a PONG with the same token to the source address."""
 
     token: int
 
 
 class Pong(NamedTuple):
-    """The answer, with the address that the PING came from."""
+    """Answers a PING, and reports the source address that the PING came from."""
 
     token: int
     observed: Address | None
 
 
 class Message(NamedTuple):
-    """One encoded message."""
+    """Carries one encoded message between members."""
 
     body: bytes
 
 
 class Join(NamedTuple):
-    """One encoded message on a guest's channel, the only kind that is read there."""
+    """Carries one encoded message to or from a joiner, whose channel accepts no MESSAGE frames."""
 
     body: bytes
 
 
 class Open(NamedTuple):
-    """A transfer begins."""
+    """Starts the transfer of a batch or a snapshot."""
 
     transfer: int
     is_snapshot: bool
     size: int
-    """Bytes of content. A claim: nothing is allocated from it."""
+    """The content size in bytes. It is untrusted, so no memory is allocated based on it."""
     digest: bytes
-    """Of a snapshot: the SHA-256 of its content, by which one that broke off goes on. Of a batch: empty."""
+    """The SHA-256 of a snapshot, which also identifies an interrupted transfer to resume. Empty for a batch."""
     header: bytes
-    """Of a snapshot: the encoded message that announces it. Of a batch: empty."""
+    """The encoded message that announces a snapshot. Empty for a batch."""
 
 
 class Accept(NamedTuple):
-    """The receiver of a snapshot is ready for its chunks, but for those that it has: told as in an ACK."""
+    """Accepts a snapshot transfer, and lists the chunks that the receiver already has in the same form as an
+    ACK.
+    """
 
     transfer: int
     below: int
@@ -94,7 +97,7 @@ class Accept(NamedTuple):
 
 
 class Chunk(NamedTuple):
-    """A piece."""
+    """Carries one numbered chunk of a transfer."""
 
     transfer: int
     number: int
@@ -102,7 +105,7 @@ class Chunk(NamedTuple):
 
 
 class Ack(NamedTuple):
-    """What arrived: all chunks below `below`, and those of the bitmap (bit 0 = `below` + 1)."""
+    """Acknowledges all chunks before `below`, and selectively those in `bitmap`, whose bit 0 is `below` + 1."""
 
     transfer: int
     below: int
@@ -110,31 +113,31 @@ class Ack(NamedTuple):
 
 
 class End(NamedTuple):
-    """A transfer is given up."""
+    """Aborts a transfer. Either end may send it."""
 
     transfer: int
     by_sender: bool
 
 
 class Addresses(NamedTuple):
-    """Where the sender can be reached now."""
+    """Advertises the candidate addresses at which the sender may be reachable."""
 
     addresses: tuple[Address, ...]
 
 
 class Way(IntEnum):
-    """From whom to whom an unreliable message goes."""
+    """The kinds of sender and receiver of an unreliable message."""
 
     MEMBER = 0
-    """From a member to a member."""
+    """From one member to another."""
     TO_HOST = 1
-    """From a member to the server function of the tenure in the stamp."""
+    """From a member to the server function of the host identified by the frame's generation and term."""
     FROM_HOST = 2
-    """From the server function of the tenure in the stamp to a member."""
+    """From the server function of the host identified by the frame's generation and term to a member."""
 
 
 class Unreliable(NamedTuple):
-    """The application's own, stamped with the tenure that its sender follows, or runs."""
+    """Carries an unreliable application message, with the generation and term of the sender's current host."""
 
     way: Way
     generation: bytes
@@ -143,17 +146,17 @@ class Unreliable(NamedTuple):
 
 
 class Relay(NamedTuple):
-    """A whole datagram of, or for, another member."""
+    """Carries a whole datagram to or from a relay."""
 
     direction: int
-    """`PASS_ON`: to the member named; `PASSED_ON`: it came from the member named."""
+    """`PASS_ON` asks the relay to forward the datagram to `member`. `PASSED_ON` means it came from `member`."""
     member: bytes
-    """`addresses.short_id` of the other end."""
+    """The `addresses.short_id` of the member at the far end of the route."""
     datagram: bytes
 
 
 class RelayRefused(NamedTuple):
-    """The member named is out of reach from here."""
+    """Reports that the relay cannot reach `member`."""
 
     member: bytes
 
@@ -176,47 +179,47 @@ Frame = (
 
 
 def ping(token: int) -> bytes:
-    """A PING, padded."""
+    """Encode a PING frame, followed by its padding."""
     return bytes([PING]) + _U64.pack(token) + PING_PADDING
 
 
 def pong(token: int, observed: Address | None) -> bytes:
-    """A PONG."""
+    """Encode a PONG frame."""
     return bytes([PONG]) + _U64.pack(token) + addresses.pack(observed)
 
 
 def message(body: bytes) -> bytes:
-    """A MESSAGE of at most `MESSAGE_SIZE_MAX` bytes."""
+    """Encode a MESSAGE frame. `body` must be at most `MESSAGE_SIZE_MAX` bytes."""
     return _BODY.pack(MESSAGE, len(body)) + body
 
 
 def join(body: bytes) -> bytes:
-    """A JOIN of at most `MESSAGE_SIZE_MAX` bytes."""
+    """Encode a JOIN frame. `body` must be at most `MESSAGE_SIZE_MAX` bytes."""
     return _BODY.pack(JOIN, len(body)) + body
 
 
 def open_batch(transfer: int, size: int) -> bytes:
-    """An OPEN of a batch."""
+    """Encode the OPEN frame of a batch."""
     return _OPEN.pack(OPEN, transfer, False, size, 0) + _U16.pack(0)
 
 
 def open_snapshot(transfer: int, size: int, digest: bytes, header: bytes) -> bytes:
-    """An OPEN of a snapshot."""
+    """Encode the OPEN frame of a snapshot."""
     return _OPEN.pack(OPEN, transfer, True, size, len(digest)) + digest + _U16.pack(len(header)) + header
 
 
 def accept(transfer: int, below: int, bitmap: int) -> bytes:
-    """An ACCEPT; the bitmap as in an ACK."""
+    """Encode an ACCEPT frame. `below` and `bitmap` have the same meaning as in an ACK."""
     return _arrived(ACCEPT, transfer, below, bitmap)
 
 
 def chunk(transfer: int, number: int, data: bytes) -> bytes:
-    """A CHUNK."""
+    """Encode a CHUNK frame."""
     return _CHUNK.pack(CHUNK, transfer, number, len(data)) + data
 
 
 def ack(transfer: int, below: int, bitmap: int) -> bytes:
-    """An ACK; the bitmap without its trailing zeros."""
+    """Encode an ACK frame, omitting the bitmap's trailing zero bytes."""
     return _arrived(ACK, transfer, below, bitmap)
 
 
@@ -226,27 +229,27 @@ def _arrived(kind: int, transfer: int, below: int, bitmap: int) -> bytes:
 
 
 def end(transfer: int, by_sender: bool) -> bytes:
-    """An END."""
+    """Encode an END frame."""
     return _END.pack(END, transfer, by_sender)
 
 
 def candidate_addresses(candidates: tuple[Address, ...]) -> bytes:
-    """An ADDRESSES."""
+    """Encode an ADDRESSES frame."""
     return bytes([ADDRESSES]) + addresses.pack_list(candidates)
 
 
 def unreliable(way: Way, generation: bytes, term: int, body: bytes) -> bytes:
-    """An UNRELIABLE of 1 to `UNRELIABLE_SIZE_MAX` bytes."""
+    """Encode an UNRELIABLE frame. `body` must be 1 to `UNRELIABLE_SIZE_MAX` bytes."""
     return _UNRELIABLE.pack(UNRELIABLE, way, generation, term, len(body)) + body
 
 
 def relay(direction: int, member: bytes, datagram: bytes) -> bytes:
-    """A RELAY: 16 bytes and the datagram."""
+    """Encode a RELAY frame, which adds 16 bytes to the datagram that it carries."""
     return bytes([RELAY, direction]) + member + _U16.pack(len(datagram)) + datagram
 
 
 def relay_refused(member: bytes) -> bytes:
-    """A RELAY REFUSED."""
+    """Encode a RELAY_REFUSED frame."""
     return bytes([RELAY_REFUSED]) + member
 
 
@@ -259,9 +262,9 @@ def sole_message(data: bytes) -> bytes | None:
 
 
 def parse_untrusted(data: bytes) -> tuple[list[Frame], int | None]:
-    """All frames of a datagram, and the unknown type at which reading ended, if one did.
+    """Return the frames of a datagram, and the unknown frame type that stopped the parsing, if any.
 
-    Raises MalformedBytes if a known frame is cut off or breaks a bound; then none of them is to take effect.
+    Raises MalformedBytes if a known frame is truncated or out of bounds. None of the frames may then take effect.
     """
     found: list[Frame] = []
     offset, size = 0, len(data)

@@ -11,18 +11,18 @@ from failover.net import addresses
 from failover.net.addresses import Address
 
 HOST_SIZE_MAX = 100
-"""Characters. DNS allows 253; the names of cloud providers' machines have some 60."""
+"""The length limit of a host name, in characters. DNS allows 253, but cloud providers' names have about 60."""
 NAMES_MAX = 2
-"""Of one member: each may cost all others a question to their name servers now and then."""
+"""The most host names per member. Every other member may have to resolve each of them periodically."""
 TEXT_SIZE_MAX = HOST_SIZE_MAX + 6
 _LABEL = re.compile(r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?")
 
 
 class HostName(NamedTuple):
-    """A machine that a name server knows."""
+    """A DNS host name and a port."""
 
     host: str
-    """ASCII, lower case; "xn--..." where it is in another script."""
+    """The name in lowercase ASCII. An internationalized name is in Punycode ("xn--...")."""
     port: int
 
     def __str__(self) -> str:
@@ -30,9 +30,9 @@ class HostName(NamedTuple):
 
 
 def parse(text: str) -> Address | HostName:
-    """The address or the name in "203.0.113.5:7777", "[2001:db8::1]:7777" or "game.example.org:7777".
+    """Parse "203.0.113.5:7777" or "[2001:db8::1]:7777" as an address, or "game.example.org:7777" as a host name.
 
-    Raises BadAddress, with one line that says what would do.
+    Raises BadAddress, with a one-line explanation, if the string is neither.
     """
     host, _, port = text.strip().rpartition(":")
     if ":" in host or host.startswith("[") or not _is_host(host):
@@ -43,7 +43,7 @@ def parse(text: str) -> Address | HostName:
 
 
 def _is_host(host: str) -> bool:
-    """Whether it is meant as a name: the last part of an IPv4 address is a number, that of a name is none."""
+    """Return whether `host` is meant as a name. Unlike an IPv4 address, a name does not end in a numeric label."""
     return bool(host) and not host.rstrip(".").rpartition(".")[2].isdigit()
 
 
@@ -60,7 +60,7 @@ def _to_ascii(host: str) -> str:
 
 
 def parse_claimed(text: str) -> Address | HostName | None:
-    """The same for what somebody else says; None for what is neither."""
+    """Parse an address or a host name from an untrusted source, and return None if it is invalid."""
     try:
         return parse(text)
     except BadAddress:
@@ -68,7 +68,7 @@ def parse_claimed(text: str) -> Address | HostName | None:
 
 
 def is_worth_a_try(ip: str, *, allow_loopback: bool) -> bool:
-    """Whether to send anything to an address that a name server gave."""
+    """Return whether it is safe to send datagrams to an IP address that a DNS lookup returned."""
     try:
         address = ipaddress.ip_address(ip)
     except ValueError:
@@ -79,14 +79,14 @@ def is_worth_a_try(ip: str, *, allow_loopback: bool) -> bool:
 
 
 def pack_list(names: tuple[HostName, ...]) -> bytes:
-    """In a ticket: a count (u8), then for each a port (u16), a size (u8) and the host."""
+    """Encode host names for a ticket: a count (u8), then each name's port (u16), length (u8) and characters."""
     assert len(names) <= NAMES_MAX
     packed = (each.port.to_bytes(2, "little") + bytes([len(each.host)]) + each.host.encode() for each in names)
     return bytes([len(names)]) + b"".join(packed)
 
 
 def unpack_list_untrusted(data: bytes, offset: int) -> tuple[tuple[HostName, ...], int]:
-    """The packed list at `offset`, and the offset behind it. Raises MalformedBytes."""
+    """Decode the name list at `offset`, and return it with the next offset. Raises MalformedBytes if invalid."""
     if offset >= len(data) or data[offset] > NAMES_MAX:
         raise MalformedBytes("name count")
     count, offset = data[offset], offset + 1

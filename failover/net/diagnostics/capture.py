@@ -1,7 +1,7 @@
-"""Writes the capture and the key log of one member, in a thread of its own: the loop only fills a queue.
+"""Writes one member's packet capture and key log in a background thread, so that the main loop never blocks.
 
-Both show to whoever reads them what the encryption hides from everybody else. So they are off unless asked for,
-only the user of this account may read the files, and the log says loudly that they are written.
+Both files expose what the encryption protects. They are therefore off by default and readable only by their owner,
+and a prominent warning is logged when they are enabled.
 """
 
 from __future__ import annotations
@@ -24,65 +24,65 @@ from failover.net.diagnostics.tapped_transport import opened
 log = logging.getLogger("failover")
 
 WAITING_MAX = 8192
-"""Datagrams that wait for the thread, 10 MB at most; what is more is not in the capture."""
+"""The most datagrams that may wait for the writer thread (10 MB). Any more are omitted from the capture."""
 CLOSE_S = 5.0
-"""A disk that hangs for longer loses the end of the capture."""
+"""How long `close` waits for the writer thread. If the disk stalls for longer, the end of the capture is lost."""
 NAMES_MAX = 1000
 _NO_LINKS = getattr(os, "O_NOFOLLOW", 0) | getattr(os, "O_CLOEXEC", 0) | getattr(os, "O_BINARY", 0)
 
 _Item = tuple[float, bytes, Address, Address] | tuple[int, bytes] | None
-"""A datagram with its time and its ends; a key with its index; the end."""
+"""A queue item: (time, datagram, source, target), (receiver index, key), or None to stop the thread."""
 
 
 class CaptureWriter:
-    """See the module's docstring.
+    """Queues datagrams and channel keys, and writes them to the capture file and the key log in its own thread.
 
     Args:
-        capture: the path of a new file; if it is taken, a number goes into its name. Empty = no capture.
-        capture_size_max: bytes.
-        key_log: the path of a file to which keys are added. Empty = no key log.
-        unix_time: says what time it is.
+        capture: The path of the capture file, or "" for none. If the file exists, a number is added to the name.
+        capture_size_max: The size limit of the capture file, in bytes.
+        key_log: The path of the file to append keys to, or "" for none.
+        unix_time: Returns the current Unix time.
 
     Raises:
-        BadSettings: a file cannot be made.
+        BadSettings: If a file cannot be created.
     """
 
     def __init__(
         self, *, capture: str, capture_size_max: int, key_log: str, unix_time: Callable[[], float]
     ) -> None:
         self.counters: Counter[str] = Counter()
-        """What is missing in the capture."""
+        """How many datagrams were omitted from the capture, by reason."""
         self._unix_time = unix_time
         self._keys = KeyRing()
         self._room = capture_size_max
         self._queue: SimpleQueue[_Item] = SimpleQueue()
         self._key_log = _open_key_log(Path(key_log)) if key_log else -1
         self.captures = bool(capture)
-        """Whether datagrams are wanted, or keys alone."""
+        """Whether datagrams are captured. If not, only keys are logged."""
         self._capture = _open_capture(Path(capture)) if capture else -1
         self._write(pcap.file_header())
         self._thread = Thread(target=self._run, name="failover capture", daemon=True)
         self._thread.start()
 
-    # In the member's thread.
+    # Called from the member's thread.
 
     def datagram(self, data: bytes, source: Address, target: Address) -> None:
-        """One passed."""
+        """Queue a sent or received datagram for the capture, or count it as omitted if the queue is full."""
         if self._queue.qsize() < WAITING_MAX:
             self._queue.put((self._unix_time(), data, source, target))
         else:
             self.counters["capture: written too slowly"] += 1
 
     def key(self, index: int, key: bytes) -> None:
-        """Datagrams to the member that drew `index` are sealed with `key` from now on."""
+        """Queue the key that decrypts datagrams with the receiver index `index`."""
         self._queue.put((index, key))
 
     def close(self) -> None:
-        """Write what waits, and end."""
+        """Write the queued items and stop the thread, waiting at most `CLOSE_S`."""
         self._queue.put(None)
         self._thread.join(CLOSE_S)
 
-    # In the thread.
+    # Called from the writer thread.
 
     def _run(self) -> None:
         while (item := self._queue.get()) is not None:
@@ -90,7 +90,7 @@ class CaptureWriter:
                 self._take_key(*item)
             elif self._capture >= 0:
                 time, data, source, target = item
-                with suppress(ValueError):  # an own transport may use addresses that are none
+                with suppress(ValueError):  # a custom transport may use addresses that are not IP addresses
                     self._write(pcap.record(time, source, target, opened(data, self._keys)))
         for descriptor in (self._capture, self._key_log):
             if descriptor >= 0:
@@ -107,7 +107,7 @@ class CaptureWriter:
                 self._key_log = -1
 
     def _write(self, data: bytes) -> None:
-        """One record: unbuffered, so that what is there stays if the game dies; here nobody waits for it."""
+        """Write one record, unbuffered so that it survives a crash. Blocking is harmless in the writer thread."""
         if self._capture < 0:
             return
         why = ""
@@ -129,7 +129,7 @@ class CaptureWriter:
 def _open_key_log(path: Path) -> int:
     try:
         found = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | _NO_LINKS, 0o600)
-        if hasattr(os, "fchmod"):  # it may have been there, readable for others
+        if hasattr(os, "fchmod"):  # an existing file may be readable by other users
             os.fchmod(found, 0o600)
     except OSError as error:
         raise BadSettings(f"the key log {path} cannot be written: {error.strerror}") from None

@@ -1,9 +1,8 @@
-"""Faults on demand: what a bad network does to each datagram, decided by a seed.
+"""Deterministic network fault injection: a seed decides which datagrams are dropped, delayed or duplicated.
 
-Sans-IO; `faulty_transport` carries it out.
-
-Players' networks lose, delay and reorder; an author's does not. This gives an author a network like theirs,
-without system tools and without special rights on the machine.
+This module is sans-IO, and `faulty_transport` applies it to a real transport. Players' networks drop, delay and
+reorder datagrams far more than a developer's does. This reproduces their conditions without system tools or
+administrator rights.
 """
 
 from __future__ import annotations
@@ -19,13 +18,15 @@ from failover.net.link_profiles import Episodes, LinkProfile
 from failover.net.settings import Faults
 
 WAITING_MAX = 8192
-"""Datagrams under way in one direction; more are lost."""
+"""The most datagrams that may be in flight in one direction. Any more are dropped."""
 
 Direction = Literal["sent", "received"]
 
 
 class Dice:
-    """Draws from [0, 1), the same ones for the same seed on every machine and in every version of Python."""
+    """A random number generator whose sequence for a given seed is the same on every platform and Python
+    version.
+    """
 
     __slots__ = ("_count", "_pool", "_seed")
 
@@ -35,7 +36,7 @@ class Dice:
         self._pool = b""
 
     def draw(self) -> float:
-        """The next one."""
+        """Return the next random number in [0, 1)."""
         if not self._pool:
             self._pool = blake2s(self._seed + self._count.to_bytes(8, "little")).digest()
             self._count += 1
@@ -43,7 +44,7 @@ class Dice:
         return int.from_bytes(drawn, "little") / 2**32
 
     def uniform(self, low: float, high: float) -> float:
-        """Draw a number from [low, high)."""
+        """Return a random number in [low, high)."""
         return low + (high - low) * self.draw()
 
 
@@ -106,9 +107,10 @@ class AccessLink:
 
 
 class FaultyLink:
-    """One direction: datagrams in, and out again when and if they arrive. Times are seconds of one clock.
+    """Applies `Faults` to the datagrams of one direction. All times are in seconds on the same clock.
 
-    Each datagram draws equally often, whatever the faults are: with one seed, more loss loses the same and more.
+    Every datagram consumes the same amount of randomness whatever the faults are. With a fixed seed, raising the
+    loss rate therefore drops the same datagrams as before, plus more.
     """
 
     __slots__ = ("_count", "_dice", "_faults", "_free_at", "_waiting", "lost", "overflowed")
@@ -120,9 +122,9 @@ class FaultyLink:
         self._free_at = 0.0
         self._count = 0
         self.lost = 0
-        """As `Faults.loss` wanted."""
+        """The number of datagrams dropped by injected packet loss."""
         self.overflowed = 0
-        """What the line did not carry, or did not hold."""
+        """The number of datagrams dropped because the link's queue was full."""
 
     def put(self, data: bytes, address: Address, now: float) -> None:
         """Add a datagram that enters this link at `now`, which is in the future if a stall is holding it."""
@@ -151,7 +153,7 @@ class FaultyLink:
             heapq.heappush(self._waiting, (leaves_at + delay, self._count, data, address))
 
     def take(self, now: float) -> tuple[bytes, Address] | None:
-        """The next one that has arrived by now."""
+        """Remove and return the next datagram that is due by `now`, with its address, or return None."""
         if not self._waiting or self._waiting[0][0] > now:
             return None
         _, _, data, address = heapq.heappop(self._waiting)
@@ -159,5 +161,5 @@ class FaultyLink:
 
     @property
     def deadline(self) -> float:
-        """When the next one arrives; infinite if none is under way."""
+        """When the next datagram is due, or infinity if none is in flight."""
         return self._waiting[0][0] if self._waiting else float("inf")

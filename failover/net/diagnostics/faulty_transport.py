@@ -1,7 +1,7 @@
-"""A `Transport` that carries out the faults of `faulty_link`, around any other. With trio, for the waiting.
+"""A `Transport` wrapper that injects the faults modeled by `faulty_link`.
 
-It has no task of its own: whoever waits for datagrams to read (the main loop always does) waits here also for
-the moment at which a delayed one is to leave, or to arrive.
+The wrapper has no task of its own. Delayed datagrams are sent and delivered from `wait_readable`, which the main
+loop always awaits.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from failover.net.settings import FaultSettings
 from failover.net.sockets import CountsLosses, Transport
 
 DRAIN_MAX = 64
-"""Datagrams taken from the real transport at once: what was sent must not wait for a flood to end."""
+"""The most datagrams read from the wrapped transport at a time, so that a flood cannot delay outgoing ones."""
 
 
 def _profile_of(faults: FaultSettings) -> LinkProfile:
@@ -32,7 +32,7 @@ def _profile_of(faults: FaultSettings) -> LinkProfile:
 
 
 class FaultyTransport:
-    """See the module's docstring. `clock` gives seconds; waiting is trio's."""
+    """Wraps a `Transport` and injects faults in both directions. `clock` returns seconds; waiting uses trio."""
 
     def __init__(self, transport: Transport, faults: FaultSettings, clock: Callable[[], float]) -> None:
         self._transport = transport
@@ -43,7 +43,7 @@ class FaultyTransport:
         self._waits = trio.CancelScope()
 
     def send(self, data: bytes, address: Address) -> None:
-        """Send, sooner or later or never."""
+        """Send a datagram through the faulty link, which may delay, duplicate or drop it."""
         now = self._clock()
         before = self._sent.deadline
         self._put("sent", data, address, now)
@@ -52,13 +52,13 @@ class FaultyTransport:
             self._waits.deadline = min(self._waits.deadline, self._trio_time(self._sent.deadline, now))
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
-        """The next datagram that has arrived through all faults."""
+        """Return the next datagram whose injected delay has passed, or None."""
         now = self._clock()
         self._take_in(now)
         return self._received.take(now)
 
     async def wait_readable(self) -> None:
-        """Until one has arrived; meanwhile, send what is due."""
+        """Wait until a datagram can be received, and meanwhile send delayed datagrams as they become due."""
         await trio.lowlevel.checkpoint()
         while True:
             now = self._clock()
@@ -71,19 +71,21 @@ class FaultyTransport:
                 await self._transport.wait_readable()
 
     def close(self) -> None:
-        """What is under way leaves at once: on a real network it would have left already."""
+        """Send all delayed datagrams, which on a real network would already be in flight, and close the
+        transport.
+        """
         while (waiting := self._sent.take(float("inf"))) is not None:
             self._transport.send(*waiting)
         self._transport.close()
 
     @property
     def local_addresses(self) -> Sequence[Address]:
-        """Those of the real transport."""
+        """The local addresses of the wrapped transport."""
         return self._transport.local_addresses
 
     @property
     def counters(self) -> Mapping[str, int]:
-        """What was lost here, and in the real transport."""
+        """The datagrams dropped by fault injection and by the wrapped transport, by reason."""
         real = self._transport.counters if isinstance(self._transport, CountsLosses) else {}
         counted = Counter(real)
         for way in (self._sent, self._received):

@@ -1,9 +1,9 @@
-"""The key log: one line of text for each direction of each channel, after the model of SSLKEYLOGFILE.
+"""The key log format, modeled on SSLKEYLOGFILE: one line of text for each direction of each channel.
 
     DATA_KEY <receiver index, as on the wire> <key>        both in hexadecimal
 
-A DATA datagram names a receiver index; the key of that line opens it. Other lines are comments. Whoever has such a
-file and a recording of the network reads all that was said, so it exists only where somebody asked for it.
+The receiver index in a DATA datagram selects the key that decrypts it. Lines that start with # are comments. A key
+log and a packet capture together reveal all traffic, so the log is written only on request.
 """
 
 from __future__ import annotations
@@ -18,18 +18,18 @@ from failover.net.datagram import HEADER_SIZE, TAG_SIZE, TYPE_DATA
 
 WORD = "DATA_KEY"
 KEYS_MAX = 1 << 16
-"""In one key ring: a channel lives for two minutes, so this is months of play."""
+"""The capacity of a key ring. Channels are rekeyed every two minutes, so this covers months of play."""
 KEYS_PER_INDEX_MAX = 8
 LINE_SIZE_MAX = 256
 
 
 def line(index: int, key: bytes) -> str:
-    """The line for datagrams to the member that drew `index`."""
+    """Format the key log line for datagrams with the receiver index `index`."""
     return f"{WORD} {index.to_bytes(4, 'little').hex()} {key.hex()}\n"
 
 
 class KeyRing:
-    """Keys by receiver index, the newest first."""
+    """Channel keys by receiver index, newest first, for decrypting captured datagrams."""
 
     __slots__ = ("_ciphers", "count")
 
@@ -38,7 +38,7 @@ class KeyRing:
         self.count = 0
 
     def add(self, index: bytes, key: bytes) -> None:
-        """One more; the oldest give way."""
+        """Add a key, evicting the oldest keys if the ring is full."""
         listed = self._ciphers.setdefault(index, [])
         listed.insert(0, ChaCha20Poly1305(key))
         self.count += 1
@@ -49,11 +49,11 @@ class KeyRing:
             self.count -= len(self._ciphers.pop(next(iter(self._ciphers))))
 
     def knows(self, index: bytes) -> bool:
-        """Whether there is a key for datagrams to this index."""
+        """Return whether the ring has a key for this receiver index."""
         return index in self._ciphers
 
     def read_untrusted(self, lines: Iterable[str]) -> None:
-        """Add what a key log holds. Raises MalformedBytes, with the number of the line that is none."""
+        """Add the keys from a key log. Raises MalformedBytes, with the line number, if a line is invalid."""
         for number, text in enumerate(lines, 1):
             word, _, rest = text.strip().partition(" ")
             if word != WORD:
@@ -69,7 +69,7 @@ class KeyRing:
             self.add(index, key)
 
     def open_untrusted(self, datagram: bytes) -> bytes | None:
-        """The frames in a DATA datagram; None if no key of the ring opens it."""
+        """Decrypt a DATA datagram and return its frames, or None if no key in the ring fits."""
         if len(datagram) < HEADER_SIZE + TAG_SIZE or datagram[0] != TYPE_DATA:
             return None
         header = datagram[:HEADER_SIZE]

@@ -1,5 +1,7 @@
-"""Captures: the classic pcap format, and the IP and UDP headers in it. What we write, every tool reads; what
-tcpdump writes on the usual kinds of networks, we read. Nothing is allocated from a claimed size.
+"""Reads and writes the classic pcap format, including the IP and UDP headers of its packets.
+
+Standard tools can read the files written here, and the reader accepts tcpdump's output for the common link types.
+Record sizes are bounds-checked before they are used.
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ from failover.net.addresses import Address
 
 LINK_RAW_IP = 101
 RECORD_SIZE_MAX = 1 << 18
-"""tcpdump's own bound; a longer record is damage."""
+"""The largest record that tcpdump writes. A longer one means that the file is corrupt."""
 _MAGICS = {
     b"\xd4\xc3\xb2\xa1": ("<", 1_000_000),
     b"\xa1\xb2\xc3\xd4": (">", 1_000_000),
@@ -23,7 +25,7 @@ _MAGICS = {
 }
 _PCAPNG = b"\x0a\x0d\x0d\x0a"
 _LINK_HEADERS = {0: 4, 1: 14, 12: 0, LINK_RAW_IP: 0, 113: 16, 276: 20, 228: 0, 229: 0}
-"""Bytes before the IP header: loopback of macOS and BSD, Ethernet, raw IP, Linux "any" (two forms), IPv4, IPv6."""
+"""The link-layer header size by link type: BSD loopback, Ethernet, raw IP, Linux cooked (v1, v2), IPv4, IPv6."""
 _VLAN_TAGS = (b"\x81\x00", b"\x88\xa8")
 _UDP = 17
 _IPV4 = Struct(">BBHHHBBH4s4s")
@@ -36,11 +38,11 @@ class Datagram(NamedTuple):
     """One UDP datagram of a capture."""
 
     time: float
-    """Unix seconds."""
+    """The capture time, in Unix seconds."""
     source: Address
     target: Address
     payload: bytes
-    """As far as it was captured."""
+    """The UDP payload, which is truncated unless `is_whole` is true."""
     is_whole: bool
 
 
@@ -48,12 +50,12 @@ class Datagram(NamedTuple):
 
 
 def file_header() -> bytes:
-    """The beginning of a file whose records are IP packets, with times in microseconds."""
+    """Return the header of a pcap file with raw IP packets and microsecond timestamps."""
     return Struct("<IHHiIII").pack(0xA1B2C3D4, 2, 4, 0, 0, RECORD_SIZE_MAX, LINK_RAW_IP)
 
 
 def record(time: float, source: Address, target: Address, payload: bytes) -> bytes:
-    """One UDP datagram as it stands in the file, with IP and UDP headers made for it."""
+    """Encode a UDP datagram as a pcap record, with synthesized IP and UDP headers."""
     packet = _packet(source, target, payload)
     seconds, rest = divmod(int(time * 1_000_000), 1_000_000)
     return _RECORD.pack(seconds & 0xFFFFFFFF, rest, len(packet), len(packet)) + packet
@@ -62,7 +64,7 @@ def record(time: float, source: Address, target: Address, payload: bytes) -> byt
 def _packet(source: Address, target: Address, payload: bytes) -> bytes:
     froms, tos = ipaddress.ip_address(source.ip).packed, ipaddress.ip_address(target.ip).packed
     size = _UDP_HEADER.size + len(payload)
-    if len(froms) != len(tos):  # an IPv4 address of a member bound to IPv6, or the other way round
+    if len(froms) != len(tos):  # one end is IPv4 and the other is IPv6
         froms, tos = (_as_ipv6(each) for each in (froms, tos))
     pseudo = froms + tos + size.to_bytes(4, "big") + _UDP.to_bytes(4, "big")
     udp = _UDP_HEADER.pack(source.port, target.port, size, 0)
@@ -79,7 +81,7 @@ def _as_ipv6(raw: bytes) -> bytes:
 
 
 def _checksum(data: bytes) -> int:
-    """Of the internet (RFC 1071)."""
+    """Compute the Internet checksum (RFC 1071)."""
     if len(data) % 2:
         data += b"\0"
     total: int = sum(Struct(f">{len(data) // 2}H").unpack(data))
@@ -92,9 +94,9 @@ def _checksum(data: bytes) -> int:
 
 
 def read_untrusted(file: BinaryIO) -> Iterator[Datagram]:
-    """The UDP datagrams of a capture, in their order; packets of other kinds are passed over.
+    """Yield the UDP datagrams of a capture file in order, skipping all other packets.
 
-    Raises MalformedBytes, with one line that says what is wrong, where the file is none, damaged or cut off.
+    Raises MalformedBytes, with a one-line explanation, if the file is not a pcap file or is corrupt or truncated.
     """
     header = file.read(24)
     if header[:4] == _PCAPNG:
@@ -125,7 +127,7 @@ def read_untrusted(file: BinaryIO) -> Iterator[Datagram]:
 
 
 def _unwrap(packet: bytes, link: int) -> tuple[Address, Address, bytes, bool] | None:
-    """Source, target, payload, and whether that is all of it; None for what is not UDP."""
+    """Return a packet's source, target and UDP payload and whether that is complete, or None if it is not UDP."""
     at = _LINK_HEADERS[link]
     while link == 1 and packet[at - 2 : at] in _VLAN_TAGS:
         at += 4
@@ -138,7 +140,7 @@ def _unwrap(packet: bytes, link: int) -> tuple[Address, Address, bytes, bool] | 
 
 def _from_ipv4(packet: bytes) -> tuple[Address, Address, bytes, bool] | None:
     head, _, _, _, fragment, _, protocol, _, source, target = _IPV4.unpack_from(packet)
-    if protocol != _UDP or fragment & 0x3FFF:  # a fragment: we never send such
+    if protocol != _UDP or fragment & 0x3FFF:  # skip IP fragments, which this library never sends
         return None
     return _from_udp(packet[(head & 15) * 4 :], source, target)
 

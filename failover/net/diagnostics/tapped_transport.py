@@ -1,7 +1,6 @@
-"""Shows every datagram that passes a `Transport` to a listener, at the price of one call each.
+"""A `Transport` wrapper that passes every sent and received datagram to a listener, at the cost of one call each.
 
-It stands between the net and the transport, so it sees what this member sends, and what it receives, as it is on
-the wire; decrypting is the listener's affair.
+The listener sees datagrams as they are on the wire, and must decrypt them itself if it needs their content.
 """
 
 from __future__ import annotations
@@ -14,20 +13,20 @@ from failover.net.diagnostics.keylog import KeyRing
 from failover.net.sockets import CountsLosses, Transport
 
 TYPE_OPENED = 0x84
-"""Stands in a capture in place of type 4: a DATA datagram whose frames follow its header unsealed, without tag."""
+"""The datagram type that marks decrypted DATA in a capture: the header is followed by plain frames and no tag."""
 
 Listener = Callable[[bytes, Address, Address], None]
-"""Called with datagram, source and target. Must return at once, and never raise."""
+"""Called with a datagram, its source and its target. It must not block or raise."""
 
 
 def opened(datagram: bytes, keys: KeyRing) -> bytes:
-    """The datagram as a capture holds it: DATA unsealed where there is a key, all else as it is."""
+    """Return a datagram as it is stored in a capture: decrypted if it is DATA with a known key, else unchanged."""
     content = keys.open_untrusted(datagram)
     return datagram if content is None else bytes([TYPE_OPENED]) + datagram[1:HEADER_SIZE] + content
 
 
 class TappedTransport:
-    """A `Transport` with a listener."""
+    """Wraps a `Transport` and reports every datagram to a listener."""
 
     def __init__(self, transport: Transport, listener: Listener) -> None:
         self._transport = transport
@@ -35,12 +34,12 @@ class TappedTransport:
         self._own: dict[bool, Address] = {}
 
     def send(self, data: bytes, address: Address) -> None:
-        """Send, and show it."""
+        """Send a datagram and report it to the listener."""
         self._transport.send(data, address)
         self._listener(data, self._local(address), address)
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
-        """The next datagram, shown."""
+        """Return the next datagram, or None, and report it to the listener."""
         received = self._transport.receive_nowait()
         if received is not None:
             data, source = received
@@ -48,25 +47,27 @@ class TappedTransport:
         return received
 
     async def wait_readable(self) -> None:
-        """As the transport does."""
+        """Wait until the wrapped transport is readable."""
         await self._transport.wait_readable()
 
     def close(self) -> None:
-        """As the transport does."""
+        """Close the wrapped transport."""
         self._transport.close()
 
     @property
     def local_addresses(self) -> Sequence[Address]:
-        """As the transport says."""
+        """The local addresses of the wrapped transport."""
         return self._transport.local_addresses
 
     @property
     def counters(self) -> Mapping[str, int]:
-        """As the transport counts."""
+        """The wrapped transport's counters of dropped datagrams, if it has any."""
         return self._transport.counters if isinstance(self._transport, CountsLosses) else {}
 
     def _local(self, other: Address) -> Address:
-        """Our address of the other's family: a socket that listens on all of them does not say which it was."""
+        """Return a local address of the same IP version as `other`. A wildcard socket does not report the real
+        one.
+        """
         is_ipv6 = ":" in other.ip
         if is_ipv6 not in self._own:
             known = [each for each in self._transport.local_addresses if (":" in each.ip) == is_ipv6]
