@@ -280,14 +280,14 @@ def parse_untrusted(data: bytes) -> tuple[list[Frame], int | None]:
             frame, offset = reader(data, offset)
             found.append(frame)
     except error:
-        raise MalformedBytes("frame cut off") from None
+        raise MalformedBytes("truncated frame") from None
     return found, None
 
 
 def _take(data: bytes, offset: int, size: int) -> bytes:
     piece = data[offset : offset + size]
     if len(piece) != size:
-        raise MalformedBytes("frame cut off")
+        raise MalformedBytes("truncated frame")
     return piece
 
 

@@ -38,7 +38,7 @@ def parse(text: str) -> Address | HostName:
     if ":" in host or host.startswith("[") or not _is_host(host):
         return addresses.parse(text)
     if not (port.isascii() and port.isdigit() and len(port) <= 5 and 1 <= int(port) <= 65_535):
-        raise BadAddress(f"{text.strip()[:60]!r} has no port from 1 to 65535 after its last colon")
+        raise BadAddress(f"invalid address {text.strip()[:60]!r}: the port must be a number from 1 to 65535")
     return HostName(_to_ascii(host), int(port))
 
 
@@ -54,7 +54,7 @@ def _to_ascii(host: str) -> str:
         ascii_host = ""
     if len(ascii_host) > HOST_SIZE_MAX or not all(_LABEL.fullmatch(label) for label in ascii_host.split(".")):
         raise BadAddress(
-            f"{host[:60]!r} is no name of a machine: letters, digits, dots and dashes, at most {HOST_SIZE_MAX}"
+            f"invalid host name {host[:60]!r}: use at most {HOST_SIZE_MAX} letters, digits, dots and hyphens"
         )
     return ascii_host
 

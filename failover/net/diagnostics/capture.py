@@ -102,7 +102,7 @@ class CaptureWriter:
             try:
                 os.write(self._key_log, keylog.line(index, key).encode())
             except OSError as error:
-                log.error("the key log ends here: %s", error.strerror)
+                log.error("cannot write to the key log (%s); no more keys will be logged", error.strerror)
                 os.close(self._key_log)
                 self._key_log = -1
 
@@ -112,7 +112,7 @@ class CaptureWriter:
             return
         why = ""
         if len(data) > self._room:
-            why = "it is as long as it may be (capture_size_max)"
+            why = "the file has reached capture_size_max"
         else:
             try:
                 if os.write(self._capture, data) < len(data):
@@ -121,7 +121,7 @@ class CaptureWriter:
             except OSError as error:
                 why = str(error.strerror)
         if why:
-            log.warning("the capture ends here: %s", why)
+            log.warning("packet capture stopped: %s", why)
             os.close(self._capture)
             self._capture = -1
 
@@ -132,10 +132,10 @@ def _open_key_log(path: Path) -> int:
         if hasattr(os, "fchmod"):  # an existing file may be readable by other users
             os.fchmod(found, 0o600)
     except OSError as error:
-        raise BadSettings(f"the key log {path} cannot be written: {error.strerror}") from None
+        raise BadSettings(f"cannot write the key log {path}: {error.strerror}") from None
     log.warning(
-        "THE KEYS OF ALL CHANNELS ARE WRITTEN TO %s: whoever reads it can read everything that this member says "
-        "and hears. Never leave this on in a game that people play.",
+        "WRITING ALL CHANNEL KEYS TO %s: anyone with this file can decrypt all of this member's traffic. "
+        "Never enable the key log in a released game.",
         path,
     )
     return found
@@ -149,7 +149,7 @@ def _open_capture(path: Path) -> int:
         except FileExistsError:
             continue
         except OSError as error:
-            raise BadSettings(f"the capture {name} cannot be written: {error.strerror}") from None
-        log.warning("EVERYTHING THAT THIS MEMBER SAYS AND HEARS IS WRITTEN TO %s, decrypted.", name)
+            raise BadSettings(f"cannot write the capture file {name}: {error.strerror}") from None
+        log.warning("WRITING ALL OF THIS MEMBER'S TRAFFIC, DECRYPTED, TO %s", name)
         return found
-    raise BadSettings(f"there are too many captures named like {path}: delete some")
+    raise BadSettings(f"too many capture files named like {path}; delete some")

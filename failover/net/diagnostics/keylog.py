@@ -58,14 +58,14 @@ class KeyRing:
             word, _, rest = text.strip().partition(" ")
             if word != WORD:
                 if word and not word.startswith("#"):
-                    raise MalformedBytes(f"line {number} of the key log is no key")
+                    raise MalformedBytes(f"line {number} of the key log is neither a {WORD} entry nor a comment")
                 continue
             try:
                 index, key = (bytes.fromhex(part) for part in rest.split())
             except ValueError:
-                raise MalformedBytes(f"line {number} of the key log is cut off or damaged") from None
+                raise MalformedBytes(f"line {number} of the key log is truncated or corrupt") from None
             if (len(index), len(key)) != (4, 32):
-                raise MalformedBytes(f"line {number} of the key log is cut off or damaged")
+                raise MalformedBytes(f"line {number} of the key log is truncated or corrupt")
             self.add(index, key)
 
     def open_untrusted(self, datagram: bytes) -> bytes | None:

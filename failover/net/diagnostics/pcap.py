@@ -100,26 +100,26 @@ def read_untrusted(file: BinaryIO) -> Iterator[Datagram]:
     """
     header = file.read(24)
     if header[:4] == _PCAPNG:
-        raise MalformedBytes("a pcapng file: convert it with `tcpdump -r FILE -w NEW.pcap` first")
+        raise MalformedBytes("pcapng files are not supported; convert the file with `tcpdump -r FILE -w NEW.pcap`")
     if header[:4] not in _MAGICS:
-        raise MalformedBytes("not a capture: neither of `failover` nor of tcpdump")
+        raise MalformedBytes("not a pcap file; expected a capture written by `failover` or tcpdump")
     order, per_second = _MAGICS[header[:4]]
     if len(header) < 24:
-        raise MalformedBytes("cut off within its first 24 bytes")
+        raise MalformedBytes("the file is truncated within its 24-byte header")
     link = Struct(order + "I").unpack(header[20:])[0] & 0xFFFF
     if link not in _LINK_HEADERS:
-        raise MalformedBytes(f"a capture of a kind of network (link type {link}) that is not understood here")
+        raise MalformedBytes(f"unsupported link type {link}")
     form, number = Struct(order + "IIII"), 0
     while head := file.read(form.size):
         number += 1
         if len(head) < form.size:
-            raise MalformedBytes(f"cut off in packet {number}")
+            raise MalformedBytes(f"the file is truncated in packet {number}")
         seconds, rest, size, whole_size = form.unpack(head)
         if size > RECORD_SIZE_MAX or rest >= per_second:
-            raise MalformedBytes(f"damaged from packet {number} on")
+            raise MalformedBytes(f"the file is corrupt at packet {number}")
         packet = file.read(size)
         if len(packet) < size:
-            raise MalformedBytes(f"cut off in packet {number}")
+            raise MalformedBytes(f"the file is truncated in packet {number}")
         found = _unwrap(packet, link)
         if found is not None:
             source, target, payload, is_whole = found

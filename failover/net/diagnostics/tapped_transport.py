@@ -71,7 +71,7 @@ class TappedTransport:
         is_ipv6 = ":" in other.ip
         if is_ipv6 not in self._own:
             known = [each for each in self._transport.local_addresses if (":" in each.ip) == is_ipv6]
-            any_ip = "::" if is_ipv6 else "0.0.0.0"  # noqa: S104  # the word for "some address"
+            any_ip = "::" if is_ipv6 else "0.0.0.0"  # noqa: S104  # a placeholder, not a bind address
             port = self._transport.local_addresses[0].port if self._transport.local_addresses else 0
             self._own[is_ipv6] = known[0] if known else Address(any_ip, port)
         return self._own[is_ipv6]
