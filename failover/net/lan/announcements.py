@@ -1,12 +1,13 @@
-"""What a member says of itself to the LAN, and how it recognises others there. Pure: bytes in, members out.
+"""Builds and verifies the announcements with which members advertise their addresses on the LAN. Sans-IO.
 
-This is how two members that both moved while they were apart find each other without help. An announcement is
-random to whoever does not hold an entry key of the cluster: it names no cluster, no member and no game. Its mac is
-over a random value, the addresses and the id of the member that it is of, so a holder of the key finds out which.
+Announcements let two members find each other after both have changed addresses while disconnected. An announcement
+does not name its cluster, member or game, so it means nothing without one of the cluster's entry keys. Its MAC
+covers a random value, the addresses and the member's ID, so a receiver with the key identifies the member by
+trying each ID.
 
-The entry key is in every ticket. So an announcement proves only that it is of somebody who had a ticket once: what
-it says is a candidate, for a handshake that must succeed, and only addresses that no router on the internet would
-pass on are candidates at all. Nobody far away can be hammered with what was heard here.
+Every ticket contains the entry key, so an announcement proves only that its sender once had a ticket. Its
+addresses are merely candidates for a handshake. Only addresses that are not routable on the internet are accepted,
+so a forged announcement cannot direct traffic at a remote victim.
 """
 
 from __future__ import annotations
@@ -27,13 +28,13 @@ MAC_SIZE = 16
 ADDRESSES_MAX = 4
 ANNOUNCEMENT_SIZE_MAX = 1 + RANDOM_SIZE + 1 + ADDRESSES_MAX * 19 + MAC_SIZE
 MEMBERS_MAX = 64
-"""Ids that are tried on an announcement: at most 64 for each of at most 4 entry keys, about 1 us each."""
+"""The most member IDs tried per announcement, for each of up to 4 entry keys. Each try takes about 1 us."""
 RATE, BURST = 10.0, 40.0
-"""Announcements a second that are looked at."""
+"""The rate limit on verifying announcements, per second."""
 SEEN_MAX = 256
-"""Announcements remembered as nobody's."""
+"""How many unrecognized announcements are cached, so that their repeats are not verified again."""
 FOUND_MAX = 2
-"""Announcements of one member that count at a time: one that somebody forged must not hide the true one."""
+"""How many announcements are kept per member. With two, a single forged one cannot displace the genuine one."""
 
 EntryKeys = Sequence[bytes]
 
@@ -44,14 +45,16 @@ def _mac(entry_key: bytes, random: bytes, addresses: bytes, member: MemberId) ->
 
 
 def announcement(entry_key: bytes, member: MemberId, addresses: Sequence[Address], random: bytes) -> bytes:
-    """What a member says of itself, under the newest entry key."""
+    """Build a member's announcement of its addresses. `entry_key` should be the newest one."""
     assert len(random) == RANDOM_SIZE
     packed = pack_list(tuple(addresses[:ADDRESSES_MAX]))
     return bytes([VERSION]) + random + packed + _mac(entry_key, random, packed, member)
 
 
 def is_near(address: Address, *, allow_loopback: bool) -> bool:
-    """Whether an address can be on this LAN, as far as one sees from its face."""
+    """Return whether an address could be on the LAN: it must be non-global unicast, with a port of at least
+    1024.
+    """
     ip = ip_of(address)
     if ip.is_loopback:
         return allow_loopback
@@ -59,7 +62,7 @@ def is_near(address: Address, *, allow_loopback: bool) -> bool:
 
 
 def _split_untrusted(data: bytes) -> tuple[bytes, bytes, tuple[Address, ...], bytes]:
-    """Random value, packed addresses, addresses and mac. Raises MalformedBytes."""
+    """Return the random value, encoded addresses, decoded addresses and MAC. Raises MalformedBytes if invalid."""
     if not 1 + RANDOM_SIZE + 1 + MAC_SIZE <= len(data) <= ANNOUNCEMENT_SIZE_MAX:
         raise MalformedBytes("size")
     if data[0] != VERSION:
@@ -72,13 +75,13 @@ def _split_untrusted(data: bytes) -> tuple[bytes, bytes, tuple[Address, ...], by
 
 
 class AnnouncementListener:
-    """Hears announcements, remembers where which member is said to be.
+    """Verifies received announcements, and remembers the addresses announced for each member.
 
     Args:
-        me: this member, whose own announcements come back.
-        entry_keys: those that are valid, newest first.
-        members: the others.
-        allow_loopback: whether members on this machine count.
+        me: This member's ID, used to ignore its own announcements.
+        entry_keys: Returns the valid entry keys, newest first.
+        members: Returns the IDs of the other members.
+        allow_loopback: Whether to accept loopback addresses, for members on the same computer.
     """
 
     def __init__(
@@ -95,15 +98,15 @@ class AnnouncementListener:
         self._members = members
         self._allow_loopback = allow_loopback
         self._found: dict[MemberId, dict[tuple[Address, ...], None]] = {}
-        """The newest last."""
+        """The announced address lists of each member, as an ordered set with the newest last."""
         self._seen: dict[bytes, None] = {}
         self._seen_with: tuple[object, ...] = ()
         self._bucket: TokenBucket | None = None
 
     def heard(self, data: bytes, now: float) -> MemberId | None:
-        """Somebody on the LAN says so. Returns the member that it is news of, if it is.
+        """Handle an announcement. Return the ID of its member if the addresses are new, or else None.
 
-        Whatever is wrong with it is dropped and counted.
+        An invalid announcement is dropped and counted.
         """
         try:
             return self._heard_untrusted(data, now)
@@ -115,7 +118,7 @@ class AnnouncementListener:
         random, packed, addresses, mac = _split_untrusted(data)
         entry_keys, members = tuple(self._entry_keys()), sorted(self._members())[:MEMBERS_MAX]
         if (entry_keys, members) != self._seen_with:
-            self._seen.clear()  # what was nobody's may be somebody's now
+            self._seen.clear()  # a cached announcement may match a new key or member
             self._seen_with = entry_keys, members
         if data in self._seen:
             raise MalformedBytes("nobody we know, again")
@@ -152,11 +155,11 @@ class AnnouncementListener:
         return None
 
     def addresses_of(self, member: MemberId) -> tuple[Address, ...]:
-        """Where it is said to be, the newest first."""
+        """Return the addresses announced for a member, newest first."""
         said = reversed(self._found.get(member, {}))
         return tuple(dict.fromkeys(address for addresses in said for address in addresses))[:ADDRESSES_MAX]
 
     def forget_others(self) -> None:
-        """Forget those who are not members any more."""
+        """Discard the addresses of peers that are no longer members."""
         members = self._members()
         self._found = {member: found for member, found in self._found.items() if member in members}

@@ -1,8 +1,8 @@
-"""The sockets of short codes: there only while a code is open or looked for, and reaching no further than the LAN.
+"""The UDP sockets for short codes. They are limited to the LAN, and exist only while a code is offered or sought.
 
-The seeker of a code sends to all machines: to a multicast group and to the broadcast address of each network. The
-giver listens for that on a fixed port, which many may share, and answers from a port of its own. Everything leaves
-with a TTL of 1, so no router passes it on: a sender elsewhere that knows this machine's address gets nothing back.
+A client sends discovery queries to a multicast group and to the broadcast address of each network. A server
+listens for them on a fixed port, which several processes may share, and replies from a port of its own. All
+datagrams have a TTL of 1, so routers do not forward them, and a remote sender never receives a reply.
 """
 
 from __future__ import annotations
@@ -24,47 +24,47 @@ from failover.net.sockets import DATAGRAM_READ_SIZE
 
 CALL_PORT = 47474
 CALL_GROUP = "239.255.47.74"
-"""Of the range that stays within an organisation (RFC 2365)."""
+"""The multicast group for discovery queries, from the administratively scoped range (RFC 2365)."""
 EVERYBODY = "255.255.255.255"
 LOOPBACK_EVERYBODY = "127.255.255.255"
 REACH = 1
-"""Time to live: one hop."""
+"""The IP time to live. One hop keeps datagrams on the local network."""
 
 
 class LanSockets(Protocol):
-    """Carries the exchange behind a short code; may lose, double and reorder."""
+    """Carries the datagrams of the short code protocol, and may drop, duplicate or reorder them."""
 
     def send(self, data: bytes, address: Address) -> None:
-        """Send, or lose it. Never blocks, never raises for what the network does."""
+        """Send a datagram, best effort. This never blocks, and never raises for network errors."""
 
     def call(self, data: bytes) -> None:
-        """Send to everybody on the LAN who hears calls."""
+        """Send a discovery query to all short code servers on the LAN."""
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
-        """The next datagram that has arrived, or None."""
+        """Return the next received datagram and its source, or None."""
 
     async def wait_readable(self) -> None:
-        """Return when `receive_nowait` may have something."""
+        """Wait until `receive_nowait` may have a datagram."""
 
     def close(self) -> None:
-        """Free the sockets."""
+        """Close the sockets."""
 
 
 class UdpLanSockets:
-    """IPv4, as every LAN has it.
+    """Implements `LanSockets` with IPv4, which every LAN supports.
 
     Args:
-        bind: the one of this machine's addresses to use; "0.0.0.0" = all.
-        hears_calls: whether it listens for those who look for a code.
+        bind: The local IP address to use, or "0.0.0.0" for all interfaces.
+        is_server: Whether to listen for discovery queries.
 
     Raises:
-        PortInUse: another program holds the port at which calls arrive.
-        Unreachable: this machine has no IPv4.
+        PortInUse: If another program holds the discovery port.
+        Unreachable: If an IPv4 socket cannot be opened.
     """
 
     def __init__(self, bind: str, *, hears_calls: bool) -> None:
         self.counters: Counter[str] = Counter()
-        """Errors of the sockets, by name."""
+        """The number of socket errors, by error name."""
         self._networks = _networks(bind)
         self._sockets: list[socket.socket] = []
         try:
@@ -80,7 +80,7 @@ class UdpLanSockets:
 
     def _open_calls(self) -> socket.socket:
         try:
-            # Bound to everything: on some systems a socket bound to one address hears no broadcast.
+            # Bind to all interfaces: on some systems, a socket bound to one address receives no broadcasts.
             calls = _open("", CALL_PORT, shared=True)
         except OSError as error:
             raise PortInUse(
@@ -88,12 +88,12 @@ class UdpLanSockets:
             ) from None
         for ip, _ in self._networks:
             wish = struct.pack("4s4s", socket.inet_aton(CALL_GROUP), socket.inet_aton(ip))
-            with suppress(OSError):  # no multicast there: broadcasts remain
+            with suppress(OSError):  # without multicast, broadcasts still work
                 calls.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, wish)
         return calls
 
     def send(self, data: bytes, address: Address) -> None:
-        """See `LanSockets.send`."""
+        """Send a datagram, and count any socket error."""
         self._send(data, address.ip, address.port)
 
     def _send(self, data: bytes, ip: str, port: int) -> None:
@@ -103,7 +103,7 @@ class UdpLanSockets:
             self.counters[f"send: {errno.errorcode.get(getattr(error, 'errno', None) or 0, 'other')}"] += 1
 
     def call(self, data: bytes) -> None:
-        """See `LanSockets.call`."""
+        """Send a discovery query by multicast and by broadcast on each network."""
         for ip, everybody in self._networks:
             with suppress(OSError):
                 self._own.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, socket.inet_aton(ip))
@@ -112,9 +112,9 @@ class UdpLanSockets:
                 self._send(data, everybody, CALL_PORT)
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
-        """See `LanSockets.receive_nowait`."""
+        """Return the next datagram from any of the sockets, with its source, or None."""
         for each in self._sockets:
-            for _ in range(16):  # each failed try takes one stored error off the socket
+            for _ in range(16):  # each failed call clears one pending error from the socket
                 try:
                     data, name = each.recvfrom(DATAGRAM_READ_SIZE)
                 except (BlockingIOError, InterruptedError):
@@ -126,7 +126,7 @@ class UdpLanSockets:
         return None
 
     async def wait_readable(self) -> None:
-        """See `LanSockets.wait_readable`."""
+        """Wait until any of the sockets is readable."""
         async with trio.open_nursery() as nursery:
 
             @trio.lowlevel.enable_ki_protection  # see `node.runtime.trio_tools`
@@ -138,7 +138,7 @@ class UdpLanSockets:
                 nursery.start_soon(wait, each)
 
     def close(self) -> None:
-        """Free the sockets; closing twice is harmless."""
+        """Close the sockets. Calling this again has no effect."""
         for each in self._sockets:
             if each.fileno() != -1 and trio.lowlevel.in_trio_run():
                 trio.lowlevel.notify_closing(each)
@@ -155,7 +155,7 @@ def _open(bind: str, port: int, *, shared: bool = False) -> socket.socket:
         opened.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_LOOP, 1)
         if shared:
             opened.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            if hasattr(socket, "SO_REUSEPORT"):  # macOS and the BSDs want this one
+            if hasattr(socket, "SO_REUSEPORT"):  # macOS and the BSDs need this option to share a port
                 with suppress(OSError):
                     opened.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
         opened.bind((bind, port))
@@ -166,7 +166,7 @@ def _open(bind: str, port: int, *, shared: bool = False) -> socket.socket:
 
 
 def _networks(bind: str) -> list[tuple[str, str | None]]:
-    """This machine's IPv4 addresses, each with the broadcast address of its network."""
+    """Return the local IPv4 addresses that match `bind`, each with its network's broadcast address."""
     up = {name for name, stats in psutil.net_if_stats().items() if stats.isup}
     found: list[tuple[str, str | None]] = []
     for name, entries in psutil.net_if_addrs().items():

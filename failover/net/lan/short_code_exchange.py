@@ -1,19 +1,25 @@
-"""How a short code becomes a ticket: SPAKE2 between a member that gave a code and a person who typed it.
+"""The protocol that exchanges a short code for a ticket, using SPAKE2, a password-authenticated key exchange
+(PAKE).
 
-The seeker calls everybody on the LAN; members with an open code answer with a cookie, and keep nothing. The rest
-is between the two, under a new nonce, which others that heard the call do not know:
+The *server* is the member that issued the code, and the *client* is the joiner that typed it:
 
-    SEEK ->  <- HERE cookie    OPEN X* ->  <- ANSWER Y*    CONFIRM mac ->  <- TICKET sealed
+    client                       server
+       | --- SEEK ----------------> |   broadcast to the LAN
+       | <-- HERE cookie ---------- |   from each server with an open code; it keeps no state yet
+       | --- OPEN cookie, X* -----> |   unicast, with a new nonce that other servers do not know
+       | <-- ANSWER Y* ------------ |
+       | --- CONFIRM mac ---------> |   proves that the client has the code
+       | <-- TICKET --------------- |   encrypted with the shared key
 
-A listener learns nothing to check guesses against, and each exchange checks one guess only. So guesses are counted
-where they are judged: the giver judges one CONFIRM in 5 seconds, from any source, and says nothing to a wrong one.
-Anybody that answers could use a seeker to make guesses, so it opens 8 exchanges at most. No answer is longer than
-its question, and the sockets reach no further than the LAN (`lan_sockets`).
+With a PAKE, an eavesdropper learns nothing that allows offline guessing, and each exchange tests only one guess.
+Online guessing is limited on both sides. A server accepts one wrong CONFIRM per 5 seconds from all sources
+together, and does not reply to it. A client opens at most 8 exchanges, because a fake server can test one guess in
+each. No reply is larger than its request (anti-amplification), and the sockets reach only the LAN (`lan_sockets`).
 
-A giver whose code is listed tells it to everybody on the LAN who asks: LIST ->  <- LISTED code, title. Others say
-nothing to that.
+A server whose code is listed answers a broadcast LIST with a LISTED that contains the code and a title. Other
+servers ignore LIST.
 
-Sans-IO: datagrams and times in, datagrams out through `transmit`. docs/explanation/short-codes.md has the reasons.
+Both sides are sans-IO, and send through `transmit`. docs/explanation/short-codes.md explains the design.
 """
 
 from __future__ import annotations
@@ -33,18 +39,18 @@ if TYPE_CHECKING:
     from spake2 import SPAKE2_A, SPAKE2_B
 
 MAGIC = b"foc\x01"
-"""Begins every datagram; its last byte is the version."""
+"""The prefix of every datagram. Its last byte is the protocol version."""
 SEEK, HERE, OPEN, ANSWER, CONFIRM, TICKET, LIST, LISTED = range(1, 9)
 SIZES = {SEEK: 64, HERE: 40, OPEN: 128, ANSWER: 56, CONFIRM: 1152, TICKET: 1152, LIST: 136, LISTED: 136}
-"""Of whole datagrams. A question is never shorter than its answer."""
+"""The exact size of each kind of datagram. A request is never smaller than its reply (anti-amplification)."""
 NONCE_SIZE, COOKIE_SIZE, ELEMENT_SIZE, MAC_SIZE, TAG_SIZE = 16, 16, 32, 32, 16
 _HEADER = 8
 _BODY = _HEADER + NONCE_SIZE
 TICKET_TEXT_MAX = SIZES[TICKET] - _BODY - TAG_SIZE - 2
 TITLE_SIZE_MAX = 96
-"""Of a listed game: bytes of UTF-8."""
+"""The size limit of a listed game's title, in bytes of UTF-8."""
 _CODE_SIZE = 9
-"""Of its one form, with the dash."""
+"""The length of a short code in canonical form, including the dash."""
 _CONTENT = {
     SEEK: 0,
     HERE: COOKIE_SIZE,
@@ -54,7 +60,7 @@ _CONTENT = {
     LIST: 0,
     LISTED: _CODE_SIZE + 1 + TITLE_SIZE_MAX,
 }
-"""Bytes after the nonce; zeros follow. A TICKET is full."""
+"""The size of the body that follows the nonce, before zero padding. A TICKET has no padding."""
 INFINITE = float("inf")
 
 Transmit = Callable[[bytes, Address], None]
@@ -63,13 +69,13 @@ IDS = {"idA": b"failover code seeker", "idB": b"failover code giver"}
 
 
 def datagram(kind: int, nonce: bytes, body: bytes) -> bytes:
-    """Of this kind, in full length."""
+    """Build a datagram of the given kind, zero-padded to its fixed size."""
     assert len(body) == _CONTENT.get(kind, len(body))
     return (MAGIC + bytes([kind, 0, 0, 0]) + nonce + body).ljust(SIZES[kind], b"\0")
 
 
 def split_untrusted(data: bytes) -> tuple[int, bytes, bytes]:
-    """Kind, nonce and body. Raises MalformedBytes for anything but exactly what `datagram` writes."""
+    """Return a datagram's kind, nonce and body. Raises MalformedBytes unless `datagram` could have built it."""
     kind = data[4] if len(data) >= _BODY else 0
     if data[:4] != MAGIC or data[5:_HEADER] != bytes(3) or SIZES.get(kind) != len(data):
         raise MalformedBytes("not of this protocol")
@@ -80,14 +86,14 @@ def split_untrusted(data: bytes) -> tuple[int, bytes, bytes]:
 
 
 def listing(code: str, title: str) -> bytes:
-    """The body of a LISTED: the code in its one form, the title's size, the title, zeros."""
+    """Encode the body of a LISTED datagram: the canonical code, the title's size and the zero-padded title."""
     raw = title.encode()
     assert len(code) == _CODE_SIZE and len(raw) <= TITLE_SIZE_MAX
     return code.encode() + bytes([len(raw)]) + raw.ljust(TITLE_SIZE_MAX, b"\0")
 
 
 def split_listing_untrusted(body: bytes) -> tuple[str, str]:
-    """Code and title; the title is as it came. Raises MalformedBytes for what `listing` does not write."""
+    """Return the code and the unsanitized title from a LISTED body. Raises MalformedBytes if it is invalid."""
     size, rest = body[_CODE_SIZE], body[_CODE_SIZE + 1 :]
     try:
         code, title = body[:_CODE_SIZE].decode("ascii"), rest[:size].decode()
@@ -100,12 +106,14 @@ def split_listing_untrusted(body: bytes) -> tuple[str, str]:
 
 
 def confirmation(key: bytes, nonce: bytes) -> bytes:
-    """What only a seeker with the same code can say. The giver's is the sealed ticket."""
+    """Compute the client's key confirmation MAC. The server confirms the key by encrypting the ticket with it."""
     return blake2s(b"failover code confirm" + nonce, key=key).digest()
 
 
 def seal(key: bytes, nonce: bytes, text: str) -> bytes:
-    """The one thing that is ever sealed under this key; so its own nonce may be zeros. All are equally long."""
+    """Pad a ticket to a fixed size and encrypt it. The key is used only once, so an all-zero AEAD nonce is
+    safe.
+    """
     raw = text.encode()
     assert len(raw) <= TICKET_TEXT_MAX
     plain = (len(raw).to_bytes(2, "little") + raw).ljust(TICKET_TEXT_MAX + 2, b"\0")
@@ -113,7 +121,7 @@ def seal(key: bytes, nonce: bytes, text: str) -> bytes:
 
 
 def open_untrusted(key: bytes, nonce: bytes, sealed: bytes) -> str:
-    """Raises MalformedBytes."""
+    """Decrypt a ticket. Raises MalformedBytes if authentication fails."""
     try:
         plain = ChaCha20Poly1305(_ticket_key(key, nonce)).decrypt(bytes(12), sealed, nonce)
         size = int.from_bytes(plain[:2], "little")
@@ -127,7 +135,10 @@ def _ticket_key(key: bytes, nonce: bytes) -> bytes:
 
 
 def finish_untrusted(side: SPAKE2_A | SPAKE2_B, letter: bytes, element: bytes) -> bytes:
-    """The key that both have if both meant the same code. Raises MalformedBytes for what is no element."""
+    """Finish SPAKE2 and return the key, which matches the other side's only if both used the same code.
+
+    Raises MalformedBytes if `element` is not a valid group element, or is a reflection of our own.
+    """
     from spake2 import SPAKEError  # noqa: PLC0415
     from spake2.ed25519_basic import NotOnCurve  # noqa: PLC0415
 

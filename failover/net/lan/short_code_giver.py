@@ -1,6 +1,7 @@
-"""The member that gave a short code: answers calls, judges guesses, hands the ticket out. Sans-IO.
+"""The server side of the short code protocol: answers discovery queries, checks codes and sends the ticket.
 
-If it is listed, it tells everybody that asks the code and a title.
+If the code is listed, the server also reveals the code and a title to any client that asks. This module is
+sans-IO.
 """
 
 from __future__ import annotations
@@ -38,23 +39,23 @@ from failover.net.lan.short_code_exchange import (
 from failover.net.rate_limit import TokenBucket
 
 TRY_EVERY_S = 5.0
-"""One wrong guess in this many seconds: 120 in ten minutes, of 2^40."""
+"""The pause after a wrong guess. It allows 120 guesses in ten minutes, out of 2^40 possible codes."""
 EXCHANGES_MAX = 8
 EXCHANGES_PER_SOURCE_MAX = 2
 EXCHANGE_S = 20.0
-"""An exchange is forgotten after this long."""
+"""How long the state of an exchange is kept."""
 SOURCES_MAX = 64
 HERE_RATE, HERE_BURST = 50.0, 50.0
 LISTED_RATE, LISTED_BURST = 50.0, 50.0
-"""Apart from the others: menus that ask and ask keep out nobody who has a code."""
+"""LIST has its own rate limit, so that game menus that poll it cannot lock out a joiner with a code."""
 OPEN_RATE, OPEN_BURST = 4.0, 8.0
-"""Each costs the giver about 3 ms of curve arithmetic."""
+"""The rate limit on new exchanges, each of which costs the server about 3 ms of elliptic-curve arithmetic."""
 COOKIE_S = 10.0
 
 
 @dataclass(slots=True)
 class _Exchange:
-    """One seeker's, at the giver."""
+    """The server's state for the exchange with one client."""
 
     source: Address
     side: SPAKE2_B
@@ -62,22 +63,22 @@ class _Exchange:
     answer: bytes
     began: float
     confirmation: bytes | None = None
-    """Waits to be judged."""
+    """The client's confirmation MAC, once it has arrived. It may have to wait for its turn to be verified."""
     sealed: bytes | None = None
-    """It was right: this goes out again for each copy of the CONFIRM."""
+    """The TICKET datagram, set once the code is verified. It is retransmitted for each duplicate CONFIRM."""
 
 
 class CodeGiver:
-    """A member's side, for one code. Its owner drops it when `is_over`.
+    """Serves one short code. The owner should discard the server once `is_over` returns True.
 
     Args:
-        code: in its one form.
-        ticket: what a seeker with the code gets.
-        uses: how many get it.
-        valid_until: on the clock of `now`.
-        entropy: draws random bytes.
-        transmit: sends a datagram.
-        title: what whoever asks is told with the code, clean, at most 96 bytes of UTF-8; "" = nobody is told.
+        code: The short code in canonical form.
+        ticket: The ticket to send to clients that know the code.
+        uses: How many clients may receive the ticket.
+        valid_until: When the code expires, on the same clock as `now`.
+        entropy: Returns the given number of random bytes.
+        transmit: Sends a datagram.
+        title: The sanitized title to list with the code, at most 96 bytes of UTF-8, or "" for an unlisted code.
     """
 
     def __init__(
@@ -92,12 +93,12 @@ class CodeGiver:
         title: str = "",
     ) -> None:
         self.counters: Counter[str] = Counter()
-        """What was dropped, by reason."""
+        """The number of dropped datagrams, by reason."""
         self.uses = uses
-        """How many may still get the ticket."""
+        """How many more clients may receive the ticket."""
         self.valid_until = valid_until
         self.title = title
-        """May be changed while the code is open."""
+        """The title in LISTED replies, or "" if the code is unlisted. It may be changed while the code is open."""
         self._code = code.encode()
         self._ticket = ticket
         self._entropy = entropy
@@ -105,7 +106,7 @@ class CodeGiver:
         self._cookie_key = entropy(32)
         self._exchanges: dict[bytes, _Exchange] = {}
         self._failures: Counter[str] = Counter()
-        """Guesses that were wrong, or never made, by source."""
+        """The number of wrong guesses and abandoned exchanges, by source IP address."""
         self._heres: TokenBucket | None = None
         self._opens: TokenBucket | None = None
         self._lists: TokenBucket | None = None
@@ -114,10 +115,10 @@ class CodeGiver:
     def __repr__(self) -> str:
         return f"Giver(uses={self.uses})"
 
-    # --- in ---
+    # Receiving.
 
     def datagram_received(self, data: bytes, source: Address, now: float) -> None:
-        """A datagram of anybody. Whatever is wrong with it is counted, and not answered."""
+        """Handle an untrusted datagram. An invalid one is counted and gets no reply."""
         self._forget_old(now)
         try:
             kind, nonce, body = split_untrusted(data)
@@ -197,14 +198,14 @@ class CodeGiver:
             exchange.confirmation = mac
             self.tick(now)
 
-    # --- the judgement ---
+    # Verifying codes.
 
     def tick(self, now: float) -> None:
-        """Judge the next guess, if its time has come."""
+        """Verify pending confirmations, unless the pause after a wrong guess is still running."""
         self._forget_old(now)
         if now < self._judges_at or not self._is_open(now):
             return
-        # A source that was wrong before waits behind the others: guessing again and again keeps nobody out.
+        # Sources with fewer failures go first, so that repeated guessing cannot lock out an honest client.
         waiting = [
             (self._failures[each.source.ip], each.began, nonce)
             for nonce, each in self._exchanges.items()
@@ -218,7 +219,7 @@ class CodeGiver:
                 return
 
     def _judge(self, nonce: bytes) -> bool:
-        """Whether it was right; then its ticket is on its way."""
+        """Verify an exchange's confirmation. If the code is correct, send the ticket and return True."""
         exchange = self._exchanges[nonce]
         assert exchange.confirmation is not None
         try:
@@ -249,13 +250,13 @@ class CodeGiver:
 
     @property
     def over_at(self) -> float:
-        """When nobody can want anything of it any more."""
+        """When the code is no longer open and no client can still need a retransmission of the ticket."""
         sealed = (each.began + EXCHANGE_S for each in self._exchanges.values() if each.sealed is not None)
         last = max(sealed, default=-INFINITE)
         return max(last, self.valid_until if self.uses else -INFINITE)
 
     def is_over(self, now: float) -> bool:
-        """Whether the code is used up or too old, and every copy of the ticket that was owed is sent."""
+        """Return whether the code is used up or expired, and the time for retransmitting tickets has passed."""
         return now >= self.over_at
 
     def _is_open(self, now: float) -> bool:
@@ -269,7 +270,7 @@ class CodeGiver:
                     self._fail(exchange)
 
     def _cookie(self, source: Address, now: float) -> bytes:
-        """Proves that its sender hears what is sent to `source`."""
+        """Compute the cookie with which a client proves that it receives datagrams sent to `source`."""
         slot = int(now // COOKIE_S).to_bytes(8, "little", signed=True)
         return blake2s(slot + pack(source), key=self._cookie_key, digest_size=COOKIE_SIZE).digest()
 

@@ -1,7 +1,7 @@
-"""Finds out which games are open on this LAN: calls, and collects what givers with a title answer. Sans-IO.
+"""Lists the open games on the LAN by broadcasting a query and collecting the replies. Sans-IO.
 
-All of it is anybody's word. An answer must repeat the nonce of the question, so only a
-machine that heard the question can answer it. It may answer anything in the form of a title and a code.
+The replies are not authenticated. A reply must echo the query's nonce, so only a computer that received the query
+can answer, but that computer can claim any title and code.
 """
 
 from __future__ import annotations
@@ -25,37 +25,39 @@ from failover.net.lan.short_code_exchange import (
 )
 
 CALLS_AT = (0.0, 0.2, 0.5)
-"""When it calls, in parts of its time: datagrams to everybody are lost more often than others."""
+"""When the query is sent, as fractions of the search time. It is repeated because broadcasts are often lost."""
 ANSWERS_MAX = 32
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class ListedGame:
-    """A game on this LAN that says of itself that it is open. Nothing of it is proved before somebody joins."""
+    """A game that advertises itself as open on the LAN. The listing is not authenticated."""
 
     title: str
-    """1 to 96 bytes of UTF-8, without control and invisible characters; of whoever answered."""
+    """The title that the game advertises: 1 to 96 bytes of UTF-8, without control or invisible characters."""
     code: str
-    """The short code, for `open_member(ticket=...)`."""
+    """The game's short code, to pass to `open_member(ticket=...)`."""
     address: str
-    """Who answered, "192.168.1.7:50123": tells games of the same title apart, and is of no other use."""
+    """The source of the reply, such as "192.168.1.7:50123". Use it only to distinguish games with the same
+    title.
+    """
 
 
 class CodeLister:
-    """One question to the whole LAN, and the answers.
+    """Runs one search for listed games on the LAN.
 
     Args:
-        within_s: how long to ask and to wait, in seconds.
-        entropy: draws random bytes.
-        call: sends a datagram to everybody on the LAN.
-        now: when it begins.
+        within_s: The duration of the search, in seconds.
+        entropy: Returns the given number of random bytes.
+        call: Broadcasts a datagram to the LAN.
+        now: The start time of the search.
     """
 
     def __init__(self, *, within_s: float, entropy: Entropy, call: Callable[[bytes], None], now: float) -> None:
         self.counters: Counter[str] = Counter()
-        """What was dropped, by reason."""
+        """The number of dropped datagrams, by reason."""
         self.over_at = now + within_s
-        """When `games` is final."""
+        """When the search ends and `games` is final."""
         self._call = call
         self._nonce = entropy(NONCE_SIZE)
         self._calls = [now + part * within_s for part in CALLS_AT]
@@ -66,7 +68,9 @@ class CodeLister:
 
     @property
     def games(self) -> tuple[ListedGame, ...]:
-        """What was heard until now, by title and code. A machine with two addresses answers twice: that is one."""
+        """The games found so far, sorted by title and code. A game that replied from two addresses appears
+        once.
+        """
         found: dict[tuple[str, str], ListedGame] = {}
         for game in sorted(self._heard.values()):
             found.setdefault((game.title, game.code), game)
@@ -78,13 +82,13 @@ class CodeLister:
         return min(self._calls[0] if self._calls else INFINITE, self.over_at)
 
     def tick(self, now: float) -> None:
-        """Call, if it is time."""
+        """Broadcast the query if it is due."""
         if self._calls and now >= self._calls[0]:
             self._calls = [at for at in self._calls if at > now]
             self._call(datagram(LIST, self._nonce, b""))
 
     def datagram_received(self, data: bytes, source: Address, now: float) -> None:
-        """A datagram of anybody. Whatever is wrong with it is counted, and not answered; nothing here is."""
+        """Record the game in a LISTED reply. Any other datagram is counted and dropped."""
         try:
             if now >= self.over_at:
                 raise MalformedBytes("listed: too late")
@@ -97,6 +101,7 @@ class CodeLister:
                 raise MalformedBytes("listed: no title")
             if source not in self._heard and len(self._heard) >= ANSWERS_MAX:
                 raise MalformedBytes("listed: too many")
-            self._heard[source] = ListedGame(shown, code, str(source))  # the newest counts: it may be a new title
+            # The latest reply wins, because the title may have changed.
+            self._heard[source] = ListedGame(shown, code, str(source))
         except MalformedBytes as error:
             self.counters[f"code: {error}"] += 1

@@ -1,4 +1,4 @@
-"""Turns a typed short code into a ticket: calls, and tries the code once with each that answers. Sans-IO."""
+"""The client side of the short code protocol: discovers servers and tries the code once with each. Sans-IO."""
 
 from __future__ import annotations
 
@@ -30,34 +30,34 @@ from failover.net.lan.short_code_exchange import (
 )
 
 SEEK_S = 12.0
-"""A seeker gives up after this long: somebody else's guess or two may be judged before its own."""
+"""The client's timeout. It allows for the server's pauses after one or two wrong guesses by other clients."""
 CALLS_S = (0.0, 0.2, 0.5, 1.0, 2.0, 4.0, 7.0)
-"""When a seeker calls: datagrams to everybody are lost more often than others, on radio above all."""
+"""When discovery queries are sent. They are repeated because broadcasts are often lost, especially on Wi-Fi."""
 AGAIN_S = 0.3
 TRIALS_MAX = 8
 
 
 @dataclass(slots=True)
 class _Trial:
-    """One giver's, at the seeker."""
+    """The client's state for the exchange with one server."""
 
     nonce: bytes
     side: SPAKE2_A
     question: bytes
-    """What is said until it is answered: OPEN, then CONFIRM."""
+    """The datagram that is retransmitted until the server replies: first OPEN, then CONFIRM."""
     again_at: float
     key: bytes | None = None
 
 
 class CodeSeeker:
-    """The newcomer's side. `ticket` is there as soon as a giver with the same code has answered.
+    """Exchanges a short code for a ticket. `ticket` is set once a server with the same code has sent it.
 
     Args:
-        code: in its one form.
-        entropy: draws random bytes.
-        transmit: sends a datagram.
-        call: sends a datagram to everybody on the LAN.
-        now: when it begins.
+        code: The short code in canonical form.
+        entropy: Returns the given number of random bytes.
+        transmit: Sends a datagram.
+        call: Broadcasts a datagram to the LAN.
+        now: The start time of the search.
     """
 
     def __init__(
@@ -79,12 +79,12 @@ class CodeSeeker:
 
     @property
     def met(self) -> int:
-        """How many said that they have a code open."""
+        """The number of servers that have reported an open code."""
         return len(self._trials)
 
     @property
     def over_at(self) -> float:
-        """When to give up."""
+        """When the search times out."""
         return self._began + SEEK_S
 
     @property
@@ -94,7 +94,7 @@ class CodeSeeker:
         return min(again, self._calls[0] if self._calls else INFINITE, self.over_at)
 
     def tick(self, now: float) -> None:
-        """Call, and say again what was not answered."""
+        """Send the discovery query and retransmit unanswered requests, if they are due."""
         if self._calls and now >= self._calls[0]:
             self._calls = [at for at in self._calls if at > now]
             self._call(datagram(SEEK, self._nonce, b""))
@@ -104,12 +104,12 @@ class CodeSeeker:
                 self._transmit(trial.question, giver)
 
     def datagram_received(self, data: bytes, source: Address, now: float) -> None:
-        """A datagram of anybody. Whatever is wrong with it is counted, and not answered."""
+        """Handle an untrusted datagram. An invalid one is counted and gets no reply."""
         try:
             kind, nonce, body = split_untrusted(data)
             trial = self._trials.get(source)
             if kind == HERE and nonce == self._nonce:
-                if trial is None:  # else it heard two calls
+                if trial is None:  # a server may answer several queries
                     self._here(body, source, now)
             elif trial is None or nonce != trial.nonce:
                 raise MalformedBytes("not for this seeker")

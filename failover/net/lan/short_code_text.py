@@ -1,8 +1,8 @@
-"""Short codes: what a person reads aloud, `K7QF-3MDA`, and another types; the ticket then comes over the LAN.
+"""Short codes such as `K7QF-3MDA`, which one player reads aloud and another types to fetch a ticket over the LAN.
 
-Eight characters of Crockford's base32, 40 random bits: no I, L, O or U, and what is typed for them is understood.
-40 bits can be gone through by any computer, so nothing that could be checked against them ever leaves a machine:
-`short_code_exchange` says how. A code belongs in no log, as a ticket does not.
+A code is 40 random bits, written as eight characters of Crockford's base32. That alphabet omits I, L, O and U, and
+the parser accepts I and L for 1, and O for 0. Any computer can brute-force 40 bits, so nothing that allows offline
+guessing is ever sent (see `short_code_exchange`). Like a ticket, a code must never be logged.
 """
 
 from __future__ import annotations
@@ -12,16 +12,16 @@ from failover.net.tickets import LEFT_OUT
 
 LETTERS = 8
 CODE_SIZE = 5
-"""Random bytes that make one."""
+"""The number of random bytes in a code."""
 _ALPHABET = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 _HEARD_AS = str.maketrans("OIL", "011")
 TYPED_SIZE_MAX = 24
-"""Characters, with dashes and spaces, beyond which nobody meant a code."""
+"""The longest input, not counting whitespace and quotes, that is treated as a short code rather than a ticket."""
 _TICKETS_BEGIN = "failover"
 
 
 def from_entropy(random: bytes) -> str:
-    """The code for 5 random bytes, with its dash."""
+    """Format 5 random bytes as a short code, including the dash."""
     assert len(random) == CODE_SIZE
     number = int.from_bytes(random, "big")
     letters = "".join(_ALPHABET[number >> 5 * place & 31] for place in reversed(range(LETTERS)))
@@ -29,15 +29,16 @@ def from_entropy(random: bytes) -> str:
 
 
 def is_code(typed: str) -> bool:
-    """Whether a person meant a code rather than a ticket; `parse` says whether it is one."""
+    """Return whether the input looks like a short code rather than a ticket. Use `parse` to validate it."""
     plain = "".join(typed.translate(LEFT_OUT).split())
     return 0 < len(plain) <= TYPED_SIZE_MAX and not plain.lower().startswith(_TICKETS_BEGIN)
 
 
 def parse(typed: str) -> str:
-    """The one form of what a person typed: case, dashes, spaces and quotes do not matter, O is 0, I and L are 1.
+    """Return a typed code in canonical form. Case, dashes, spaces and quotes are ignored; O is 0, and I and L are
+    1.
 
-    Raises BadTicket, with a line that holds no part of it.
+    Raises BadTicket if the code is invalid. The error message contains no part of the input.
     """
     letters = "".join(typed.translate(LEFT_OUT).replace("-", " ").split()).upper().translate(_HEARD_AS)
     if len(letters) != LETTERS:

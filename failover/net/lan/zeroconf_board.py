@@ -1,11 +1,11 @@
-"""The LAN's notice board, by zeroconf (multicast DNS): the one file that knows that library.
+"""Publishes and discovers TXT records on the LAN with multicast DNS (mDNS). Only this module imports zeroconf.
 
-zeroconf has threads and an event loop of its own. Here it gets a thread that begins and ends it and does what is
-waiting in a queue; what is heard lands in a bounded deque, from which the member's loop takes it when it likes.
-So nothing here ever blocks that loop, and no callback runs in it.
+zeroconf runs its own threads and event loop. A dedicated thread starts and stops it, and takes the records to
+publish from a queue. Discovered records go into a bounded deque that the member's main loop polls. The main loop
+therefore never blocks on zeroconf and never runs its callbacks.
 
-Instances have random names, hosts none, and no address records are given: what a note is meant to say is in its
-TXT record, under a key of one letter.
+Service instances have random names, and neither the real host name nor address records are published. All data is
+in the TXT record, under single-letter keys.
 """
 
 from __future__ import annotations
@@ -27,46 +27,46 @@ log = logging.getLogger("failover")
 
 SERVICE = "_failover._udp.local."
 HEARD_MAX = 64
-"""Notes that wait to be taken; more push the oldest out."""
+"""The most discovered records that may wait to be polled. The oldest are dropped first."""
 VALUE_SIZE_MAX = 200
-"""Of one key of a note. A TXT record takes 255 bytes for key and value."""
+"""The size limit of one value in a TXT record, in bytes. DNS allows 255 for the key and the value together."""
 KEYS_MAX = 8
 CLOSE_S = 3.0
-"""Goodbyes take a quarter of a second; after this long they are not waited for any more."""
+"""How long `aclose` waits for the thread. Sending the mDNS goodbye packets takes about a quarter of a second."""
 LOOK_S = 2.0
-"""Between two looks at the machine's networks."""
+"""The interval between checks for changes to this computer's network interfaces."""
 LOOK_UP_MS = 300
-"""A note that came without its text is asked for this long."""
+"""The timeout for querying the TXT record of a service that was announced without one."""
 
 Note = Mapping[str, bytes]
-"""What one instance says, key by key."""
+"""The keys and values in the TXT record of one service instance."""
 Networks = frozenset[str]
 """The IPv4 addresses of the interfaces that are up."""
 
 
 class Board(Protocol):
-    """Where members of one LAN leave notes."""
+    """Publishes one TXT record on the LAN, and collects the records that are published there."""
 
     def post(self, note: Note) -> None:
-        """Put up this note in place of the last one; an empty one takes it down."""
+        """Publish a record in place of the previous one. An empty record withdraws it."""
 
     @property
     def counters(self) -> Counter[str]:
-        """What was not taken, by reason."""
+        """The number of discarded records, by reason."""
 
     def take(self) -> list[Note]:
-        """What was put up since the last call, by anybody, this member included. Never blocks."""
+        """Return the records discovered since the last call, including this member's own. This never blocks."""
 
     async def aclose(self) -> None:
-        """Take the note down and leave."""
+        """Withdraw the published record and shut down."""
 
 
 class ZeroconfBoard:
-    """Needs no entropy of its own but for names.
+    """Implements `Mdns` with the zeroconf library.
 
     Args:
-        bind: the one of this machine's IPv4 addresses to use; "0.0.0.0" = all.
-        entropy: draws random bytes.
+        bind: The local IPv4 address to use, or "0.0.0.0" for all interfaces.
+        entropy: Returns the given number of random bytes. It is used only for instance names.
     """
 
     def __init__(self, bind: str, entropy: Callable[[int], bytes]) -> None:
@@ -79,31 +79,31 @@ class ZeroconfBoard:
         self._thread = threading.Thread(target=self._run, name="failover LAN", daemon=True)
         self._thread.start()
 
-    # --- from the member's loop ---
+    # Called from the member's main loop.
 
     def post(self, note: Note) -> None:
-        """See `Board.post`."""
+        """Queue a record for the mDNS thread to publish in place of the previous one."""
         assert len(note) <= KEYS_MAX and all(len(value) <= VALUE_SIZE_MAX for value in note.values())
         self._orders.put(dict(note))
 
     def take(self) -> list[Note]:
-        """See `Board.take`."""
+        """Return the records discovered since the last call."""
         taken: list[Note] = []
         while self._heard:
             taken.append(self._heard.popleft())
         return taken
 
     async def aclose(self) -> None:
-        """See `Board.aclose`."""
+        """Stop the mDNS thread, waiting at most `CLOSE_S`."""
         self._orders.put(None)
         with trio.CancelScope(shield=True), trio.move_on_after(CLOSE_S):
             await trio.to_thread.run_sync(self._thread.join, abandon_on_cancel=True)
 
-    # --- in the thread ---
+    # Called from the mDNS thread.
 
     def _run(self) -> None:
         try:
-            # Takes 0.1 s and 100,000 lines, which most members never need: not imported with the package.
+            # Imported lazily: zeroconf has 100,000 lines and takes 0.1 s to load, and most members never need it.
             import zeroconf  # noqa: PLC0415
         except ImportError as error:
             log.warning("no LAN discovery: zeroconf is not installed (%s)", error)
@@ -113,35 +113,36 @@ class ZeroconfBoard:
             note = self._stay(zeroconf, note)
 
     def _stay(self, library: Any, note: Note) -> Note | None:
-        """Be there with this note, on the networks of this moment, until something changes; returns the next note.
+        """Run zeroconf until the record or the network interfaces change, and return the next record to publish.
 
-        zeroconf joins the networks that are there when it begins. So it begins again when others are there, and
-        with each note, which says where the member is and changes with the networks.
+        zeroconf joins only the networks that exist when it starts, so it is restarted when they change. It is also
+        restarted for each new record, since a record contains the member's addresses and changes with the
+        networks.
         """
         networks = _networks()
         try:
             choice = library.InterfaceChoice.All if self._bind == "0.0.0.0" else [self._bind]  # noqa: S104
             engine = library.Zeroconf(interfaces=choice, ip_version=library.IPVersion.V4Only)
-        except (OSError, RuntimeError) as error:  # RuntimeError: no interface has an address
+        except (OSError, RuntimeError) as error:  # zeroconf raises RuntimeError if no interface has an address
             self._complain("no LAN discovery for now: %s", error)
             return self._next(note, networks)
         try:
             browser = library.ServiceBrowser(engine, SERVICE, handlers=[self._changed])
             if note:
-                # The name is random: to ask first whether somebody else has it would take a second.
+                # Skip probing for name conflicts, which takes a second. The name is random.
                 engine.register_service(self._service(library, note), cooperating_responders=True)
             following = self._next(note, networks)
             browser.cancel()
-        except Exception as error:  # whatever that library meets, the game goes on without it
+        except Exception as error:  # a failure in zeroconf must not stop the game
             self._complain("LAN discovery was interrupted: %r", error)
             return self._next(note, networks)
         finally:
             with suppress(Exception):
-                engine.close()  # it says goodbye for the note
+                engine.close()  # this sends the mDNS goodbye packets
         return following
 
     def _next(self, note: Note, networks: Networks) -> Note | None:
-        """Wait for another note, or for other networks; None: leave."""
+        """Wait for a new record or a change of interfaces. Return the record to publish, or None to shut down."""
         while True:
             try:
                 return self._orders.get(timeout=LOOK_S)
@@ -156,18 +157,18 @@ class ZeroconfBoard:
         )
 
     def _complain(self, text: str, error: Exception) -> None:
-        """Once: a network that comes and goes is no news."""
+        """Log a warning only once, so that an intermittent network does not flood the log."""
         if not self._has_complained:
             log.warning(text, error)
         self._has_complained = True
 
     def _changed(self, zeroconf: Any, service_type: str, name: str, state_change: Any) -> None:
-        """Runs in a thread of zeroconf's."""
+        """Queue the TXT record of an added or updated service. This runs in one of zeroconf's threads."""
         if state_change.name == "Removed":
             return
         try:
             note = read_untrusted(self._looked_up(zeroconf, service_type, name).properties)
-        except Exception:  # hostile records must not end the browser
+        except Exception:  # a malicious record must not stop the service browser
             note = None
         if note is None:
             self.counters["announcement: not readable"] += 1
@@ -179,22 +180,23 @@ class ZeroconfBoard:
         import zeroconf  # noqa: PLC0415
 
         info = zeroconf.ServiceInfo(service_type, name)
-        info.load_from_cache(engine)  # it says whether all is there; there are no addresses
+        # Ignore the result: without address records, it always reports incomplete data.
+        info.load_from_cache(engine)
         if not info.text:
             info.request(engine, LOOK_UP_MS)
         return info
 
 
 def _networks() -> Networks:
-    """Those of this machine; none where nobody may look."""
+    """Return the IPv4 addresses of the active interfaces, or an empty set if they cannot be listed."""
     try:
         return frozenset(interface_ips([socket.AF_INET]))
-    except Exception:  # a VPN comes or goes, or the system does not let programs look (Android)
+    except Exception:  # a VPN is connecting or disconnecting, or the OS denies access (Android)
         return frozenset()
 
 
 def read_untrusted(properties: Mapping[bytes, bytes | None]) -> Note | None:
-    """A note out of what a TXT record holds; None if it is too large or not of this form."""
+    """Validate the properties of a TXT record and return them, or None if they are too large or malformed."""
     if not 0 < len(properties) <= KEYS_MAX:
         return None
     note: dict[str, bytes] = {}
