@@ -75,7 +75,9 @@ class UdpLanSockets:
         except BaseException as error:
             self.close()
             if isinstance(error, OSError):
-                raise Unreachable(f"no socket for short codes: {error.strerror}; use a ticket") from None
+                raise Unreachable(
+                    f"cannot open a socket for short codes ({error.strerror}); use a ticket instead"
+                ) from None
             raise
 
     def _open_calls(self) -> socket.socket:
@@ -84,7 +86,7 @@ class UdpLanSockets:
             calls = _open("", CALL_PORT, shared=True)
         except OSError as error:
             raise PortInUse(
-                f"UDP port {CALL_PORT}, where short codes are asked for, is taken ({error.strerror}); use a ticket"
+                f"cannot listen for short codes on UDP port {CALL_PORT} ({error.strerror}); use a ticket instead"
             ) from None
         for ip, _ in self._networks:
             wish = struct.pack("4s4s", socket.inet_aton(CALL_GROUP), socket.inet_aton(ip))
@@ -175,6 +177,6 @@ def _networks(bind: str) -> list[tuple[str, str | None]]:
                 continue
             is_loopback = ipaddress.ip_address(entry.address).is_loopback
             everybody = LOOPBACK_EVERYBODY if is_loopback else (entry.broadcast or EVERYBODY)
-            if bind in ("0.0.0.0", entry.address):  # noqa: S104  # the word for "all", nothing is opened here
+            if bind in ("0.0.0.0", entry.address):  # noqa: S104  # only a comparison, not a bind
                 found.append((entry.address, everybody))
     return found

@@ -43,8 +43,9 @@ def parse(typed: str) -> str:
     letters = "".join(typed.translate(LEFT_OUT).replace("-", " ").split()).upper().translate(_HEARD_AS)
     if len(letters) != LETTERS:
         raise BadTicket(
-            f"a short code has {LETTERS} letters and digits, like K7QF-3MDA, and a ticket begins with failover1-"
+            f"expected a short code of {LETTERS} letters and digits, such as K7QF-3MDA, or a ticket that "
+            "begins with failover1-"
         )
     if any(letter not in _ALPHABET for letter in letters):
-        raise BadTicket("this code was mistyped: it has a sign that no code has")
+        raise BadTicket("the short code contains an invalid character; check it for typos")
     return f"{letters[:4]}-{letters[4:]}"

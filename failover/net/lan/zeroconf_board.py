@@ -106,7 +106,7 @@ class ZeroconfBoard:
             # Imported lazily: zeroconf has 100,000 lines and takes 0.1 s to load, and most members never need it.
             import zeroconf  # noqa: PLC0415
         except ImportError as error:
-            log.warning("no LAN discovery: zeroconf is not installed (%s)", error)
+            log.warning("LAN discovery is disabled because zeroconf is not installed (%s)", error)
             return
         note: Note | None = {}
         while note is not None:
@@ -124,7 +124,7 @@ class ZeroconfBoard:
             choice = library.InterfaceChoice.All if self._bind == "0.0.0.0" else [self._bind]  # noqa: S104
             engine = library.Zeroconf(interfaces=choice, ip_version=library.IPVersion.V4Only)
         except (OSError, RuntimeError) as error:  # zeroconf raises RuntimeError if no interface has an address
-            self._complain("no LAN discovery for now: %s", error)
+            self._complain("LAN discovery is temporarily unavailable: %s", error)
             return self._next(note, networks)
         try:
             browser = library.ServiceBrowser(engine, SERVICE, handlers=[self._changed])
