@@ -6,6 +6,7 @@ import failover
 from demo_game.window.member.requests import one_line
 
 _NO_CODE = "nobody on this network has this short code open"
+"""The start of the library's error message for a short code that no member answers. Keep the two in sync."""
 
 
 def opening_error(error: Exception) -> str:

@@ -159,7 +159,7 @@ class Lobby(Screen):
             page.panel(chip, LEAF)
             page.write(link.code, *chip.middle, 29.0, room=chip.width - 16, bold=True, anchor="center", layer=2)
             hint = Box(chip.right + 12, chip.y + 7, room - chip.width - 12, 44)
-            page.prose("For players on this network", hint, 14.0, QUIET)
+            page.prose("Same network only", hint, 14.0, QUIET)
         else:
             page.prose(
                 f"No code available. {link.code_trouble}", Box(inner.x, inner.y + 34, room, 60), 15.0, AMBER

@@ -74,7 +74,7 @@ class SidePanel:
             page.write(income, right, y, 14.0, quiet, room=38, anchor="right", layer=2)
             page.write(land, right - 38, y, 18.0, room=30, bold=True, anchor="right", layer=2)
         if stock and not out:
-            page.write(f"{stock} extra", right - 70, y, 12.5, quiet, room=48, anchor="right", layer=2)
+            page.write(f"{stock} kept", right - 70, y, 12.5, quiet, room=48, anchor="right", layer=2)
         x = row.x + 44
         room = right - (118 if stock else 72) - x
         note = self._note(table, seat, now_ms, turn=turn, mine=seat.member == link.me and seat.is_person)
