@@ -1,4 +1,4 @@
-"""Every message of every member, as lines in the log `failover.messages`, at the level below debug."""
+"""Logs every message that a member sends or receives to the `failover.messages` logger, at a level below DEBUG."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ log = logging.getLogger("failover.messages")
 
 TRACE = 5
 SIZE_MAX = 300
-"""Characters of a message; its bytes may be many."""
+"""Logged messages are truncated to this many characters, because their payloads can be large."""
 
 
 def sent(to: MemberId, message: object) -> None:
-    """Called for each; costs a tenth of a microsecond where nobody asks for it."""
+    """Log an outgoing message. This takes about 0.1 us when trace logging is disabled."""
     if log.isEnabledFor(TRACE):
         log.log(TRACE, "to %s: %s", short(to), str(message)[:SIZE_MAX])
 
 
 def received(sender: MemberId, message: object) -> None:
-    """The same."""
+    """Log an incoming message."""
     if log.isEnabledFor(TRACE):
         log.log(TRACE, "from %s: %s", short(sender), str(message)[:SIZE_MAX])

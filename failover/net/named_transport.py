@@ -1,8 +1,8 @@
-"""A network of the game's own (a store's relay, WebRTC, TCP) in place of UDP; the encryption stays on.
+"""Adapts a game's own network (a store's relay service, WebRTC, TCP) to replace UDP. Traffic remains encrypted.
 
-Such a network knows players by names of its own: a Steam id, a UUID, whatever it is. Here each name is written as
-an address, of the private range fd00::/8, so that names travel wherever addresses do, in tickets too, and the
-rest of the library need not know the difference.
+Such networks identify players by opaque names, such as Steam IDs or UUIDs. This module encodes each name as an
+address in the private IPv6 range fd00::/8. Names can then be used wherever addresses are, including in tickets,
+and the rest of the library needs no special case.
 """
 
 from __future__ import annotations
@@ -21,22 +21,22 @@ log = logging.getLogger("failover")
 
 NAME_SIZE_MAX = 16
 WAITING_MAX = 1024
-"""Datagrams that have arrived and wait for the member: the newest, since what is old is repeated anyway."""
+"""The most received datagrams that may wait for the member. The oldest are dropped, since senders retransmit."""
 _PREFIX = 0xFD
 _SHORT, _FULL = 0xF000, 0xE000
-"""Ports of names of at most 15 bytes, and of 16: plus the size, and plus the last byte."""
+"""The port bases that encode a name's tail: `_SHORT` plus the length up to 15 bytes, or `_FULL` plus byte 16."""
 
 
 def address_of(name: bytes) -> Address:
-    """The address that stands for a name; the same on every machine."""
-    # From its last byte on: numbers differ there, and the first half of an IPv6 address counts as one place.
+    """Return the address that encodes a name. The encoding is the same on every computer."""
+    # Reverse the bytes: numeric IDs differ at the end, and rate limits treat an IPv6 /64 as a single source.
     raw = name[:15][::-1].ljust(15, b"\0")
     port = _SHORT + len(name) if len(name) <= 15 else _FULL + name[15]
     return Address(str(ipaddress.ip_address(bytes([_PREFIX]) + raw)), port)
 
 
 def name_of(address: Address) -> bytes | None:
-    """The name that an address stands for, None if it is an address like any other."""
+    """Return the name that an address encodes, or None if it is an ordinary address."""
     raw, port = ipaddress.ip_address(address.ip).packed, address.port
     if len(raw) != 16 or raw[0] != _PREFIX:
         return None
@@ -47,21 +47,21 @@ def name_of(address: Address) -> bytes | None:
 
 
 class NamedTransport:
-    """A `Transport` over a network that knows players by name: give it to `open_member(transport=...)`.
+    """A `Transport` over a network that identifies players by name. Pass it to `open_member(transport=...)`.
+
+    Call `arrived` for each datagram that the network delivers. The library encrypts and authenticates all traffic,
+    so the network learns only which players communicate and how much, and at worst it can fail to deliver.
 
     Args:
-        name: how the others reach this player over that network: 1 to 16 bytes, such as a Steam id (8) or a UUID
-            (16). Members tell each other, and tickets hold it.
-        send: called as `send(name, data)` from the member's thread, for each datagram of at most 1,200 bytes. It
-            must return at once. It may lose what it is given, double and reorder it; where nothing can be sent
-            now, losing is better than keeping it. What it raises is logged and counted as a loss.
-        close: called once, when the member is closed.
-
-    What comes in is handed over with `arrived`. Everything is encrypted and authenticated above: the network sees
-    who talks to whom and how much, and the worst that it can do is not to deliver.
+        name: This player's identifier on the network, 1 to 16 bytes, such as a Steam ID (8) or a UUID (16). It is
+            shared with the other members and included in tickets.
+        send: Called as `send(name, data)` on the member's thread for each datagram of at most 1,200 bytes. It must
+            not block. It may drop, duplicate or reorder datagrams, and should drop rather than queue them when it
+            cannot send. An exception counts as a lost datagram, and the first one is logged.
+        close: Called once, when the member is closed.
 
     Raises:
-        UsageError: the name is empty or too long.
+        UsageError: If `name` is not 1 to 16 bytes.
     """
 
     def __init__(
@@ -71,21 +71,23 @@ class NamedTransport:
             raise UsageError(f"a name on an own network has 1 to {NAME_SIZE_MAX} bytes")
         self.name = name
         self.counters: Counter[str] = Counter()
-        """What was lost on this side, by reason; `Member.status().dropped` has it too."""
+        """The number of datagrams dropped by this transport, by reason. `Member.status().dropped` includes
+        them.
+        """
         self._send = send
         self._close = close
         self._queue: deque[tuple[bytes, Address]] = deque(maxlen=WAITING_MAX)
         self._arrived = trio.Event()
         self._token: trio.lowlevel.TrioToken | None = None
-        """Of the loop whose task waits; None if nobody does."""
+        """The trio token of the task that is in `wait_readable`, or None if no task is waiting."""
         self._is_closed = False
 
     def arrived(self, name: bytes, data: bytes) -> None:
-        """Hand over what the network brought, from any thread. Never blocks.
+        """Deliver a datagram from the network to the member. This is thread-safe and never blocks.
 
         Args:
-            name: the sender, as the network says; it need not be right.
-            data: one whole datagram, as it was given to `send` over there.
+            name: The sender's name as reported by the network. It does not have to be trustworthy.
+            data: One complete datagram, exactly as it was passed to the sender's `send` callback.
         """
         if not 1 <= len(name) <= NAME_SIZE_MAX:
             self.counters["socket: no such name"] += 1
@@ -109,28 +111,28 @@ class NamedTransport:
     def _wake(self) -> None:
         self._arrived.set()
 
-    # --- `Transport` ---
+    # The `Transport` interface.
 
     def send(self, data: bytes, address: Address) -> None:
-        """See `Transport.send`."""
+        """Pass a datagram to the `send` callback, with the name that `address` encodes."""
         name = name_of(address)
         if name is None or self._is_closed:
             self.counters["socket: no such name"] += 1
             return
         try:
             self._send(name, data)
-        except Exception:  # whatever it is, it must not stop the member: to it, this is a lost datagram
+        except Exception:  # treat any failure as a lost datagram, so that it cannot stop the member
             if not self.counters["socket: send raised"]:
                 log.exception("the own network's send raised; from now on this is only counted")
             self.counters["socket: send raised"] += 1
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
-        """See `Transport.receive_nowait`."""
+        """Return the next datagram that was passed to `arrived`, with its sender's address, or None."""
         return self._queue.popleft() if self._queue else None
 
     async def wait_readable(self) -> None:
-        """See `Transport.wait_readable`."""
-        self._token = trio.lowlevel.current_trio_token()  # first: what arrives from here on sets the event
+        """Wait until a datagram has arrived. Raises `trio.ClosedResourceError` if the transport is closed."""
+        self._token = trio.lowlevel.current_trio_token()  # set first, so that no arrival is missed
         self._arrived = trio.Event()
         try:
             if self._queue:
@@ -145,7 +147,7 @@ class NamedTransport:
             self._token = None
 
     def close(self) -> None:
-        """See `Transport.close`."""
+        """Close the transport and call the `close` callback. Calling this again has no effect."""
         if not self._is_closed:
             self._is_closed = True
             self._arrived.set()
@@ -153,5 +155,5 @@ class NamedTransport:
 
     @property
     def local_addresses(self) -> tuple[Address, ...]:
-        """The address that stands for the name."""
+        """The single address that encodes this player's name."""
         return (address_of(self.name),)

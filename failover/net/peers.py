@@ -1,7 +1,7 @@
-"""`Peers`: everything that this member has to do with others over the network, as one sans-IO object.
+"""`Peers`: this member's connections to all other members and joiners, as one sans-IO object.
 
-Datagrams and times go in; datagrams leave through `transmit`, messages through the inboxes. The main loop calls
-`datagram_received` for each datagram, `tick` when the clock has reached `deadline`, and `send` whenever it likes.
+The main loop calls `datagram_received` for each datagram, `tick` when the clock reaches `deadline`, and `send` at
+any time. Outgoing datagrams go to the `transmit` callback, and incoming messages are appended to the inboxes.
 """
 
 from __future__ import annotations
@@ -56,7 +56,9 @@ def _memory_sink(member: MemberId, header: object, size: int) -> MemorySink:
 
 
 class Peers:
-    """See the module's docstring. Not thread-safe; nothing here blocks or raises on what comes from outside."""
+    """Manages all connections of one member. It is not thread-safe, never blocks, and never raises on bad
+    input.
+    """
 
     def __init__(
         self,
@@ -147,10 +149,10 @@ class Peers:
 
     @property
     def copy_detector(self) -> CopyDetector:
-        """Which runs of which members were met: what finds out copies of storages."""
+        """Tracks the known incarnations of members, to detect copied or restored storage files."""
         return self._context.copy_detector
 
-    # Who may talk.
+    # Membership and keys.
 
     def set_members(
         self,
@@ -158,12 +160,13 @@ class Peers:
         departed: Mapping[MemberId, tuple[Address, ...]] = MappingProxyType({}),
         former: Mapping[MemberId, tuple[Address, ...]] = MappingProxyType({}),
     ) -> None:
-        """Who may have a channel, and where they may be. Channels of everybody else are dropped at once.
+        """Set the peers that may connect, with their known addresses, and disconnect any that are no longer
+        listed.
 
         Args:
-            members: all of them.
-            departed: former members that are still answered: only their messages are read, no other frames.
-            former: members of an earlier generation: only JOIN is read from these.
+            members: The current members.
+            departed: Removed members that still get replies. They may send messages, but no other data.
+            former: Members of an earlier generation. They may send JOIN frames, but no other data.
         """
         self._responder.note_members(members)
         roles = dict.fromkeys(former, PeerRole.FORMER) | dict.fromkeys(departed, PeerRole.DEPARTED)
@@ -185,7 +188,7 @@ class Peers:
         self._context.relayer.set_members(p for p in self._members.values() if p.role is PeerRole.MEMBER)
 
     def set_generation(self, generation: Generation) -> None:
-        """In which generation this member is; where that changes, all channels of the last one end."""
+        """Set this member's generation. If it changes, all channels to members are closed."""
         if generation == self._context.generation:
             return
         self._context.generation = generation
@@ -194,41 +197,44 @@ class Peers:
 
     @property
     def generation(self) -> Generation:
-        """In which this member is; zeros for a newcomer."""
+        """This member's generation, or all zeros while it is joining."""
         return self._context.generation
 
     def address_of(self, member: MemberId) -> Address | None:
-        """Where it is reached at present, if it is, and not through another member."""
+        """Return a member's current address, or None if there is no path or the path is relayed."""
         peer = self._members.get(member)
         active = peer.paths.active if peer is not None else None
         return active if isinstance(active, Address) else None
 
     @property
     def of_other_generations(self) -> tuple[MemberId, ...]:
-        """Present and former members that are connected, and in another generation."""
+        """The current and former members that are connected but belong to another generation."""
         return tuple(peer.member for peer in self._members.values() if peer.is_foreign and peer.is_connected)
 
     def set_secrets(self, secrets: Sequence[Secrets]) -> None:
-        """The newest versions, newest first; at most 4 are kept."""
+        """Set the cluster's secrets, newest first. At most 4 versions are kept."""
         assert secrets
         self._context.secrets = tuple(secrets[:SECRETS_MAX])
         self._responder.set_secrets()
 
     @property
     def secrets(self) -> tuple[Secrets, ...]:
-        """The keys in force, newest first."""
+        """The cluster secrets that are currently accepted, newest first."""
         return self._context.secrets
 
     def set_invites(self, invites: Mapping[bytes, bytes]) -> None:
-        """The open invites, id (16 bytes) -> secret (32 bytes). A guest's channel outlives it, for the answer."""
+        """Set the open invites, as a map from 16-byte ID to 32-byte secret.
+
+        A joiner's channel outlives its invite, so that the joiner can still receive the reply.
+        """
         self._responder.invites = dict(invites)
 
     def set_open_sink(self, open_sink: OpenSink) -> None:
-        """Where snapshots go from now on."""
+        """Set the callback that opens a sink for each incoming snapshot."""
         self._context.open_sink = open_sink
 
     def set_addresses(self, addresses: tuple[Address, ...], now: float) -> None:
-        """Where this member can be reached now; connected peers are told."""
+        """Set this member's local addresses, and advertise them to the connected peers."""
         self._context.addresses = addresses[:ADDRESSES_MAX]
         self._advertise_addresses(now)
 
@@ -236,10 +242,10 @@ class Peers:
         for peer in self._members.values():
             peer.advertise_addresses(now)
 
-    # In.
+    # Receiving and timers.
 
     def datagram_received(self, data: bytes, source: AnyAddress, now: float) -> None:
-        """A datagram of anybody. Never raises; whatever is wrong with it is counted, and never answered."""
+        """Dispatch an untrusted datagram. An invalid one is counted and gets no reply; this never raises."""
         size = len(data)
         if size < _DATA_SIZE_MIN or size > (
             DATAGRAM_SIZE_MAX if type(source) is RelayedAddress else RELAYING_SIZE_MAX
@@ -275,7 +281,7 @@ class Peers:
             handler(data, source, now)
 
     def tick(self, now: float) -> None:
-        """Retries, keepalives, acknowledgements, whatever `now` has reached."""
+        """Run all timers that are due: retransmissions, keepalives, acknowledgments and expiries."""
         for table in (self._members, self._contacts):
             for peer in table.values():
                 if now >= peer.deadline:
@@ -283,10 +289,10 @@ class Peers:
         if any(now >= guest.deadline for guest in self._responder.guests.values()):
             self._responder.tick(now)
 
-    # Out.
+    # Sending.
 
     def connect(self, member: MemberId, now: float, *, is_wanted: bool = True) -> None:
-        """Start a handshake, unless there is a channel; one that nobody waits for is tried less and less often."""
+        """Start a handshake unless there is a channel. If `is_wanted` is false, retries may back off further."""
         peer = self._members.get(member)
         if peer is not None and peer.channels.sending is None:
             if is_wanted:
@@ -294,18 +300,22 @@ class Peers:
             peer.initiator.start(now)
 
     def hurry(self, member: MemberId, now: float) -> None:
-        """There is news of where a member may be: if it is looked for, try there at once."""
+        """Retry a handshake immediately, unless the member is connected, because it may have a new address."""
         peer = self._members.get(member)
         if peer is not None and (peer.initiator.is_running or peer.channels.sending is None):
             peer.initiator.hurry(now)
 
     def send(self, member: MemberId, message: object, now: float) -> None:
-        """Encode and send. Unreliable if it fits a datagram; else (to 1 MiB) a batch, repaired where lost."""
+        """Encode and send a message.
+
+        A message that fits in one datagram is sent best effort. A larger one, up to 1 MiB, is sent as a batch
+        transfer, which retransmits lost chunks.
+        """
         message_log.sent(member, message)
         self.send_encoded(member, self._context.codec.encode(message), now)
 
     def send_encoded(self, member: MemberId, encoded: bytes, now: float) -> None:
-        """The same for bytes of the codec, so that one encoding serves several members."""
+        """Send an already encoded message, so that one encoding can be reused for several members."""
         peer = self._members.get(member)
         if peer is None:
             self.counters["send: not a member"] += 1
@@ -313,7 +323,7 @@ class Peers:
         peer.send_encoded(encoded, now)
 
     def send_snapshot(self, member: MemberId, header: object, source: SnapshotSource, now: float) -> None:
-        """Begin to send a snapshot, announced by `header`; `snapshots_done` says how it ended."""
+        """Start sending a snapshot, announced by the message `header`. The outcome appears in `snapshots_done`."""
         encoded = self._context.codec.encode(header)
         if len(encoded) > HEADER_SIZE_MAX or source.size > SNAPSHOT_SIZE_MAX:
             raise ValueError(
@@ -329,11 +339,11 @@ class Peers:
 
     @property
     def unreliable(self) -> UnreliableRate:
-        """What bounds it, and where what arrives goes."""
+        """The rate limits for outgoing unreliable messages, and the callback for incoming ones."""
         return self._context.unreliable
 
     def send_unreliable(self, to: Iterable[MemberId], frame: bytes, now: float) -> None:
-        """Send an UNRELIABLE frame to these members, at once or never; others than members are left out."""
+        """Send an UNRELIABLE frame to these members without queuing it. IDs that are not members are skipped."""
         members = self._members
         targets = [member for member in to if member in members and not members[member].is_foreign]
         self._context.unreliable.send(
@@ -345,9 +355,11 @@ class Peers:
     def connect_as_guest(
         self, contact: MemberId, addresses: tuple[Address, ...], invite: tuple[bytes, bytes] | None, now: float
     ) -> None:
-        """A newcomer turns to a member named in its ticket, with the id and the secret of an invite.
+        """Connect, as a joiner, to a member named in the ticket. The entry key comes from the joiner's only
+        `Secrets`.
 
-        The entry key is that of its (only) `Secrets`. None: a member of an earlier generation needs no invite.
+        `invite` is the invite's ID and secret, or None for a member of an earlier generation, which needs no
+        invite.
         """
         peer = self._contacts.get(contact)
         if peer is None:
@@ -357,7 +369,7 @@ class Peers:
         peer.initiator.start(now)
 
     def send_as_guest(self, contact: MemberId, message: object, now: float) -> None:
-        """A newcomer's message to its contact; at most one datagram."""
+        """Send a message from this joiner to its contact. The message must fit in one datagram."""
         peer = self._contacts.get(contact)
         if peer is None:
             self.counters["send: no such contact"] += 1
@@ -365,7 +377,9 @@ class Peers:
         peer.send_join(self._context.codec.encode(message), now)
 
     def send_to_guest(self, guest: MemberId, message: object, now: float) -> None:
-        """A message to a guest, or to a member of another generation; at most one datagram."""
+        """Send a message to a joiner or to a member of another generation. The message must fit in one
+        datagram.
+        """
         peer = self._responder.guests.get(guest) or self._members.get(guest)
         if peer is None:
             self.counters["send: no such guest"] += 1
@@ -373,29 +387,30 @@ class Peers:
         peer.send_join(self._context.codec.encode(message), now)
 
     def disconnect_as_guest(self) -> None:
-        """A newcomer has become a member, or gave up: forget its contacts."""
+        """Close the connections to all contacts, after this joiner has become a member or given up."""
         for peer in self._contacts.values():
             peer.close()
         self._contacts.clear()
 
-    # Looking inside.
+    # Status.
 
     def outside_address(self) -> Address | None:
-        """How this member looks from outside its router, if most who see it at another address see the same.
+        """Return this member's public address, as seen from outside its NAT, or None if it is not known.
 
-        Most, not all: one that lies, or sits behind another router of ours, has no say against two.
+        The address needs a majority of the peers that report a non-local one. Two peers thus outvote one that lies
+        or that sees this member through a different NAT.
         """
         own = self._context.addresses
         seen = Counter(address for address in self._context.observed.values() if address not in own)
         return next((address for address, times in seen.items() if 2 * times > seen.total()), None)
 
     def is_connected(self, member: MemberId) -> bool:
-        """Whether there is a channel, and the member has not gone silent."""
+        """Return whether there is a channel to the member and the member is responsive."""
         peer = self._members.get(member) or self._contacts.get(member)
         return peer is not None and peer.is_connected
 
     def round_trip_s(self, member: MemberId) -> float | None:
-        """Smoothed; None until measured."""
+        """Return the smoothed round-trip time to a member, or None until it has been measured."""
         peer = self._members.get(member)
         return peer.round_trip.smoothed_s if peer else None
 
@@ -406,29 +421,31 @@ class Peers:
 
     @property
     def is_receiving(self) -> bool:
-        """Whether a batch or a snapshot is under way to here; one whose sender is silent ends by itself."""
+        """Whether a batch or a snapshot is being received. A transfer times out if its sender stops responding."""
         return any(peer.receiver.active for peer in self._members.values())
 
     def may_use(self, guest: MemberId, invite: bytes) -> bool:
-        """Whether it came with this invite's secret; whoever was a member before needs none."""
+        """Return whether a joiner has proved that it holds this invite's secret. A former member needs no
+        invite.
+        """
         peer = self._responder.guests.get(guest)
         return peer is None or invite in peer.invites
 
     def last_heard(self, member: MemberId) -> float | None:
-        """When the last valid datagram came, on the clock of `now`."""
+        """Return when the last authenticated datagram from a member arrived, on the clock of `now`, or None."""
         peer = self._members.get(member)
         return peer.last_heard if peer else None
 
     def peer_name(self, member: MemberId) -> str:
-        """What a member or guest calls itself: for people, never for decisions. Empty if unknown."""
+        """Return the name that a member or joiner reports, or "" if unknown. Use it only for display."""
         peer = self._members.get(member) or self._responder.guests.get(member)
         return peer.name if peer else ""
 
     def links(self, now: float) -> dict[MemberId, LinkStatus]:
-        """The network to each other member."""
+        """Return the network statistics for each other member."""
         return {member: link_status(peer, now) for member, peer in self._members.items()}
 
 
 def _cut(text: str, size: int) -> str:
-    """At most `size` bytes of UTF-8, whole characters."""
+    """Truncate a string to at most `size` bytes of UTF-8, without splitting a character."""
     return text.encode("utf-8", "replace")[:size].decode("utf-8", "ignore")

@@ -1,10 +1,10 @@
-"""A limit to how often, or how much: so much at once, and so much a second."""
+"""A token bucket for rate limiting."""
 
 from __future__ import annotations
 
 
 class TokenBucket:
-    """Holds tokens up to `burst`, full at first, and gets `rate` of them a second."""
+    """A token bucket that starts full, holds up to `burst` tokens and refills at `rate` tokens per second."""
 
     __slots__ = ("_burst", "_filled_at", "_rate", "_tokens")
 
@@ -14,14 +14,14 @@ class TokenBucket:
         self._filled_at = now
 
     def has(self, now: float, amount: float = 1.0) -> bool:
-        """Whether `amount` more is allowed at `now`; nothing is taken yet."""
-        if now > self._filled_at:  # a clock that jumps back gives nothing away
+        """Return whether `amount` tokens are available at `now`, without taking them."""
+        if now > self._filled_at:  # a clock that jumps backward must not add tokens
             self._tokens = min(self._burst, self._tokens + (now - self._filled_at) * self._rate)
             self._filled_at = now
         return self._tokens >= amount
 
     def take(self, now: float, amount: float = 1.0) -> bool:
-        """Whether `amount` more is allowed at `now`; if so, it is gone."""
+        """Take `amount` tokens if they are available at `now`, and return whether they were."""
         if not self.has(now, amount):
             return False
         self._tokens -= amount

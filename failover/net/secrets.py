@@ -8,18 +8,21 @@ from failover.encoding.bounds import Range
 from failover.ids import SecretKey, immutable
 
 SECRETS_MAX = 4
-"""Versions that are still good for members: one that slept through fewer departures gets back."""
+"""How many versions of the secrets stay valid. A member that missed fewer key rotations can still reconnect."""
 
 
 @immutable
 class Secrets:
-    """The keys of one version; when a member leaves, the next one begins. In the log and in notes, too."""
+    """One version of the cluster's shared keys, which are rotated when a member leaves.
+
+    Instances are stored in the Raft log and in the storage's metadata records.
+    """
 
     version: Annotated[int, Range(0, 2**32 - 1)]
     psk: SecretKey
-    """Ends every handshake between members."""
+    """The pre-shared key that is mixed into every handshake between members."""
     entry_key: SecretKey
-    """Without it a datagram is not even looked at. Tickets hold it."""
+    """The key for the mac1 of handshakes, without which they are dropped unanswered. Tickets contain it."""
 
     def __repr__(self) -> str:
         return f"Secrets(version={self.version})"

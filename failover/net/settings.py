@@ -1,4 +1,4 @@
-"""Options of the net that are for looking inside and for trying out: all off by default."""
+"""Settings for packet capture and network fault injection. All of them are off by default."""
 
 from __future__ import annotations
 
@@ -14,27 +14,30 @@ STALL_MAX_S = 60.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Faults:
-    """What a bad network does to the datagrams of one direction. `Faults()` does nothing."""
+    """The network faults to inject in one direction. The default, `Faults()`, injects none."""
 
     loss: float = 0.0
-    """Share that is lost, 0 to 1."""
+    """The fraction of datagrams that are dropped, from 0 to 1."""
     duplication: float = 0.0
-    """Share that arrives twice, 0 to 1."""
+    """The fraction of datagrams that are delivered twice, from 0 to 1."""
     delay_s: float = 0.0
-    """How long each is under way, beside what the real network takes."""
+    """The latency added to every datagram, in seconds, on top of the real network's."""
     jitter_s: float = 0.0
-    """Up to this much longer, each by a draw of its own: so they overtake each other, too."""
+    """The maximum random delay added to each datagram, in seconds. Jitter can also reorder datagrams."""
     reordering: float = 0.0
-    """Share that is held back for a further `reordering_s`, so that those behind it come first."""
+    """The fraction of datagrams, from 0 to 1, that are delayed by `reordering_s` so that later ones overtake
+    them.
+    """
     reordering_s: float = 0.020
-    """For how long."""
+    """The extra delay of a reordered datagram, in seconds."""
     rate_bytes_per_s: float = 0.0
-    """The line carries no more, and what it cannot carry at once waits for up to `queue_s`; 0 = no limit."""
+    """The bandwidth limit in bytes per second, or 0 for none. Excess datagrams are queued for up to `queue_s`."""
     queue_s: float = 0.2
-    """What would wait longer for the line is lost, as in a home router."""
+    """The longest queuing delay under the bandwidth limit, in seconds. Datagrams that would wait longer are
+    dropped.
+    """
 
     def __post_init__(self) -> None:
-        """Refuse what cannot be."""
         for name in ("loss", "duplication", "reordering"):
             if not 0 <= getattr(self, name) <= 1:
                 raise BadSettings(f"{name} = {getattr(self, name)} must be a share from 0 to 1")
@@ -46,7 +49,7 @@ class Faults:
 
     @property
     def is_on(self) -> bool:
-        """Whether anything happens to a datagram."""
+        """Whether any fault is enabled."""
         shares = self.loss or self.duplication or self.reordering
         return bool(shares or self.delay_s or self.jitter_s or self.rate_bytes_per_s)
 
@@ -61,11 +64,11 @@ class FaultSettings:
     stall_s: float = 0.0
     """Hold all datagrams in both directions for this long, then release them in order, like Wi-Fi. 0 = never."""
     stall_every_s: float = 30.0
-    """The mean time between those stalls, which come at random."""
+    """The mean time between the stalls set by `stall_s`, in seconds. Stalls occur at random."""
     sent: Faults = field(default_factory=Faults)
-    """What happens to the datagrams that this member sends."""
+    """The faults applied to the datagrams that this member sends."""
     received: Faults = field(default_factory=Faults)
-    """What happens to those that it receives."""
+    """The faults applied to the datagrams that this member receives."""
     seed: int = 1
     """Seeds all random faults. Give each member its own seed, or members that start together stall together."""
 
@@ -81,26 +84,28 @@ class FaultSettings:
 
     @property
     def is_on(self) -> bool:
-        """Whether anything happens to a datagram."""
+        """Whether any fault is enabled."""
         return bool(self.profile or self.stall_s) or self.sent.is_on or self.received.is_on
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NetSettings:
-    """Looking inside the net, and making it worse. Nothing here need be equal on all members."""
+    """Settings for network diagnostics and fault injection. They may differ between members."""
 
     key_log: str = ""
-    """A file to which the keys of all channels are written, so that captures can be decrypted: whoever reads it
-    reads everything. Also by the environment variable FAILOVER_KEY_LOG. Empty = none."""
+    """The path of a file that receives all channel keys, for decrypting packet captures, or "" for none. Anyone
+    with this file can decrypt the traffic. The environment variable FAILOVER_KEY_LOG also sets it.
+    """
     capture: str = ""
-    """A pcap file to which each datagram is written, decrypted. Also by FAILOVER_CAPTURE. Empty = none."""
+    """The path of a pcap file that receives every datagram, decrypted, or "" for none. The environment variable
+    FAILOVER_CAPTURE also sets it.
+    """
     capture_size_max: int = CAPTURE_SIZE_MAX
-    """Bytes; the capture ends there."""
+    """The size limit of the capture file, in bytes. Capturing stops when the limit is reached."""
     faults: FaultSettings = field(default_factory=FaultSettings)
-    """Loss, delay and the like, on demand."""
+    """The network faults to inject, such as packet loss and latency."""
 
     def __post_init__(self) -> None:
-        """Refuse what cannot be."""
         if not 4_096 <= self.capture_size_max <= 1 << 40:
             raise BadSettings(f"capture_size_max = {self.capture_size_max} must be at least 4096 bytes")
 

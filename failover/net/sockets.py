@@ -1,8 +1,9 @@
-"""What carries datagrams: `Transport`, and the UDP socket that is one.
+"""The `Transport` protocol, and its implementation with a UDP socket.
 
-The main loop reads from a `Transport`: UDP, a game's own network (`named_transport`), or a simulated one. Nothing
-that the network does raises here: errors of earlier sends that surface on receiving (Windows: 10054, 10052,
-10040), full buffers, unreachable networks and firewalls are counted. Raft lives with datagrams that are lost.
+The main loop reads from a `Transport`, which is UDP, a game's own network (`named_transport`) or a simulation.
+Network errors are counted rather than raised, because Raft tolerates lost datagrams. They include full buffers,
+unreachable networks, firewall rejections, and errors that Windows reports on a later receive (10054, 10052,
+10040).
 """
 
 from __future__ import annotations
@@ -24,81 +25,86 @@ from failover.errors import BadAddress, PortInUse
 from failover.net.addresses import Address
 
 ALL = "::"
-"""The word for all addresses of this machine: IPv6, and IPv4 on the same socket."""
+"""The wildcard bind address: all interfaces, with IPv6 and IPv4 on one dual-stack socket."""
 RECEIVE_BUFFER_SIZE = 4 << 20
-"""Asked of the system, which may give less: room for what arrives while the process is not scheduled."""
+"""The requested receive buffer size, for datagrams that arrive while the process is not running. The OS may cap
+it.
+"""
 DATAGRAM_READ_SIZE = 2048
-"""More than any of ours, so that a larger one shows as too large."""
+"""The read size. It exceeds the largest valid datagram, so that an oversized one is detected, not truncated to
+fit.
+"""
 _LOOPBACK = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}
 _LINUX_IP_MTU_DISCOVER, _LINUX_IP_PMTUDISC_PROBE = 10, 3
 _LINUX_IPV6_MTU_DISCOVER = 23
-"""Set "do not fragment", ignore what the path claims about its MTU: a forged "too big" changes nothing."""
+"""These Linux options set "do not fragment" and ignore the path MTU, so a forged ICMP "too big" has no effect."""
 
 
 class Transport(Protocol):
-    """Carries datagrams of at most 1,200 bytes between addresses; may lose, double, delay and reorder them.
+    """Carries datagrams of at most 1,200 bytes between addresses, and may drop, duplicate, delay or reorder them.
 
-    `open_member(transport=...)` takes any object with these methods. For a network of the game's own that knows
-    players by names (Steam, WebRTC), `NamedTransport` is one already. All members of a cluster use one kind. What
-    is carried is encrypted and authenticated above, and the address that it comes from is not trusted: a transport
-    need neither protect nor check anything. It is used by the member's thread alone, and closed by `open_member`.
+    `open_member(transport=...)` accepts any object with these methods. For a network that identifies players by
+    name (Steam, WebRTC), use `NamedTransport`. All members of a cluster must use the same kind of transport.
+
+    The library encrypts and authenticates all traffic and does not trust source addresses, so a transport needs no
+    security of its own. Only the member's thread uses the transport, and `open_member` closes it.
     """
 
     def send(self, data: bytes, address: Address) -> None:
-        """Send, or lose it. Never blocks, never raises for what the network does."""
+        """Send a datagram, best effort. This must not block, or raise for network errors."""
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
-        """The next datagram that has arrived, or None. Never raises for what the network does."""
+        """Return the next received datagram and its source, or None. This must not raise for network errors."""
 
     async def wait_readable(self) -> None:
-        """Return when `receive_nowait` may have something. A checkpoint; cancelling it loses nothing."""
+        """Wait until `receive_nowait` may have a datagram. This is a trio checkpoint, and is safe to cancel."""
 
     def close(self) -> None:
-        """Free the socket; a task in `wait_readable` gets `trio.ClosedResourceError`."""
+        """Close the transport. A task that is in `wait_readable` gets `trio.ClosedResourceError`."""
 
     @property
     def local_addresses(self) -> Sequence[Address]:
-        """Where others may reach this one: candidates for tickets, the most useful first."""
+        """The addresses at which other members may reach this transport, best first. They are put in tickets."""
 
 
 @runtime_checkable
 class CountsLosses(Protocol):
-    """What a `Transport` may have besides: its counters are shown in `Status.dropped`."""
+    """An optional extension of `Transport` whose counters are included in `Status.dropped`."""
 
     @property
     def counters(self) -> Mapping[str, int]:
-        """What it lost, by reason."""
+        """The number of datagrams that the transport dropped, by reason."""
 
 
 class UdpTransport:
-    """One unconnected, non-blocking UDP socket.
+    """A `Transport` that uses one unconnected, non-blocking UDP socket.
 
     Args:
-        bind: an IP address of this machine; "::" = all that it has, of IPv6 and of IPv4; "0.0.0.0" = all of IPv4.
-        port: 0 = any free one.
+        bind: A local IP address. Use "::" for all IPv6 and IPv4 interfaces, or "0.0.0.0" for all IPv4 interfaces.
+        port: The UDP port, or 0 to let the operating system choose a free one.
 
     Raises:
-        PortInUse: another program holds the port.
-        BadAddress: `bind` is no IP address, or not one of this machine.
+        PortInUse: If another program holds the port.
+        BadAddress: If `bind` is not an IP address of this computer, or `port` is out of range.
     """
 
     def __init__(self, bind: str = ALL, port: int = 0) -> None:
         self.counters: Counter[str] = Counter()
-        """What could not be sent or received, by the name of the system's error."""
+        """The number of failed sends and receives, by operating system error name."""
         self._socket = _open_socket(bind, port)
         inherited_files.keep_from_children(self._socket.fileno())
         name = self._socket.getsockname()
         self.address = Address(name[0], name[1])
-        """What the socket is bound to, with the port that the system chose."""
+        """The address that the socket is bound to, including the port that the operating system chose."""
         self._interfaces: list[str] = []
-        """The addresses that the last look found."""
+        """The IP addresses from the last successful listing of the network interfaces."""
         self._is_ipv6 = self._socket.family == socket.AF_INET6
         self._is_dual = self._is_ipv6 and bind == ALL
         self._sendto = self._socket.sendto
         self._recvfrom = self._socket.recvfrom
 
     def send(self, data: bytes, address: Address) -> None:
-        """Hand one datagram to the system; errors are counted."""
+        """Send one datagram. Errors are counted in `counters` instead of being raised."""
         ip, port = address
         if self._is_ipv6 and ":" not in ip:
             ip = f"::ffff:{ip}"
@@ -108,8 +114,8 @@ class UdpTransport:
             self._count("send", error)
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
-        """The next datagram; a zero-length one is a datagram, not an end."""
-        for _ in range(16):  # each failed try takes one stored error off the socket
+        """Return the next datagram and its source, or None. An empty datagram is valid and does not mean EOF."""
+        for _ in range(16):  # each failed call clears one pending error from the socket
             try:
                 data, name = self._recvfrom(DATAGRAM_READ_SIZE)
             except (BlockingIOError, InterruptedError):
@@ -126,15 +132,15 @@ class UdpTransport:
         return None
 
     async def wait_readable(self) -> None:
-        """Until something arrives. Cancelling it loses nothing."""
+        """Wait until the socket is readable. Cancellation does not lose datagrams."""
         await trio.lowlevel.wait_readable(self._socket)
 
     def fileno(self) -> int:
-        """Of the socket, for selectors; -1 once it is closed."""
+        """Return the socket's file descriptor, for use with selectors, or -1 if the socket is closed."""
         return self._socket.fileno()
 
     def close(self) -> None:
-        """Free the socket; closing twice is harmless."""
+        """Close the socket. Calling this again has no effect."""
         if self._socket.fileno() != -1:
             inherited_files.is_closed(self._socket.fileno())
             if trio.lowlevel.in_trio_run():
@@ -143,7 +149,9 @@ class UdpTransport:
 
     @property
     def local_addresses(self) -> tuple[Address, ...]:
-        """The bound address; if it is "all", those of every interface that is up, loopback last."""
+        """The bound address or, for a wildcard socket, the addresses of all active interfaces, with loopback
+        last.
+        """
         if not ipaddress.ip_address(self.address.ip).is_unspecified:
             return (self.address,)
         families = [socket.AF_INET6] if self._is_ipv6 else [socket.AF_INET]
@@ -151,7 +159,7 @@ class UdpTransport:
             families.insert(0, socket.AF_INET)
         try:
             self._interfaces = interface_ips(families)
-        except (OSError, RuntimeError, psutil.Error) as error:  # a VPN comes or goes; or nobody may look (Android)
+        except (OSError, RuntimeError, psutil.Error) as error:  # a VPN is changing, or access is denied (Android)
             self.counters[f"socket: list of interfaces {type(error).__name__}"] += 1
         ips = self._interfaces or [*_routed_ips(families), *(_LOOPBACK[family] for family in families)]
         return tuple(Address(ip, self.address.port) for ip in ips)
@@ -159,7 +167,8 @@ class UdpTransport:
     def _count(self, doing: str, error: Exception) -> None:
         number = getattr(error, "winerror", None) or getattr(error, "errno", None)
         name = str(errno.errorcode.get(number or 0, number or type(error).__name__))
-        self.counters[f"socket: {doing} {name.removeprefix('WSA')}"] += 1  # the same names on Windows
+        # Use the same error names on Windows as elsewhere.
+        self.counters[f"socket: {doing} {name.removeprefix('WSA')}"] += 1
 
 
 def _open_socket(bind: str, port: int) -> socket.socket:
@@ -173,7 +182,7 @@ def _open_socket(bind: str, port: int) -> socket.socket:
         raise BadAddress(f"{port} is no port; 0 stands for any free one, else 1 to 65535")
     if bind == ALL:
         if socket.has_dualstack_ipv6():
-            with suppress(BadAddress):  # IPv6 is there, but switched off
+            with suppress(BadAddress):  # IPv6 may be supported but disabled
                 return _bound(socket.AF_INET6, bind, port, is_dual=True)
         return _bound(socket.AF_INET, "0.0.0.0", port)  # noqa: S104  # players are on other machines
     return _bound(socket.AF_INET if ip.version == 4 else socket.AF_INET6, bind, port)
@@ -196,7 +205,7 @@ def _bound(family: socket.AddressFamily, bind: str, port: int, *, is_dual: bool 
 
 
 def _set_options(opened: socket.socket, *, is_dual: bool) -> None:
-    """None of them is vital: a system that refuses one works without it."""
+    """Set the socket options. None is essential, so any that the operating system rejects is skipped."""
     options = [(socket.SOL_SOCKET, socket.SO_RCVBUF, RECEIVE_BUFFER_SIZE)]
     if opened.family == socket.AF_INET6:
         options.append((socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0 if is_dual else 1))
@@ -213,14 +222,14 @@ def _set_options(opened: socket.socket, *, is_dual: bool) -> None:
 
 
 def _plain(ip: str) -> str:
-    """An IPv4 address that an IPv6 socket shows as ::ffff:1.2.3.4, in its own form; no scope."""
+    """Convert an IPv4-mapped address (::ffff:1.2.3.4) to plain IPv4, and strip any IPv6 scope ID."""
     if ip.startswith("::ffff:") and "." in ip:
         return ip[7:]
     return ip.partition("%")[0]
 
 
 def _routed_ips(families: list[socket.AddressFamily]) -> list[str]:
-    """The addresses from which something would leave for elsewhere; nothing is sent."""
+    """Return the source address of the default route for each family. This sends no packets."""
     found: list[str] = []
     for family in families:
         with suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
@@ -230,8 +239,10 @@ def _routed_ips(families: list[socket.AddressFamily]) -> list[str]:
 
 
 def interface_ips(families: list[socket.AddressFamily]) -> list[str]:
-    """Of all interfaces that are up: that of the default route first, loopback last. Link-local IPv4 addresses are
-    all that two laptops on one cable have; they count where there is nothing else."""
+    """Return the IP addresses of all active interfaces, with the default route's first and loopback last.
+
+    Link-local IPv4 addresses are included only if there is nothing else, as when one cable connects two laptops.
+    """
     routed = _routed_ips(families)
     up = {name for name, stats in psutil.net_if_stats().items() if stats.isup}
     found: dict[str, tuple[bool, bool, int]] = {}

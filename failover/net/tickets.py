@@ -1,8 +1,9 @@
-"""Tickets: the text with which a person joins. `failover1-` and base32 in lower case, without padding.
+"""Tickets, the strings with which players join a cluster: `failover1-` followed by unpadded lowercase base32.
 
-Base32, though a fifth longer than base64: it survives chats that fold case, can be read aloud, has no signs that
-end a double click or mean something in a URL, and in upper case a QR code packs it as its alphanumeric kind, which
-makes the code smaller than base64 would. Whoever holds a ticket can join: no part of it belongs in a log.
+Base32 is a fifth longer than base64, but it survives chat programs that change case, can be read aloud, and has no
+characters that end a double-click selection or are special in URLs. In uppercase it also fits the alphanumeric
+mode of QR codes, which gives a smaller code than base64. Anyone with a ticket can join, so never log any part of
+one.
 """
 
 from __future__ import annotations
@@ -23,46 +24,50 @@ PREFIX = "failover1-"
 _QUOTES = "\"'`<>\u2018\u2019\u201c\u201d\u201e\u00ab\u00bb"
 _UNSEEN = "\u00ad\u200b\u200c\u200d\u2060\ufeff"
 LEFT_OUT = dict.fromkeys(map(ord, _QUOTES + _UNSEEN))
-"""Quotes, and what chats and editors put in without showing it."""
+"""A translation table that removes quotes and the invisible characters that chat programs and editors insert."""
 FORMAT = 1
 CONTACTS_MAX = 4
 ADDRESSES_PER_CONTACT_MAX = 4
 TEXT_SIZE_MAX = 4096
 CHECKSUM_SIZE = 5
-"""40 bits; base32 packs 5 bytes into 8 letters."""
+"""The checksum has 40 bits, which is exactly 8 base32 characters."""
 _HEAD = Struct("<BH16s32s16s32sQB")
-"""The size stands second, so that a ticket that was cut off shows."""
+"""The fixed header of a ticket. The total size is its second field, so that truncation can be detected."""
 _ALPHABET = "abcdefghijklmnopqrstuvwxyz234567"
 _AS_DIGITS = str.maketrans(_ALPHABET, "0123456789abcdefghijklmnopqrstuv")
-"""As Python writes numbers to the base of 32."""
+"""Translates base32 characters to the digits that `int(text, 32)` expects."""
 _OTHER_VERSION = "this ticket was made by another version of the game; update, or ask for a new ticket"
 
 
 @immutable
 class Contact:
-    """A member that a newcomer may turn to."""
+    """A member that a joiner can connect to, as listed in a ticket."""
 
     member: MemberId
     addresses: tuple[Address, ...]
     names: tuple[HostName, ...] = ()
-    """Of machines whose address may change. A ticket holds the names themselves: it may be used days later."""
+    """The member's DNS names. They are stored unresolved, because the address may change before the ticket is
+    used.
+    """
 
 
 @immutable
 class Ticket:
-    """What a newcomer must know. Immutable; `str()` shows the fingerprint only, `text()` is the secret."""
+    """Everything a joiner needs to enter a cluster. `str()` shows only a fingerprint; `text()` returns the
+    secret.
+    """
 
     cluster: ClusterId
     contacts: tuple[Contact, ...]
-    """1 to 4, each with 1 to 4 addresses and names, the most promising first."""
+    """1 to 4 members to try, best first, each with 1 to 4 addresses and host names in total."""
     entry_key: bytes
-    """32 bytes: without it members do not look at a datagram; it has no other use."""
+    """The cluster's 32-byte entry key. Members ignore handshakes without it, but it grants no access by itself."""
     invite_id: bytes
-    """16 bytes."""
+    """The 16-byte ID of the invite."""
     invite_secret: bytes
-    """32 bytes: ends the guest's handshake."""
+    """The invite's 32-byte secret, which is the pre-shared key of the joiner's handshake."""
     expires_at: int
-    """Unix seconds, judged by the members; 0 = never."""
+    """The expiry time in Unix seconds, which the members enforce, or 0 if the ticket never expires."""
     version: int = FORMAT
 
     def __post_init__(self) -> None:
@@ -79,11 +84,11 @@ class Ticket:
     __str__ = __repr__
 
     def fingerprint(self) -> str:
-        """8 hex digits that name the invite and give nothing away."""
+        """Return 8 hex digits that identify the invite and are safe to log."""
         return invite_fingerprint(self.invite_id)
 
     def text(self) -> str:
-        """The ticket as text: `Ticket.parse` reads it back."""
+        """Encode the ticket as a string that `Ticket.parse` can read."""
         people = b"".join(_pack_contact(each) for each in self.contacts)
         head = _HEAD.pack(
             self.version,
@@ -98,7 +103,9 @@ class Ticket:
         return PREFIX + _to_base32(head + people + _checksum(head + people))
 
     def text_within(self, size: int) -> str:
-        """The same in at most `size` characters: the last contacts are left out. One always fits 1,000."""
+        """Encode the ticket in at most `size` characters by omitting the last contacts. One always fits in
+        1,000.
+        """
         text, kept = self.text(), self.contacts
         while len(text) > size and len(kept) > 1:
             kept = kept[:-1]
@@ -107,9 +114,9 @@ class Ticket:
 
     @classmethod
     def parse(cls, text: str) -> Ticket:
-        """Read what a person pasted: space, line breaks, case and quotes around it do not matter.
+        """Parse a pasted ticket, ignoring whitespace, case and quotes.
 
-        Raises BadTicket with one line that says what is wrong with it; the line holds no part of the ticket.
+        Raises BadTicket with a one-line explanation if the ticket is invalid. The message contains no part of it.
         """
         letters = "".join(text.translate(LEFT_OUT).split()).lower()
         if len(letters) > TEXT_SIZE_MAX:
@@ -128,7 +135,7 @@ def _pack_contact(contact: Contact) -> bytes:
 
 
 def invite_fingerprint(invite_id: bytes) -> str:
-    """8 hex digits that name an invite and give nothing away."""
+    """Return 8 hex digits that identify an invite and are safe to log."""
     return blake2s(b"failover invite" + invite_id, digest_size=4).hexdigest()
 
 
@@ -145,7 +152,7 @@ def _to_base32(data: bytes) -> str:
 
 
 def _from_base32(letters: str) -> tuple[bytes, bool]:
-    """All whole bytes, and whether no encoding but this one stands for them (left-over bits are zero)."""
+    """Decode base32, and return the bytes and whether the encoding was canonical (any leftover bits are zero)."""
     if not set(letters) <= set(_ALPHABET):
         raise BadTicket("this ticket was mistyped: it has a character that no ticket has")
     number = int(letters.translate(_AS_DIGITS), 32) if letters else 0
@@ -159,7 +166,9 @@ def _checksum(data: bytes) -> bytes:
 
 
 def _unpack_untrusted(raw: bytes, is_exact: bool) -> Ticket:
-    """Raises BadTicket for what can be named, MalformedBytes for the rest."""
+    """Decode a ticket. Raises BadTicket for errors that have a specific explanation, and MalformedBytes
+    otherwise.
+    """
     if len(raw) < 3 or len(raw) < int.from_bytes(raw[1:3], "little"):
         raise BadTicket("this ticket is cut off; copy it again, whole")
     if not is_exact or _checksum(raw[:-CHECKSUM_SIZE]) != raw[-CHECKSUM_SIZE:]:

@@ -1,7 +1,7 @@
-"""Lines in the log about peers that prove who they are and then send what cannot be read: one a minute for each.
+"""Logs warnings about authenticated peers that send unreadable data, at most once a minute per peer.
 
-Such a peer has another version of the game, a fault, or means ill; its player should hear of it. Strangers are
-never logged: they could fill the disk.
+Such a peer runs another version of the game, has a bug or is malicious, so the user should know about it.
+Unauthenticated senders are never logged, because they could fill the disk.
 """
 
 from __future__ import annotations
@@ -14,21 +14,21 @@ log = logging.getLogger("failover")
 
 EVERY_S = 60.0
 PEERS_MAX = 64
-"""Guests may come with ever new keys; beyond this many in a minute nobody new is named."""
+"""The most peers logged per minute. The limit is needed because joiners can generate any number of keys."""
 TEXT_SIZE_MAX = 120
 
 
 class ComplaintLog:
-    """When each peer was named last, and what was left out since."""
+    """Limits warnings about unreadable data to one per minute per peer, and counts the suppressed ones."""
 
     __slots__ = ("_noted",)
 
     def __init__(self) -> None:
         self._noted: dict[MemberId, tuple[float, int]] = {}
-        """Peer -> when its next line is due, and what was left out since the last."""
+        """For each peer, when its next warning may be logged, and how many were suppressed since the last one."""
 
     def note(self, peer: MemberId, now: float, what: str) -> None:
-        """Log that `peer` sent something unreadable, unless that was said within the last minute."""
+        """Warn that `peer` sent unreadable data, unless a warning about it was logged within the last minute."""
         due_at, left_out = self._noted.pop(peer, (now, 0))
         if now < due_at:
             self._noted[peer] = due_at, left_out + 1
@@ -39,7 +39,7 @@ class ComplaintLog:
                 return
         self._noted[peer] = now + EVERY_S, 0
         since = f"; {left_out} more since the last such line" if left_out else ""
-        # `what` may hold texts of the peer's: printable ASCII only, and not much of it.
+        # `what` may contain text from the peer, so truncate it and restrict it to printable ASCII.
         shown = what.encode("ascii", "backslashreplace").decode()[:TEXT_SIZE_MAX]
         shown = "".join(letter if letter.isprintable() else "?" for letter in shown)
         log.warning("member %s sent what cannot be read here (%s): dropped%s", short(peer), shown, since)

@@ -35,9 +35,9 @@ class PeerRole(Enum):
 
     MEMBER = "member"
     GUEST = "guest"
-    """The peer holds one of our open invites. Only its JOIN frames are accepted."""
+    """The peer is a joiner that holds one of our open invites. Only its JOIN frames are accepted."""
     CONTACT = "contact"
-    """This member is the guest, and is joining through the peer."""
+    """This member is a joiner, and is joining the cluster through the peer."""
     DEPARTED = "departed"
     """The peer was removed. Only its MESSAGE frames are accepted, so that it can ask about its removal."""
     FORMER = "former"
@@ -56,7 +56,7 @@ class NetContext:
     previous_incarnation: int
     addresses: tuple[Address, ...]
     secrets: tuple[Secrets, ...]
-    """Newest first, at most 4."""
+    """The cluster's shared secrets: at most 4 versions, newest first."""
     codec: Codec
     guest_kinds: frozenset[type]
     transmit: Callable[[bytes, Address], None]

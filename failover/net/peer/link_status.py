@@ -1,4 +1,4 @@
-"""What `Member.status()` shows of the network to each other member."""
+"""The per-member network statistics that `Member.status()` reports."""
 
 from __future__ import annotations
 
@@ -10,43 +10,51 @@ from failover.net.peer.peer import Peer
 
 @dataclass(frozen=True, slots=True)
 class LinkStatus:
-    """The network between this member and another, since this member's start. Sizes are as in UDP, without its
-    header, and leave out handshakes."""
+    """Statistics for the connection between this member and one other member, since this member started.
+
+    Byte counts are UDP payload sizes. The datagram and byte counts exclude handshakes.
+    """
 
     address: str
-    """Where the other is reached at present; empty if nowhere, or through a third member."""
+    """The other member's current address, or "" if there is no path or the path is relayed."""
     path: str
-    """How: `lan`, `direct` (over the internet), `relayed` (a third member passes on), or empty for not at all."""
+    """The kind of path: `lan`, `direct` (over the internet), `relayed` (through a third member), or "" for
+    none.
+    """
     path_s: float | None
-    """For how long this path has been the one already; None without one."""
+    """How long the current path has been in use, in seconds, or None if there is no path."""
     path_changes: int
-    """How often another path took over since this member's start."""
+    """How many times the connection has switched to another path."""
     round_trip_ms: float | None
-    """Smoothed; None until measured."""
+    """The smoothed round-trip time (RTT) in milliseconds, or None until it has been measured."""
     round_trip_min_ms: float | None
-    """The shortest: about what the way costs where nothing queues."""
+    """The lowest RTT in milliseconds, which approximates the latency without queuing, or None until measured."""
     round_trip_deviation_ms: float
-    """How far single round trips are from the smoothed one, on average: the jitter."""
+    """The jitter: the mean deviation of RTT samples from the smoothed RTT, in milliseconds."""
     loss: float | None
-    """Share of the other's last thousand or so datagrams that never came, 0 to 1; None until there are enough."""
+    """The packet loss, 0 to 1, over the other member's last thousand or so datagrams. None with too few
+    samples.
+    """
     datagrams_out: int
-    """Sealed and sent."""
+    """The number of encrypted datagrams sent to the other member."""
     bytes_out: int
-    """Of those."""
+    """The total size of the datagrams sent, in bytes."""
     datagrams_in: int
-    """Authentic, and none of them twice."""
+    """The number of authenticated datagrams received from the other member, excluding duplicates."""
     bytes_in: int
-    """Of those."""
+    """The total size of the datagrams received, in bytes."""
     handshakes: int
-    """The first, one every two minutes, and one after each silence of two seconds."""
+    """The number of completed handshakes: the first, a rekey every two minutes, and one after 2 s without a
+    reply.
+    """
     transfers_out: int
-    """Batches and snapshots under way to the other now."""
+    """The number of transfers (large messages and snapshots) in progress to the other member."""
     transfers_in: int
-    """Under way from it."""
+    """The number of transfers in progress from the other member."""
 
 
 def link_status(peer: Peer, now: float) -> LinkStatus:
-    """How the network to this peer looks now."""
+    """Return the current statistics of the connection to a peer."""
     round_trip, active, traffic = peer.round_trip, peer.paths.active, peer.channels.traffic()
     smoothed_s = round_trip.smoothed_s
     return LinkStatus(

@@ -1,4 +1,4 @@
-"""One path to a peer: whether it answers, how fast, and how much may be sent there until it does."""
+"""One network path to a peer: its validation state, round-trip time and anti-amplification limit."""
 
 from __future__ import annotations
 
@@ -6,14 +6,14 @@ from failover.net.addresses import AnyAddress, RelayedAddress
 from failover.net.transfers.congestion import RoundTripTime
 
 UNVALIDATED_FACTOR = 3
-"""To a place that has not answered goes at most this times what came from there (RFC 9000, 8.1)."""
+"""The anti-amplification limit: bytes sent to an unvalidated address, per byte received (RFC 9000, 8.1)."""
 VALID_S = 60.0
-"""A path that answered so long ago may be doubled onto without another question."""
+"""How long a path validation lasts. Within this time, the path can be used without another PING."""
 INFINITE = float("inf")
 
 
 class Path:
-    """What is known of one place."""
+    """The state of one route to a peer, which is either a direct address or a relay."""
 
     __slots__ = ("heard_at", "place", "received", "round_trip", "sent", "validated_at")
 
@@ -21,27 +21,30 @@ class Path:
         self.place = place
         self.heard_at = -INFINITE
         self.validated_at = -INFINITE
-        """When a PING there was last answered from there."""
+        """When the path was last validated, by a PONG or a handshake reply from its address."""
         self.round_trip = RoundTripTime()
         self.received = self.sent = 0
-        """Bytes, until it answers."""
+        """The byte counts for the anti-amplification limit, which applies while the path is not validated."""
 
     @property
     def is_relayed(self) -> bool:
-        """Whether a common member passes on what goes there."""
+        """Whether the path goes through a relay."""
         return isinstance(self.place, RelayedAddress)
 
     def is_valid(self, now: float) -> bool:
-        """Whether it answered lately."""
+        """Return whether the path was validated within the last `VALID_S` seconds."""
         return now - self.validated_at < VALID_S
 
     @property
     def is_proved(self) -> bool:
-        """Whether a PING there was ever answered from there."""
+        """Whether the path has ever been validated."""
         return self.validated_at != -INFINITE
 
     def may_take(self, size: int, now: float) -> bool:
-        """Whether this many bytes more may go there. A relay knows whom it serves: it can be no victim."""
+        """Charge `size` bytes against the anti-amplification limit, and return whether they may be sent.
+
+        Validated paths are exempt. Relayed paths are too, because a relay forwards only to members.
+        """
         if self.is_relayed or self.is_valid(now):
             return True
         if self.sent + size > UNVALIDATED_FACTOR * self.received:

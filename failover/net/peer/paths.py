@@ -61,9 +61,9 @@ class PeerAddresses:
     """The unverified addresses at which a peer may be reachable."""
 
     known: tuple[Address, ...]
-    """From the cluster's membership or from a ticket."""
+    """The addresses from the cluster's membership or from a ticket."""
     claimed: tuple[Address, ...] = ()
-    """Advertised by the peer itself."""
+    """The addresses that the peer itself advertises."""
 
     def candidates(self, own: tuple[Address, ...]) -> list[Address]:
         """Return the addresses that a member with the addresses `own` may safely probe, claimed ones first."""
@@ -205,7 +205,7 @@ class Paths:
         while len(self._pings) > PINGS_MAX:
             del self._pings[next(iter(self._pings))]
         datagram = channel.seal(frames.ping(token))
-        if self._charge(target, len(datagram), now):  # If not, the peer will start another handshake.
+        if self._charge(target, len(datagram), now):  # If it is blocked, the peer will start another handshake.
             self._context.send(datagram, target, now)
 
     def _charge(self, address: AnyAddress, size: int, now: float) -> bool:

@@ -1,10 +1,18 @@
-"""Answers handshakes: the checks of an INITIATION, in an order in which each costs a stranger more than us.
+"""The responding side of handshakes. Cheap checks come first, so that an attacker cannot cause costly work.
 
-Exact length and version; seen before; mac1 (a stranger ends here, after a few microseconds, without an answer);
-under load a valid mac2, or a COOKIE is all that there is; the rates of the source and of all; Noise; membership or
-an open invite; whether it is new. Then a provisional channel and a RESPONSE, and nothing else changes: not the
-active address, not the current channel, not the membership, nor what is known of the peer. An initiator whose
-storage is a copy or an old backup is told so in the RESPONSE, and gets no channel.
+An INITIATION must pass these checks, in this order:
+
+1. Its size and version are correct (checked by `Peers`), and it is not a duplicate.
+2. Its mac1 is valid. An outsider's datagram is dropped here, within microseconds and without a reply.
+3. Under load, its mac2 is valid. Otherwise, the only reply is a COOKIE.
+4. The per-source and total rate limits allow it.
+5. Its Noise message is authentic.
+6. Its sender is a member or names an open invite.
+7. Its incarnation and attempt numbers are new.
+
+The responder then creates a provisional channel and sends a RESPONSE. The active path, the sending channel, the
+membership and the peer's details stay unchanged. If the initiator's storage is a copy or an old backup, the
+RESPONSE reports that instead, and no channel is created.
 """
 
 from __future__ import annotations
@@ -29,34 +37,34 @@ from failover.net.secrets import Secrets
 PROVISIONAL_TOTAL_MAX = 64
 GUESTS_MAX = 16
 SEEN_MAX = 1024
-"""Initiations remembered by their mac1, so that a replayed one costs a look into a table."""
+"""How many initiations are remembered by their mac1, so that a replay costs only a table lookup."""
 
 
 @immutable
 class _Question:
-    """An initiation that was read, of somebody who may come in."""
+    """A decrypted initiation from a member or from a joiner with an open invite."""
 
     responder: noise.Responder
     psk: bytes
     secrets: Secrets
     claims: handshake.InitiationPayload
     index: int
-    """The initiator's, of the handshake."""
+    """The initiator's sender index, which becomes the receiver index of the replies."""
     source: AnyAddress
 
 
 class HandshakeResponder:
-    """Reads initiations; owns the guests."""
+    """Checks and answers initiations, and owns the `Peer` objects of joiners (guests)."""
 
     def __init__(self, context: NetContext, members: Mapping[MemberId, Peer]) -> None:
         self._context = context
         self._members = members
         self.guests: dict[MemberId, Peer] = {}
         self._admitted: set[MemberId] = set()
-        """Guests that became members: they keep their channel for the answer, but nobody's place."""
+        """Guests that have become members. They keep their channel to receive the reply, but may be evicted."""
         self.invites: dict[bytes, bytes] = {}
         self._keys: list[tuple[Secrets, blake2s]] = []
-        """Each entry key with the hash that is keyed with it."""
+        """Each version of the secrets, with a BLAKE2s state that is already keyed with its mac1 key."""
         self._seen: dict[bytes, None] = {}
         self._load = Load()
         self._limits = HandshakeLimits()
@@ -64,7 +72,7 @@ class HandshakeResponder:
         self.set_secrets()
 
     def set_secrets(self) -> None:
-        """The context's secrets changed."""
+        """Recompute the mac1 keys after the context's secrets have changed."""
         context = self._context
         self._keys = [
             (each, blake2s(key=handshake.mac1_key(context.member, each.entry_key), digest_size=16))
@@ -72,13 +80,13 @@ class HandshakeResponder:
         ]
 
     def initiation_received(self, datagram: bytes, source: AnyAddress, now: float) -> None:
-        """A datagram of type 1 and of the right size and version."""
+        """Handle an INITIATION whose size and version have been checked, and count the reason if it is dropped."""
         reason = self._judge(datagram, source, now)
         if reason is not None:
             self._context.counters[f"initiation: {reason}"] += 1
 
     def _judge(self, datagram: bytes, source: AnyAddress, now: float) -> str | None:
-        """Answer it, or say why not. What a replay or a stranger costs ends with the first two checks."""
+        """Answer an initiation, or return why it was dropped. Replays and outsiders fail the first two checks."""
         mac1 = datagram[handshake.MAC1_OFFSET : handshake.MAC2_OFFSET]
         if mac1 in self._seen:
             return "seen before"
@@ -101,7 +109,7 @@ class HandshakeResponder:
         return self._read(datagram, secrets, source, now, is_at_its_address=is_at_its_address)
 
     def _secrets_of(self, digest: bytes, mac1: bytes) -> Secrets | None:
-        """Those with whose entry key `mac1` was made. A copy of a keyed hash costs half of a new one."""
+        """Return the secrets whose entry key produced `mac1`, or None. Copying a keyed hash halves the cost."""
         for secrets, keyed in self._keys:
             mac = keyed.copy()
             mac.update(digest)
@@ -128,9 +136,12 @@ class HandshakeResponder:
         context.send(answer, source, now)
 
     def _is_of_member(self, source: AnyAddress) -> bool:
-        """Whether a member may be there: a restarted one mostly is where it was, and waits for nobody."""
+        """Return whether `source` is on a known member's network, where a restarted member usually reappears.
+
+        Such sources are exempt from the shared rate limit, so that a flood cannot keep members from reconnecting.
+        """
         if isinstance(source, RelayedAddress):
-            return True  # a member passed it on, and has a share of its own
+            return True  # the relay is a member, and has its own per-source limit
         network = network_of(source)
         return any(
             network_of(place) == network
@@ -142,7 +153,7 @@ class HandshakeResponder:
     def _read(
         self, datagram: bytes, secrets: Secrets, source: AnyAddress, now: float, *, is_at_its_address: bool
     ) -> str | None:
-        """The costly part: Noise, and which member or guest it is."""
+        """Run the expensive checks: decrypt the Noise message and identify the member or joiner that sent it."""
         index, message = handshake.split_initiation(datagram)
         try:
             responder = noise.Responder(
@@ -168,7 +179,9 @@ class HandshakeResponder:
         return self._judge_run(peer, question, now, is_at_its_address=is_at_its_address)
 
     def _judge_run(self, peer: Peer, question: _Question, now: float, *, is_at_its_address: bool) -> str | None:
-        """Answer it, or say why not: whether it is new, and of the run that should be there."""
+        """Check for replays and copied storage, and then respond. Return the reason if the initiation is
+        rejected.
+        """
         claims, replay_filter = question.claims, peer.replay_filter
         if replay_filter.is_to_be_told(claims.run, claims.previous_incarnation, claims.attempt):
             peer.detect_rollback(claims)
@@ -186,7 +199,9 @@ class HandshakeResponder:
     def _admit(
         self, static: MemberId, payload: handshake.InitiationPayload, source: AnyAddress, now: float
     ) -> tuple[Peer, bytes] | str:
-        """The peer and the psk that ends the handshake, or why not."""
+        """Return the initiator's `Peer` and the PSK for the handshake, or the reason for rejecting the
+        initiator.
+        """
         if payload.invite_id == handshake.NO_INVITE:
             peer = self._members.get(static)
             if peer is None:
@@ -207,11 +222,11 @@ class HandshakeResponder:
         return guest, secret
 
     def note_members(self, members: Collection[MemberId]) -> None:
-        """These are members now."""
+        """Record which guests have become members, given the current membership."""
         self._admitted = {guest for guest in self.guests if guest in self._admitted or guest in members}
 
     def _make_room(self) -> bool:
-        """Whether one more guest fits; one that became a member, or never confirmed a channel, gives way."""
+        """Return whether another guest fits, evicting one that has become a member or has no confirmed channel."""
         if len(self.guests) < GUESTS_MAX:
             return True
         over = (key for key, guest in self.guests.items() if key in self._admitted or not guest.channels.confirmed)
@@ -222,7 +237,7 @@ class HandshakeResponder:
         return True
 
     def _respond(self, peer: Peer, question: _Question, now: float) -> None:
-        """A provisional channel, and the RESPONSE that says so."""
+        """Send a RESPONSE and create the provisional channel."""
         context = self._context
         local_index = context.new_index()
         keys = self._answer(peer, question, local_index, NO_RUN, now)
@@ -245,13 +260,15 @@ class HandshakeResponder:
         peer.add_provisional(channel)
 
     def _tell_of_later_run(self, peer: Peer, question: _Question, now: float) -> None:
-        """The author's storage is a copy or a backup: it is shown the run that says so, and gets no channel."""
+        """Reject an initiator whose storage is a copy or a backup, sending the sealed incarnation that proves
+        it.
+        """
         self._answer(peer, question, self._context.new_index(), peer.replay_filter.run, now)
 
     def _answer(
         self, peer: Peer, question: _Question, local_index: int, met: Run, now: float
     ) -> noise.TransportKeys:
-        """Send the RESPONSE, as long as its INITIATION; returns the keys that it ends the handshake with."""
+        """Send a RESPONSE, which is the same size as the INITIATION, and return the transport keys."""
         context, source = self._context, question.source
         payload = handshake.ResponsePayload(
             incarnation=context.incarnation,
@@ -275,7 +292,7 @@ class HandshakeResponder:
         return keys
 
     def tick(self, now: float) -> None:
-        """Forget guests without a channel, and those that do not ask."""
+        """Run the guests' timers, and drop guests that have no channel or have stopped asking to join."""
         for key, guest in list(self.guests.items()):
             guest.tick(now)
             if guest.channels.is_empty or now >= guest.idle_at:

@@ -1,6 +1,6 @@
-"""What passed between this member and one peer, and how much of it was lost.
+"""Traffic and packet loss statistics for one peer.
 
-The channels count as they seal and open, for next to nothing; it is added up only when somebody looks.
+Each channel keeps cheap counters as it encrypts and decrypts. They are summed only when the status is requested.
 """
 
 from __future__ import annotations
@@ -13,24 +13,24 @@ from failover.net.datagram import HEADER_SIZE, TAG_SIZE
 
 SEALED_EXTRA_SIZE = HEADER_SIZE + TAG_SIZE
 LOSS_SAMPLE_MIN = 32
-"""With fewer datagrams than this, one that is late would look like a bad network."""
+"""The fewest datagrams needed to report loss. With fewer, one late datagram would look like a bad network."""
 
 
 @mutable
 class Traffic:
-    """DATA alone, without handshakes; sizes without the header of UDP."""
+    """Totals of the DATA datagrams exchanged with one peer. Byte counts exclude the UDP header."""
 
     datagrams_out: int = 0
     bytes_out: int = 0
-    """Sealed; what left over two paths at once counts once."""
+    """The bytes sent. A datagram that is duplicated over two paths counts once."""
     datagrams_in: int = 0
     bytes_in: int = 0
-    """Authentic and new; doubles are counted as `data: replayed or too old`."""
+    """The authenticated bytes received. Duplicates are counted under `data: replayed or too old` instead."""
     handshakes: int = 0
-    """Channels made, by either side."""
+    """The number of completed handshakes, initiated by either side."""
 
     def add(self, channel: Channel) -> None:
-        """Add what a channel has counted so far."""
+        """Add a channel's counters to the totals."""
         self.datagrams_out += channel.counter
         self.bytes_out += channel.bytes_sealed + channel.counter * SEALED_EXTRA_SIZE
         self.datagrams_in += channel.datagrams_opened
@@ -38,10 +38,11 @@ class Traffic:
 
 
 def loss(channels: Iterable[Channel]) -> float | None:
-    """Share of the last thousand or so datagrams of the peer that never arrived; None until there are enough.
+    """Return the fraction of the peer's last thousand or so datagrams that were lost, or None with too few
+    samples.
 
-    This needs no question to the peer: a channel's counters rise by one per datagram, so a counter that the replay
-    window has not seen is a datagram that was sealed there and never arrived here.
+    This needs no extra traffic. A channel's counter increases by one per datagram, so each gap in the replay
+    window is a datagram that the peer sent and this member never received.
     """
     seen = expected = 0
     for channel in channels:

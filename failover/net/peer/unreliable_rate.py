@@ -1,8 +1,8 @@
-"""How much the application may send as unreliable messages, beside what the library sends itself.
+"""Rate limits for the application's unreliable messages.
 
-Two token buckets limit it, one per peer and one for all peers together: a path or an uplink full of such messages
-would make heartbeats late, and a late heartbeat costs the game its host. So what is above the rate is dropped
-here, before it can stand in a queue in front of anything, and counted. Nothing waits, nothing is sent again.
+There is one token bucket per peer and one for all peers together. Without them, these messages could saturate a
+path or the uplink and delay heartbeats, which would cause a needless host migration. Messages over the limit are
+dropped and counted before they can enter any queue. They are never buffered or retransmitted.
 """
 
 from __future__ import annotations
@@ -16,24 +16,25 @@ from failover.net.frames import Unreliable
 from failover.net.rate_limit import TokenBucket
 
 OVERHEAD_SIZE = HEADER_SIZE + TAG_SIZE + 28
-"""Bytes of a datagram beside its frame: those of DATA, of UDP and of IPv4."""
+"""The bytes that a datagram adds to its frame: the DATA header and tag, and the UDP and IPv4 headers."""
 BURST_S = 0.125
-"""What was not sent for this long may leave at once: a program that stuttered catches up, and no buffer on the way
-is filled for longer than the fraction of it that these messages may take."""
+"""The burst allowance, in seconds' worth of the rate. It lets an application catch up after a brief stall, but
+keeps the queues that a burst builds along the path short.
+"""
 BURST_SIZE_MIN = 4_096
-"""Some full datagrams, however low the rate."""
+"""The smallest burst allowance, in bytes, so that a few full datagrams fit however low the rate is."""
 
 Received = Callable[[MemberId, Unreliable], None]
 
 
 def bucket_of(bytes_per_s: float) -> TokenBucket:
-    """Gives this many bytes a second, and at once what was not used for `BURST_S`."""
+    """Return a token bucket with this rate and a burst allowance of `BURST_S`. A rate of 0 allows nothing."""
     burst = max(bytes_per_s * BURST_S, BURST_SIZE_MIN) if bytes_per_s else 0.0
     return TokenBucket(bytes_per_s, burst, 0.0)
 
 
 class UnreliableRate:
-    """One per `Peers`."""
+    """Rate limits the outgoing unreliable messages of one member, and holds the callback for incoming ones."""
 
     __slots__ = ("_all", "_buckets", "_counters", "_peer_rate", "_turn", "received")
 
@@ -42,17 +43,17 @@ class UnreliableRate:
         self._buckets: dict[MemberId, TokenBucket] = {}
         self._turn = 0
         self.received: Received = lambda member, item: None
-        """Called with all that members sent, as it comes."""
+        """Called with the sender and the frame as soon as an unreliable message arrives from a member."""
         self.limit(0, 0)
 
     def limit(self, peer_bytes_per_s: float, all_bytes_per_s: float) -> None:
-        """Set how much may leave for one peer, and for all; 0 until then."""
+        """Set the per-peer and total rate limits, in bytes per second. Both are 0 until this is called."""
         self._peer_rate = peer_bytes_per_s
         self._all = bucket_of(all_bytes_per_s)
         self._buckets.clear()
 
     def forget(self, member: MemberId) -> None:
-        """It is no member any more."""
+        """Discard the token bucket of a peer that is no longer a member."""
         self._buckets.pop(member, None)
 
     def send(
