@@ -68,7 +68,7 @@ class NamedTransport:
         self, name: bytes, send: Callable[[bytes, bytes], object], close: Callable[[], object] = lambda: None
     ) -> None:
         if not isinstance(name, bytes) or not 1 <= len(name) <= NAME_SIZE_MAX:
-            raise UsageError(f"a name on an own network has 1 to {NAME_SIZE_MAX} bytes")
+            raise UsageError(f"the name of a NamedTransport must be a bytes object of length 1 to {NAME_SIZE_MAX}")
         self.name = name
         self.counters: Counter[str] = Counter()
         """The number of datagrams dropped by this transport, by reason. `Member.status().dropped` includes
@@ -123,7 +123,10 @@ class NamedTransport:
             self._send(name, data)
         except Exception:  # treat any failure as a lost datagram, so that it cannot stop the member
             if not self.counters["socket: send raised"]:
-                log.exception("the own network's send raised; from now on this is only counted")
+                log.exception(
+                    "the send callback of NamedTransport raised an exception; further ones are counted but "
+                    "not logged"
+                )
             self.counters["socket: send raised"] += 1
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:

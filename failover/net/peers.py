@@ -327,7 +327,8 @@ class Peers:
         encoded = self._context.codec.encode(header)
         if len(encoded) > HEADER_SIZE_MAX or source.size > SNAPSHOT_SIZE_MAX:
             raise ValueError(
-                f"snapshots have at most {SNAPSHOT_SIZE_MAX} bytes, and {HEADER_SIZE_MAX} to announce them"
+                f"a snapshot must be at most {SNAPSHOT_SIZE_MAX} bytes and its header at most "
+                f"{HEADER_SIZE_MAX}, got {source.size} and {len(encoded)}"
             )
         peer = self._members.get(member)
         if peer is None:

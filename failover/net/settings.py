@@ -40,12 +40,14 @@ class Faults:
     def __post_init__(self) -> None:
         for name in ("loss", "duplication", "reordering"):
             if not 0 <= getattr(self, name) <= 1:
-                raise BadSettings(f"{name} = {getattr(self, name)} must be a share from 0 to 1")
+                raise BadSettings(f"{name} must be a fraction from 0 to 1, got {getattr(self, name)}")
         for name in ("delay_s", "jitter_s", "reordering_s", "queue_s"):
             if not 0 <= getattr(self, name) <= DELAY_MAX_S:
-                raise BadSettings(f"{name} = {getattr(self, name)} must be 0 to {DELAY_MAX_S:g} seconds")
+                raise BadSettings(f"{name} must be 0 to {DELAY_MAX_S:g} seconds, got {getattr(self, name)}")
         if self.rate_bytes_per_s and not RATE_MIN <= self.rate_bytes_per_s <= 1e12:
-            raise BadSettings(f"rate_bytes_per_s = {self.rate_bytes_per_s} must be 0 or at least {RATE_MIN}")
+            raise BadSettings(
+                f"rate_bytes_per_s must be 0 (no limit) or from {RATE_MIN} to 1e12, got {self.rate_bytes_per_s}"
+            )
 
     @property
     def is_on(self) -> bool:
@@ -107,7 +109,7 @@ class NetSettings:
 
     def __post_init__(self) -> None:
         if not 4_096 <= self.capture_size_max <= 1 << 40:
-            raise BadSettings(f"capture_size_max = {self.capture_size_max} must be at least 4096 bytes")
+            raise BadSettings(f"capture_size_max must be from 4096 bytes to 1 TiB, got {self.capture_size_max}")
 
     @classmethod
     def emulating(cls, profile: str, *, seed: int = 1) -> NetSettings:

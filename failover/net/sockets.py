@@ -175,16 +175,14 @@ def _open_socket(bind: str, port: int) -> socket.socket:
     try:
         ip = ipaddress.ip_address(bind)
     except ValueError:
-        raise BadAddress(
-            f"{bind[:60]!r} is no IP address to bind to; {ALL} stands for all of this machine"
-        ) from None
+        raise BadAddress(f"bind must be an IP address, or {ALL} for all interfaces, got {bind[:60]!r}") from None
     if not 0 <= port <= 65_535:
-        raise BadAddress(f"{port} is no port; 0 stands for any free one, else 1 to 65535")
+        raise BadAddress(f"port must be from 1 to 65535, or 0 for any free port, got {port}")
     if bind == ALL:
         if socket.has_dualstack_ipv6():
             with suppress(BadAddress):  # IPv6 may be supported but disabled
                 return _bound(socket.AF_INET6, bind, port, is_dual=True)
-        return _bound(socket.AF_INET, "0.0.0.0", port)  # noqa: S104  # players are on other machines
+        return _bound(socket.AF_INET, "0.0.0.0", port)  # noqa: S104  # players are on other computers
     return _bound(socket.AF_INET if ip.version == 4 else socket.AF_INET6, bind, port)
 
 
@@ -198,9 +196,9 @@ def _bound(family: socket.AddressFamily, bind: str, port: int, *, is_dual: bool 
         opened.close()
         if error.errno in (errno.EADDRINUSE, errno.EACCES) or getattr(error, "winerror", None) in (10048, 10013):
             raise PortInUse(
-                f"UDP port {port} of {bind} is in use; choose another, or 0 for any free one"
+                f"UDP port {port} on {bind} is in use; choose another port, or 0 for any free port"
             ) from None
-        raise BadAddress(f"{bind} is not an address of this machine ({error.strerror})") from None
+        raise BadAddress(f"cannot bind to {bind} ({error.strerror}); use an IP address of this computer") from None
     return opened
 
 

@@ -36,7 +36,7 @@ _HEAD = Struct("<BH16s32s16s32sQB")
 _ALPHABET = "abcdefghijklmnopqrstuvwxyz234567"
 _AS_DIGITS = str.maketrans(_ALPHABET, "0123456789abcdefghijklmnopqrstuv")
 """Translates base32 characters to the digits that `int(text, 32)` expects."""
-_OTHER_VERSION = "this ticket was made by another version of the game; update, or ask for a new ticket"
+_OTHER_VERSION = "this ticket is from a different version of the game; update the game or ask for a new ticket"
 
 
 @immutable
@@ -120,14 +120,14 @@ class Ticket:
         """
         letters = "".join(text.translate(LEFT_OUT).split()).lower()
         if len(letters) > TEXT_SIZE_MAX:
-            raise BadTicket("this is no ticket: it is far too long")
+            raise BadTicket("this is not a ticket: it is too long")
         if not letters.startswith(PREFIX):
             raise BadTicket(_not_a_ticket(letters))
         raw, is_exact = _from_base32(letters[len(PREFIX) :])
         try:
             return _unpack_untrusted(raw, is_exact)
         except (MalformedBytes, AssertionError, error):
-            raise BadTicket("this ticket was mistyped; copy it again, whole") from None
+            raise BadTicket("this ticket was mistyped or corrupted; copy the whole ticket again") from None
 
 
 def _pack_contact(contact: Contact) -> bytes:
@@ -141,10 +141,10 @@ def invite_fingerprint(invite_id: bytes) -> str:
 
 def _not_a_ticket(letters: str) -> str:
     if PREFIX.startswith(letters) and letters:
-        return "this ticket is cut off; copy it again, whole"
+        return "this ticket is cut off; copy the whole ticket again"
     if letters.startswith("failover") and letters[8:].partition("-")[0].isdigit():
         return _OTHER_VERSION
-    return f"this is no ticket: a ticket begins with {PREFIX}"
+    return f"this is not a ticket: a ticket must begin with {PREFIX}"
 
 
 def _to_base32(data: bytes) -> str:
@@ -154,7 +154,7 @@ def _to_base32(data: bytes) -> str:
 def _from_base32(letters: str) -> tuple[bytes, bool]:
     """Decode base32, and return the bytes and whether the encoding was canonical (any leftover bits are zero)."""
     if not set(letters) <= set(_ALPHABET):
-        raise BadTicket("this ticket was mistyped: it has a character that no ticket has")
+        raise BadTicket("this ticket was mistyped: it contains an invalid character; copy the whole ticket again")
     number = int(letters.translate(_AS_DIGITS), 32) if letters else 0
     size, left_over = divmod(5 * len(letters), 8)
     is_exact = left_over < 5 and not number & ((1 << left_over) - 1)
@@ -170,9 +170,9 @@ def _unpack_untrusted(raw: bytes, is_exact: bool) -> Ticket:
     otherwise.
     """
     if len(raw) < 3 or len(raw) < int.from_bytes(raw[1:3], "little"):
-        raise BadTicket("this ticket is cut off; copy it again, whole")
+        raise BadTicket("this ticket is cut off; copy the whole ticket again")
     if not is_exact or _checksum(raw[:-CHECKSUM_SIZE]) != raw[-CHECKSUM_SIZE:]:
-        raise BadTicket("this ticket was mistyped; copy it again, whole")
+        raise BadTicket("this ticket was mistyped or corrupted; copy the whole ticket again")
     if raw[0] != FORMAT:
         raise BadTicket(_OTHER_VERSION)
     version, size, cluster, entry_key, invite_id, invite_secret, expires_at, count = _HEAD.unpack_from(raw)

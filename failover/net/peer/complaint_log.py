@@ -38,8 +38,8 @@ class ComplaintLog:
             if len(self._noted) >= PEERS_MAX:
                 return
         self._noted[peer] = now + EVERY_S, 0
-        since = f"; {left_out} more since the last such line" if left_out else ""
+        since = f" ({left_out} similar warnings suppressed)" if left_out else ""
         # `what` may contain text from the peer, so truncate it and restrict it to printable ASCII.
         shown = what.encode("ascii", "backslashreplace").decode()[:TEXT_SIZE_MAX]
         shown = "".join(letter if letter.isprintable() else "?" for letter in shown)
-        log.warning("member %s sent what cannot be read here (%s): dropped%s", short(peer), shown, since)
+        log.warning("dropped unreadable data from member %s: %s%s", short(peer), shown, since)

@@ -153,7 +153,7 @@ class Peer:
             self.sender.send_batch(encoded, now)
             self._wake_at(self.sender.deadline)
         else:
-            raise ValueError(f"a message of {len(encoded)} bytes; at most {BATCH_SIZE_MAX}")
+            raise ValueError(f"a message must be at most {BATCH_SIZE_MAX} bytes, got {len(encoded)}")
 
     def _enqueue(self, encoded: bytes) -> None:
         if len(encoded) > frames.MESSAGE_SIZE_MAX or len(self._queue) == QUEUE_MAX:
@@ -170,7 +170,7 @@ class Peer:
     def send_join(self, encoded: bytes, now: float) -> None:
         """Send a message between a guest and its contact, in either direction. It waits if there is no channel."""
         if len(encoded) > frames.MESSAGE_SIZE_MAX:
-            raise ValueError(f"a join message of {len(encoded)} bytes; at most {frames.MESSAGE_SIZE_MAX}")
+            raise ValueError(f"a join message must be at most {frames.MESSAGE_SIZE_MAX} bytes, got {len(encoded)}")
         self.initiator.wanted_at = now
         if not self.emit(frames.join(encoded), now):
             self._enqueue(encoded)
