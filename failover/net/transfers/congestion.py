@@ -1,20 +1,21 @@
-"""How fast chunks may leave for one peer: round trips, a window, and a pace.
+"""Congestion control for the transfers to one peer: RTT estimation, the congestion window and pacing.
 
-Small messages go outside of it, so what counts is the queue that transfers build up on the way, mostly in
-somebody's router: play waits in it. The window is therefore led by delay, as FAST TCP does it (Wei, Jin, Low and
-Hegde 2006, equation 4): once per round trip it becomes `window * base / round trip + share`, so that it settles
-where `share` chunks of it lie in the queue, from any distance within a few round trips. Three things differ.
+Small messages bypass congestion control, but they wait in any queue that transfers build up in a router. The
+controller is therefore delay-based, like FAST TCP (Wei, Jin, Low and Hegde 2006, equation 4). Once per round trip,
+the window moves toward `window * base RTT / RTT + share`. From any starting point, it converges within a few round
+trips to the size that keeps `share` chunks queued. There are three differences from FAST TCP:
 
-- The share grows with the square root of the rate (as in BBR and Copa, fast flows may queue more): two transfers
-  over one bottleneck still come out even, and a slow line has no long queue.
-- The first milliseconds of delay count as none. They are the scheduling of two computers, not a queue.
-- What a round trip is counts by its shortest sample (Copa's "standing" round trip, Arun and Balakrishnan 2018), so
-  jitter is no queue. `base` is the shortest of the last ten to twenty seconds; and every ten seconds the window is
-  halved for one round trip, so that one that came late to a full queue sees the empty one too (LEDBAT++, BBR).
+- The share grows with the square root of the rate, so faster flows may queue more, as in BBR and Copa. Two
+  transfers still share a bottleneck fairly, and a slow link does not get a long queue.
+- The first few milliseconds of extra delay are ignored, because they come from process scheduling, not queuing.
+- The RTT of a round is its lowest sample (Copa's "standing" RTT, Arun and Balakrishnan 2018), so jitter is not
+  mistaken for queuing. The base RTT is the minimum of the last 10 to 20 seconds. Every 10 seconds, the window is
+  cut to a quarter for two round trips, so that a flow that started behind a full queue can measure the true base
+  RTT (LEDBAT++, BBR).
 
-Loss counts only where it is heavy: a radio link that loses one datagram in fifty is not full. Start-up doubles
-the window per round trip until a queue shows (HyStart, RFC 9406). Chunks leave spread over the round trip, in
-bursts of a few, so that a small buffer on the way survives.
+Only heavy loss shrinks the window, because a wireless link that loses 2% of its datagrams is not congested. Slow
+start grows the window by half per round trip until the RTT rises (HyStart, RFC 9406). Pacing spreads the chunks
+over the round trip in short bursts, so that they do not overflow small buffers along the path.
 """
 
 from __future__ import annotations
@@ -24,42 +25,44 @@ import math
 RTO_MIN_S = 0.005
 RTO_MAX_S = 1.0
 RTO_FIRST_S = 0.2
-"""Until a round trip was measured."""
+"""The retransmission timeout (RTO) before the first RTT sample."""
 ACK_DELAY_S = 0.005
-"""A receiver holds back an acknowledgement at most this long."""
+"""The longest time that a receiver delays an acknowledgment."""
 WINDOW_FIRST = 8
 WINDOW_MIN = 4
 BATCH_WINDOW_MIN = 16
 WINDOW_MAX = 4096
-"""Chunks; also how far beyond the first missing chunk a receiver keeps what arrives."""
+"""The largest congestion window, in chunks. It also limits how far past the first gap a receiver stores chunks."""
 QUEUE_IGNORED_S = 0.004
-"""A delay up to this above `base` is no queue."""
+"""An RTT that exceeds the base RTT by no more than this is not treated as queuing."""
 QUEUE_SHARE = 0.2
-"""Times the square root of the rate (chunks a second): 7 chunks at 10 Mbit/s, 2 at 1 Mbit/s."""
+"""The target queue is this times the square root of chunks per second: 7 chunks at 10 Mbit/s, 2 at 1 Mbit/s."""
 STEP = 0.5
-"""How much of the way to its new value the window goes in one round trip."""
+"""The fraction of the distance to its target that the congestion window moves in one round trip."""
 BASE_KEPT_S = 10.0
 DRAIN, DRAIN_ROUND_TRIPS = 1 / 4, 2.0
-"""This much of the window is used for this long, after start-up and every `BASE_KEPT_S`."""
+"""To drain the queue, the window is cut to this fraction for this many round trips. That happens after slow start
+and every `BASE_KEPT_S`.
+"""
 HEAVY_LOSS = 0.1
-"""Of the chunks of a round trip; the window then shrinks to what came through."""
+"""The loss rate above which the congestion window shrinks, in proportion to the loss."""
 LOSS_SAMPLE_MIN = 24
-"""Chunks without which there is no telling."""
+"""The fewest chunks from which a loss rate is computed."""
 STARTUP_SAMPLES = 4
-"""This many round trips, one after the other, must show a queue before start-up ends."""
+"""Slow start ends after this many consecutive RTT samples show queuing delay."""
 GROWTH = 1 / 8
-"""Where no queue shows at all, the window grows by this part of itself."""
+"""The fraction by which the congestion window grows per round trip when there is no queuing delay."""
 PACE_GAIN = 1.25
 PACE_GAIN_STARTUP = 1.5
-"""Times the window per round trip."""
+"""The pacing rate, in congestion windows per round trip: normally, and during slow start."""
 PACE_UNMEASURED_S = 0.001
 BURST_MIN, BURST_MAX = 8, 64
 BURST_S = 0.002
-"""Chunks that may leave at once: what is due in this time, within these bounds."""
+"""A burst may contain the chunks that are due within this time, clamped to `BURST_MIN` and `BURST_MAX`."""
 
 
 class RoundTripTime:
-    """Smoothed round trip and its deviation (RFC 6298)."""
+    """Estimates the smoothed round-trip time (RTT) and its deviation, as in RFC 6298."""
 
     __slots__ = ("deviation_s", "minimum_s", "smoothed_s")
 
@@ -69,7 +72,7 @@ class RoundTripTime:
         self.minimum_s = float("inf")
 
     def sample(self, seconds: float) -> None:
-        """One measured round trip, of something that was sent once (Karn's rule)."""
+        """Add an RTT sample. It must not come from a retransmitted datagram (Karn's algorithm)."""
         if seconds < 0:
             return
         self.minimum_s = min(self.minimum_s, seconds)
@@ -81,7 +84,7 @@ class RoundTripTime:
 
     @property
     def timeout_s(self) -> float:
-        """After this long without an answer something was lost."""
+        """The retransmission timeout (RTO): how long to wait for an acknowledgment before assuming loss."""
         if self.smoothed_s is None:
             return RTO_FIRST_S
         timeout = self.smoothed_s + max(4 * self.deviation_s, 0.001) + ACK_DELAY_S
@@ -89,12 +92,14 @@ class RoundTripTime:
 
     @property
     def reordering_s(self) -> float:
-        """A chunk sent this much before one that has arrived is lost, not late (RFC 8985, and the jitter)."""
+        """The reordering window (RFC 8985), widened for jitter. A chunk is lost if one sent this much later
+        arrives.
+        """
         return max((self.smoothed_s or 0.0) / 4, 4 * self.deviation_s, 0.001)
 
 
 class CongestionController:
-    """See the module's docstring. All times are seconds on the clock of `now`."""
+    """The delay-based congestion window and the pacer for one peer. Times are in seconds on the clock of `now`."""
 
     __slots__ = (
         "_acked",
@@ -116,9 +121,9 @@ class CongestionController:
 
     def __init__(self) -> None:
         self.round_trip = RoundTripTime()
-        """Of chunks and their acknowledgements, queues and delays included; `timeout_s` comes from it."""
+        """The RTT from a chunk to its ACK, including queuing and ACK delay. It determines the RTO."""
         self.window = float(WINDOW_FIRST)
-        """Chunks of a snapshot that may be under way."""
+        """The congestion window: how many snapshot chunks may be in flight."""
         self.is_starting = True
         self._base_before_s = self._base_now_s = math.inf
         self._base_until = -math.inf
@@ -128,24 +133,26 @@ class CongestionController:
         self._queued_samples = 0
         self._acked = self._lost = 0
         self._is_full = False
-        """Whether the window was used in this round: one that is not says nothing by being acknowledged."""
+        """Whether at least half of the window was used in this round. An underused window must not grow."""
         self._credit = float(BURST_MIN)
         self._credit_at = -math.inf
 
     @property
     def base_s(self) -> float:
-        """The shortest round trip of late; infinite before the first."""
+        """The base RTT: the lowest recent sample, or infinity before the first one."""
         return min(self._base_before_s, self._base_now_s)
 
     def room(self, now: float, *, is_snapshot: bool) -> float:
-        """Chunks that may be under way. Play waits for a batch, so batches go on where a snapshot stops."""
+        """Return how many chunks may be in flight. Batches get a larger limit, because the game waits for them."""
         window = max(self.window * DRAIN, WINDOW_MIN) if now < self._drain_until else self.window
         return window if is_snapshot else max(2 * window, BATCH_WINDOW_MIN)
 
-    # What came of the chunks.
+    # Feedback from the sender.
 
     def acknowledged(self, count: int, round_trip_s: float | None, under_way: int, now: float) -> None:
-        """So many chunks arrived, of `under_way`; None: no round trip that is known to be one."""
+        """Record an ACK for `count` of the `in_flight` chunks. `round_trip_s` is None if it gave no valid
+        sample.
+        """
         self._acked += count
         self._is_full |= under_way >= self.window / 2
         if round_trip_s is not None and round_trip_s >= 0:
@@ -158,16 +165,16 @@ class CongestionController:
             self._end_round(now)
 
     def lost(self, count: int) -> None:
-        """So many chunks were lost."""
+        """Record that `count` chunks were lost."""
         self._lost += count
 
     def timed_out(self) -> None:
-        """Nothing at all came back, again and again: begin again, carefully."""
+        """Reset the congestion window to its minimum after repeated retransmission timeouts."""
         self.is_starting = False
         self.window = float(WINDOW_MIN)
 
     def moved(self) -> None:
-        """Another path: what was the shortest round trip there is no measure here."""
+        """Discard the RTT measurements, because the connection has switched to another path."""
         self.round_trip = RoundTripTime()
         self._base_before_s = self._base_now_s = math.inf
         self._standing_s = math.inf
@@ -183,11 +190,11 @@ class CongestionController:
         self._base_now_s = min(self._base_now_s, round_trip_s)
 
     def _drain(self, now: float) -> None:
-        """Let the queue run empty, and look how long the way is then."""
+        """Shrink the window briefly, so that the queue drains and the base RTT can be measured."""
         self._drain_until = now + DRAIN_ROUND_TRIPS * (self.round_trip.smoothed_s or 0.0)
 
     def _start_up(self, count: int, round_trip_s: float, now: float) -> None:
-        """Half as many again in each round trip, until a queue shows; what was sent beyond that drains."""
+        """Grow the window by half per round trip until queuing delay appears, and then drain the excess."""
         if self._is_full:
             self.window = min(self.window + count / 2, WINDOW_MAX)
         has_queue = round_trip_s > self.base_s * 9 / 8 + QUEUE_IGNORED_S
@@ -206,7 +213,7 @@ class CongestionController:
         self._round_ends = now + (self.round_trip.smoothed_s or RTO_FIRST_S)
 
     def _has_heavy_loss(self) -> bool:
-        """Whether so much was lost of late that the window had to shrink to what comes through."""
+        """Shrink the window in proportion to the recent loss rate if that is heavy, and return whether it was."""
         if self._acked + self._lost < LOSS_SAMPLE_MIN:
             return False
         part = self._lost / (self._acked + self._lost)
@@ -225,7 +232,7 @@ class CongestionController:
         if wanted < self.window or self._is_full:
             self.window = min(max(self.window + STEP * (wanted - self.window), WINDOW_MIN), WINDOW_MAX)
 
-    # The pace.
+    # Pacing.
 
     def _interval_s(self) -> float:
         smoothed_s = self.round_trip.smoothed_s
@@ -234,7 +241,7 @@ class CongestionController:
         return smoothed_s / (self.window * (PACE_GAIN_STARTUP if self.is_starting else PACE_GAIN))
 
     def may_leave(self, now: float) -> int:
-        """How many chunks may leave at this moment; `left` says how many did."""
+        """Return how many chunks the pacer allows now. Report the number actually sent to `on_sent`."""
         interval_s = max(self._interval_s(), 1e-6)
         burst = min(max(BURST_MIN, BURST_S / interval_s), BURST_MAX)
         self._credit = min(self._credit + max(0.0, now - self._credit_at) / interval_s, burst)
@@ -242,9 +249,9 @@ class CongestionController:
         return int(self._credit)
 
     def left(self, count: int) -> None:
-        """So many chunks left."""
+        """Charge `count` sent chunks against the pacing credit."""
         self._credit -= count
 
     def next_at(self, now: float) -> float:
-        """When the next ones may; not sooner than a timer is worth."""
+        """Return when the pacer will allow another chunk, but at least 1 ms ahead, to avoid very short timers."""
         return now + max(self._interval_s() * (1 - self._credit), BURST_S / 2)

@@ -1,7 +1,7 @@
-"""What arrived so far of one transfer, and what is kept of a snapshot whose transfer broke off.
+"""The reassembly state of incoming transfers, and the partial snapshots that are kept for resuming.
 
-A batch is held in memory. The chunks of a snapshot go straight to where they belong in its sink, so what one costs
-in memory does not grow with it, and what is there outlives the transfer that brought it.
+A batch is reassembled in memory. A snapshot's chunks are written directly to their offsets in a sink, so memory
+use does not grow with the snapshot, and the received data can outlive an interrupted transfer.
 """
 
 from __future__ import annotations
@@ -14,12 +14,12 @@ from failover.net.frames import CHUNK_SIZE
 from failover.net.transfers.protocol import SnapshotSink, chunk_count
 
 KEPT_S = 120.0
-"""What has arrived of a snapshot is kept for this long after its transfer broke off, for the next transfer."""
+"""How long a partial snapshot is kept after its transfer was interrupted, so that another one can resume it."""
 INFINITE = float("inf")
 
 
 class Incoming:
-    """One transfer on its way in."""
+    """Tracks which chunks of one incoming transfer have arrived."""
 
     __slots__ = ("_beyond", "ack_at", "below", "count", "size", "started_at", "transfer", "unanswered")
 
@@ -28,45 +28,45 @@ class Incoming:
         self.count = chunk_count(opening.size)
         self.started_at = now
         self.below = 0
-        """All chunks before this one are here."""
+        """The number of the first missing chunk. All earlier chunks have arrived."""
         self._beyond = 0
-        """Those beyond it; bit 0 is `below` + 1."""
+        """A bitmap of the chunks that arrived after the first gap. Bit 0 is chunk `below` + 1."""
         self.unanswered = 0
         self.ack_at = INFINITE
 
     @property
     def has_gaps(self) -> bool:
-        """Whether something came before what precedes it."""
+        """Whether any chunk has arrived ahead of a missing one."""
         return self._beyond != 0
 
     @property
     def is_complete(self) -> bool:
-        """Whether all chunks are here."""
+        """Whether all chunks have arrived."""
         return self.below == self.count
 
     def has(self, number: int) -> bool:
-        """Whether this chunk is here."""
+        """Return whether chunk `number` has arrived."""
         return number < self.below or bool(number > self.below and self._beyond >> (number - self.below - 1) & 1)
 
     def take(self, number: int) -> None:
-        """This chunk is here now, and was not."""
+        """Record the arrival of a chunk, which must not be a duplicate."""
         if number != self.below:
             self._beyond |= 1 << (number - self.below - 1)
             return
-        in_order = (~self._beyond & (self._beyond + 1)).bit_length() - 1  # trailing ones
+        in_order = (~self._beyond & (self._beyond + 1)).bit_length() - 1  # count the trailing one bits
         self.below += 1 + in_order
         self._beyond >>= in_order + 1
 
     @property
     def arrived(self) -> tuple[int, int]:
-        """What an ACK tells. That all is here it says only when it is known to be right."""
+        """The `below` and `bitmap` fields for an ACK. The last chunk is withheld until the content is verified."""
         if self.is_complete:
             return self.count - 1, 0
         return self.below, self._beyond
 
 
 class IncomingBatch(Incoming):
-    """Held in memory."""
+    """An incoming batch, which is reassembled in memory."""
 
     __slots__ = ("_pieces", "held")
 
@@ -74,21 +74,21 @@ class IncomingBatch(Incoming):
         super().__init__(opening, now)
         self._pieces: dict[int, bytes] = {}
         self.held = 0
-        """Bytes."""
+        """The total size of the stored chunks, in bytes."""
 
     def store(self, number: int, data: bytes) -> None:
-        """Take a chunk."""
+        """Store a new chunk in memory."""
         self._pieces[number] = data
         self.held += len(data)
         self.take(number)
 
     def content(self) -> bytes:
-        """All of it."""
+        """Return the reassembled message. All chunks must have arrived."""
         return b"".join(self._pieces[number] for number in range(self.count))
 
 
 class IncomingSnapshot(Incoming):
-    """On its way into a sink."""
+    """An incoming snapshot, whose chunks are written to a sink."""
 
     __slots__ = ("digest", "header", "is_checked", "sink")
 
@@ -98,26 +98,26 @@ class IncomingSnapshot(Incoming):
         self.header = header
         self.sink = sink
         self.is_checked = False
-        """Whether all is there, and the sink is looking whether it is right."""
+        """Whether all chunks have arrived and the sink has been asked to verify the digest."""
 
     def store(self, number: int, data: bytes) -> None:
-        """Take a chunk; may raise OSError."""
+        """Write a new chunk to the sink. Raises OSError if the sink fails."""
         self.sink.write(number * CHUNK_SIZE, data)
         self.take(number)
 
     def go_on_from(self, kept: InterruptedSnapshot) -> None:
-        """Another transfer brought this much of it."""
+        """Resume from the sink and the chunks of an interrupted transfer, discarding this transfer's own sink."""
         self.sink.abort()
         self.sink, self.below, self._beyond = kept.sink, kept.below, kept.beyond
 
     def keep(self, until: float) -> InterruptedSnapshot:
-        """What is there, for the next transfer."""
+        """Return the partial snapshot, to be kept for resuming until the time `until`."""
         return InterruptedSnapshot(self.digest, self.size, self.sink, self.below, self._beyond, until)
 
 
 @immutable
 class InterruptedSnapshot:
-    """What is there of a snapshot whose transfer broke off."""
+    """The chunks received before a snapshot transfer was interrupted, and the sink that holds them."""
 
     digest: bytes
     size: int
@@ -128,10 +128,10 @@ class InterruptedSnapshot:
 
 
 class UnfinishedSnapshots:
-    """Of all peers together: the snapshots on their way in, and room for one whose transfer broke off.
+    """Tracks the incoming snapshots from all peers, and keeps one interrupted snapshot for resuming.
 
-    A peer could leave rubbish there under another's digest: then the transfer that goes on from it ends with a
-    wrong digest, and the next one begins from nothing.
+    A malicious peer could leave garbage under the digest of another peer's snapshot. The transfer that resumes
+    from it then fails the digest check, and the next one starts from scratch.
     """
 
     __slots__ = ("_kept", "arriving")
@@ -139,15 +139,18 @@ class UnfinishedSnapshots:
     def __init__(self) -> None:
         self._kept: InterruptedSnapshot | None = None
         self.arriving: dict[IncomingSnapshot, Callable[[], None]] = {}
-        """Each with what ends its transfer, and keeps what is there."""
+        """The snapshots in progress, each with a callback that ends its transfer and keeps the partial data."""
 
     def put(self, kept: InterruptedSnapshot) -> None:
-        """Keep this, and nothing else."""
+        """Keep an interrupted snapshot, discarding the one that was kept before."""
         self.clear()
         self._kept = kept
 
     def take(self, digest: bytes, size: int, now: float) -> InterruptedSnapshot | None:
-        """What there is of this content: what was kept, or is just being sent by another peer."""
+        """Remove and return the partial snapshot with this digest and size, or return None.
+
+        If another peer is still sending the same snapshot, its transfer is ended and its data is taken over.
+        """
         self.expire(now)
         for arriving, end in list(self.arriving.items()):
             if (arriving.digest, arriving.size) == (digest, size):
@@ -159,12 +162,12 @@ class UnfinishedSnapshots:
         return kept
 
     def expire(self, now: float) -> None:
-        """Delete what nobody came for."""
+        """Discard the kept snapshot if it has expired."""
         if self._kept is not None and now >= self._kept.until:
             self.clear()
 
     def clear(self) -> None:
-        """Delete it."""
+        """Discard the kept snapshot, if any, and abort its sink."""
         kept, self._kept = self._kept, None
         if kept is not None:
             kept.sink.abort()

@@ -1,8 +1,7 @@
-"""Messages larger than a datagram: what both ends of a transfer agree upon, and the protocols for snapshots.
+"""The limits and timeouts that both ends of a transfer share, and the interfaces for snapshot sources and sinks.
 
-A batch is one encoded message of up to 1 MiB; its chunks follow OPEN at once. A snapshot is up to 256 MiB, is
-announced by a message and by the SHA-256 of its content, and waits for ACCEPT. `sender` and `receiver` are the
-two ends, `incoming` has what arrived so far.
+A batch is one encoded message of up to 1 MiB, whose chunks follow OPEN immediately. A snapshot has up to 256 MiB,
+is announced with a message and the SHA-256 of its content, and waits for ACCEPT.
 """
 
 from __future__ import annotations
@@ -19,63 +18,66 @@ BATCH_SIZE_MAX = 1 << 20
 BATCHES_AT_ONCE = 4
 BATCHES_WAITING_MAX = 64
 BATCHES_WAITING_BYTES_MAX = 8 << 20
-"""What may wait per peer behind the four under way; more is dropped, and Raft sends it again."""
+"""The most bytes of batches that may be queued for one peer. Further batches are dropped, and Raft resends
+them.
+"""
 BATCH_SILENCE_S = 2.0
 SNAPSHOT_SIZE_MAX = 256 << 20
 SNAPSHOT_SILENCE_S = 15.0
-"""An unfinished transfer without a sign of life for this long is given up by both sides."""
+"""Both sides abort a snapshot transfer if the other side is unresponsive for this long."""
 SNAPSHOTS_AT_ONCE = 2
-"""Snapshots on their way in from all peers together: each may fill a temporary file. One is the rule; a second may
-come from the next leader, while the last one has not been silent for long enough."""
+"""The most concurrent incoming snapshots from all peers, since each may fill a temporary file. The second slot
+lets a new leader start before the old leader's transfer has timed out.
+"""
 RECEIVED_BYTES_MAX = 32 << 20
-"""Chunks held in memory for unfinished transfers of all peers together."""
+"""The most bytes held in memory for the incomplete batches from all peers together."""
 
 
 class SnapshotSource(Protocol):
-    """The bytes of a stored snapshot, on the sending side. Must not change while it is sent."""
+    """Provides the bytes of a stored snapshot to the sender. The content must not change during the transfer."""
 
     @property
     def size(self) -> int:
-        """In bytes."""
+        """The size of the snapshot, in bytes."""
 
     @property
     def digest(self) -> bytes:
-        """The SHA-256 of all of it."""
+        """The SHA-256 digest of the whole snapshot."""
 
     def read(self, offset: int, size: int) -> bytes:
-        """Exactly `size` bytes from `offset` on; may raise OSError, which ends the transfer."""
+        """Return exactly `size` bytes starting at `offset`. Raising OSError aborts the transfer."""
 
 
 class SnapshotSink(Protocol):
-    """Where a snapshot goes on the receiving side, for instance a temporary file.
+    """Stores an incoming snapshot, for example in a temporary file.
 
-    It may put off its work, so that nobody waits for a disk. What fails meanwhile it raises, as OSError, at the
-    next call; that ends the transfer.
+    A sink may defer its work so that the main loop does not wait for the disk. If deferred work fails, the next
+    call raises OSError, which aborts the transfer.
     """
 
     @property
     def is_busy(self) -> bool:
-        """Whether so much waits to be written that nothing more is to be given."""
+        """Whether the write backlog is full. While it is, the receiver drops chunks instead of calling `write`."""
 
     def write(self, offset: int, data: bytes) -> None:
-        """A piece that belongs there; pieces come in any order, none twice."""
+        """Store a chunk at `offset`. Chunks arrive in any order, but never twice."""
 
     def finish(self, digest: bytes) -> None:
-        """All is there: begin to find out whether it has this SHA-256."""
+        """Start verifying that the complete content has the SHA-256 digest `digest`."""
 
     def outcome(self) -> object:
-        """None until that is known; then what the main loop is to get, or False: it has another."""
+        """Return None while verifying, False if the digest is wrong, or else the result for the main loop."""
 
     def abort(self) -> None:
-        """It will never be complete: delete what was written."""
+        """Delete everything that was written, because the snapshot will not be completed."""
 
 
 OpenSink = Callable[[MemberId, object, int], SnapshotSink | None]
-"""Asked with (sender, announcing message, size); None refuses the snapshot."""
+"""Called with the sender, the announcing message and the size of a snapshot. Returns a sink, or None to refuse."""
 
 
 class MemorySource:
-    """A snapshot in memory."""
+    """A `SnapshotSource` for content that is in memory. Batches are sent from one as well."""
 
     def __init__(self, content: bytes) -> None:
         self._content = content
@@ -83,16 +85,16 @@ class MemorySource:
 
     @property
     def size(self) -> int:
-        """In bytes."""
+        """The size of the content, in bytes."""
         return len(self._content)
 
     def read(self, offset: int, size: int) -> bytes:
-        """A piece."""
+        """Return `size` bytes starting at `offset`."""
         return self._content[offset : offset + size]
 
 
 class MemorySink:
-    """Collects a snapshot in memory; its outcome are the bytes."""
+    """A `SnapshotSink` that collects a snapshot in memory. Its outcome is the content as bytes."""
 
     is_busy = False
 
@@ -101,29 +103,29 @@ class MemorySink:
         self._outcome: bytes | bool | None = None
 
     def write(self, offset: int, data: bytes) -> None:
-        """A piece."""
+        """Store a chunk at `offset`."""
         self._pieces[offset] = data
 
     def finish(self, digest: bytes) -> None:
-        """Look at once."""
+        """Join the chunks and verify the digest immediately."""
         content = b"".join(data for _, data in sorted(self._pieces.items()))
         is_right = hmac.compare_digest(hashlib.sha256(content).digest(), digest)
         self._outcome = content if is_right else False
 
     def outcome(self) -> object:
-        """What was found."""
+        """Return the content, False if its digest was wrong, or None before `finish` is called."""
         return self._outcome
 
     def abort(self) -> None:
-        """Forget it."""
+        """Discard the stored chunks."""
         self._pieces.clear()
 
 
 def chunk_count(size: int) -> int:
-    """Chunks of equal size but the last; of an empty content, one that is empty."""
+    """Return the number of chunks for `size` bytes of content. Empty content has one empty chunk."""
     return max(1, -(-size // CHUNK_SIZE))
 
 
 def chunk_size_at(number: int, size: int) -> int:
-    """How many bytes chunk `number` has, no more and no fewer."""
+    """Return the exact size of chunk `number` in a transfer of `size` bytes."""
     return min(CHUNK_SIZE, size - number * CHUNK_SIZE)

@@ -1,5 +1,7 @@
-"""The receiving end of transfers from one peer. Nothing is allocated from a claimed size; what does not fit the
-claim exactly (a number, a length, a transfer) is dropped and counted (CVE-2014-3506, CVE-2020-6016 to 6019).
+"""The receiving side of the transfers from one peer.
+
+Memory is never allocated based on a size that the sender claims. A chunk whose transfer, number or length does not
+match the OPEN frame exactly is dropped and counted (CVE-2014-3506, CVE-2020-6016 to 6019).
 """
 
 from __future__ import annotations
@@ -23,18 +25,18 @@ from failover.net.transfers.protocol import (
 )
 
 ACK_EVERY = 8
-"""Chunks per acknowledgement ..."""
+"""An ACK is sent after this many new chunks."""
 ACK_EVERY_WITH_GAPS = 4
-"""... and where some are missing."""
+"""An ACK is sent after this many new chunks while there are gaps, to speed up loss recovery."""
 REMEMBERED = 256
-"""Finished transfers, so that a late chunk does not open one again but gets its last ACK again."""
+"""How many finished transfers are remembered, so that a late chunk gets the final ACK instead of reopening one."""
 LOOK_AGAIN_S = 0.002
-"""How often a sink is asked whether it knows yet that all is right."""
+"""The interval for polling a sink that is verifying a snapshot's digest."""
 INFINITE = float("inf")
 
 
 class Budget:
-    """Bytes held for unfinished transfers of all peers together."""
+    """The memory limit, in bytes, that the incomplete batches from all peers share, and the amount in use."""
 
     __slots__ = ("limit", "used")
 
@@ -44,7 +46,7 @@ class Budget:
 
 
 class Receiver:
-    """All transfers from one peer."""
+    """Reassembles and acknowledges the transfers from one peer."""
 
     def __init__(
         self,
@@ -66,26 +68,26 @@ class Receiver:
         self._counters = counters
         self._active: dict[int, IncomingBatch | IncomingSnapshot] = {}
         self._finished: dict[int, int] = {}
-        """Transfer -> its chunks; 0 = it failed."""
+        """The chunk count of each recently finished transfer, by transfer number, or 0 if the transfer failed."""
         self._highest = 0
         self._heard_at = -INFINITE
         self._quiet_at = INFINITE
-        """No later than the first transfer may be given up; looked at again when it has come."""
+        """A lower bound on the earliest transfer timeout. It is recomputed when it expires."""
         self._ack_at = INFINITE
-        """No later than the first acknowledgement is due."""
+        """A lower bound on the time when the next delayed ACK is due."""
 
     @property
     def active(self) -> int:
-        """Transfers under way."""
+        """The number of transfers in progress."""
         return len(self._active)
 
     @property
     def deadline(self) -> float:
-        """When `tick` has something to do. Asked for after each chunk."""
+        """When `tick` is due. This is read after every chunk, so it must be cheap."""
         return min(self._quiet_at, self._ack_at) if self._active else INFINITE
 
     def opened(self, frame: frames.Open, now: float) -> None:
-        """OPEN: of something new, or again of something known."""
+        """Handle an OPEN frame, which starts a transfer or is a retransmission for a known one."""
         known = self._active.get(frame.transfer)
         if known is not None:
             if isinstance(known, IncomingSnapshot):
@@ -129,7 +131,7 @@ class Receiver:
             self._check(arriving, now)
 
     def _make_room(self, is_snapshot: bool) -> None:
-        """The sender has at most four batches and one snapshot under way, so the oldest beyond is dead."""
+        """Drop the oldest transfers beyond four batches or one snapshot, which the sender must have abandoned."""
         same = sorted(
             each.transfer for each in self._active.values() if isinstance(each, IncomingSnapshot) == is_snapshot
         )
@@ -139,7 +141,7 @@ class Receiver:
             self._drop(self._active[transfer])
 
     def chunk(self, frame: frames.Chunk, now: float) -> None:
-        """CHUNK."""
+        """Handle a CHUNK frame: validate and store it, and send or schedule an ACK."""
         arriving = self._active.get(frame.transfer)
         if arriving is None:
             self._counters["transfer: chunk of none"] += 1
@@ -153,7 +155,8 @@ class Receiver:
         if arriving.has(number):
             self._counters["transfer: chunk twice"] += 1
             if arriving.is_complete:
-                self._emit(frames.ack(arriving.transfer, *arriving.arrived), now)  # it is being checked: wait
+                # The digest is still being verified, so tell the sender to keep waiting.
+                self._emit(frames.ack(arriving.transfer, *arriving.arrived), now)
             else:
                 self._acknowledge_by(arriving, now + ACK_DELAY_S)
             return
@@ -198,7 +201,7 @@ class Receiver:
         self._emit(frames.ack(arriving.transfer, *arriving.arrived), now)
 
     def _check(self, arriving: IncomingSnapshot, now: float) -> None:
-        """All is there: have the sink look whether it is right, and ask it until it knows."""
+        """Start verifying a complete snapshot, or poll the sink for the result and finish the transfer."""
         try:
             if not arriving.is_checked:
                 arriving.is_checked = True
@@ -209,7 +212,7 @@ class Receiver:
             self._fail(arriving, "transfer: sink failed", now)
             return
         if outcome is None:
-            self._heard_at = now  # the sender has nothing to say meanwhile
+            self._heard_at = now  # the sender is waiting for this side, so do not time it out
             self._acknowledge_by(arriving, now + LOOK_AGAIN_S)
         elif outcome is False:
             self._fail(arriving, "transfer: wrong digest", now)
@@ -222,13 +225,13 @@ class Receiver:
         self._forget(arriving, arriving.count)
 
     def ended(self, frame: frames.End) -> None:
-        """The sender gave it up."""
+        """Handle an END frame, with which the sender aborts a transfer."""
         arriving = self._active.get(frame.transfer)
         if arriving is not None:
             self._drop(arriving)
 
     def tick(self, now: float) -> None:
-        """Send the acknowledgements that are due; give up what is silent."""
+        """Send the delayed ACKs that are due, poll verifying sinks, and drop transfers that have timed out."""
         self._unfinished.expire(now)
         if now < self.deadline:
             return
@@ -249,14 +252,16 @@ class Receiver:
             self._quiet_at = min(self._quiet_at, self._gives_up_at(arriving))
 
     def reset(self) -> None:
-        """The peer's process is a new one, and counts its transfers from the beginning."""
+        """Drop all transfers and their history, because a restarted peer numbers its transfers from the start."""
         for arriving in list(self._active.values()):
             self._drop(arriving)
         self._finished.clear()
         self._highest = 0
 
     def _gives_up_at(self, arriving: Incoming) -> float:
-        """Any chunk shows that the sender lives: one transfer may have to wait while others have the window."""
+        """Return when a transfer times out. A chunk of any transfer counts, since all share the sender's
+        window.
+        """
         silence_s = SNAPSHOT_SILENCE_S if isinstance(arriving, IncomingSnapshot) else BATCH_SILENCE_S
         return max(arriving.started_at, self._heard_at) + silence_s
 
@@ -273,7 +278,7 @@ class Receiver:
         self._emit(frames.end(transfer, False), now)
 
     def _fail(self, arriving: IncomingBatch | IncomingSnapshot, reason: str, now: float) -> None:
-        """What is there is of no use."""
+        """Abort a transfer, discard its data and notify the sender."""
         self._counters[reason] += 1
         if isinstance(arriving, IncomingSnapshot):
             arriving.sink.abort()
@@ -281,7 +286,7 @@ class Receiver:
         self._emit(frames.end(arriving.transfer, False), now)
 
     def _drop(self, arriving: IncomingBatch | IncomingSnapshot) -> None:
-        """The transfer is over; what it brought of a snapshot is kept for the next one."""
+        """End an incomplete transfer, keeping a partial snapshot so that a later transfer can resume it."""
         if isinstance(arriving, IncomingSnapshot):
             if arriving.is_checked or not (arriving.below or arriving.has_gaps):
                 arriving.sink.abort()

@@ -1,4 +1,4 @@
-"""The sending end of transfers to one peer: which chunk leaves next, what was lost, when to give up."""
+"""The sending side of the transfers to one peer: chunk scheduling, loss detection, retransmission and timeouts."""
 
 from __future__ import annotations
 
@@ -21,15 +21,16 @@ from failover.net.transfers.protocol import (
 )
 
 PROBES = 2
-"""Chunks that are sent again when nothing came back for too long. They may have been late and no more; if not,
-what comes back for them shows what else was lost (RFC 8985, tail loss probes)."""
+"""How many chunks are retransmitted on a timeout, as tail loss probes (RFC 8985). The originals may only be
+delayed. If they were lost, the ACKs for the probes reveal which other chunks are missing.
+"""
 SILENT_TIMEOUTS = 3
-"""After this many of them, each twice as long, all that was under way is lost."""
+"""After this many consecutive retransmission timeouts, each twice as long, all chunks in flight count as lost."""
 INFINITE = float("inf")
 
 
 class Outgoing:
-    """One transfer on its way out."""
+    """Tracks which chunks of one outgoing transfer are unsent, in flight, lost or acknowledged."""
 
     __slots__ = (
         "_beyond",
@@ -64,20 +65,24 @@ class Outgoing:
         self.open_at = now
         self.started_at = now
         self.acknowledged = False
-        """Whether the receiver knows of it; until then every chunk of a batch carries OPEN with it."""
+        """Whether the receiver has acknowledged the transfer. Until then, each chunk of a batch is sent with
+        OPEN.
+        """
         self.below = 0
         self.next_new = 0
         self.in_flight: dict[int, tuple[float, bool]] = {}
-        """Chunk -> (sent at, sent before), in the order of sending."""
+        """The send time of each chunk in flight and whether it is a retransmission, in the order of sending."""
         self.arrived_sent_at = -INFINITE
-        """When the newest of those that arrived was sent."""
+        """The send time of the most recently sent chunk that has been acknowledged, for loss detection."""
         self.lost: deque[int] = deque()
         self._beyond = 0
-        """Of the chunks that arrived beyond `below`; bit 0 is `below` + 1."""
+        """A bitmap of the selectively acknowledged chunks. Bit 0 is chunk `below` + 1."""
         self._source = source
 
     def begin_after(self, below: int, bitmap: int) -> bool:
-        """The receiver kept these from a transfer that broke off; False if that cannot be."""
+        """Apply an ACCEPT, skipping the chunks that the receiver already has. Return False if its claim is
+        invalid.
+        """
         reach = _reach(below, bitmap)
         if reach > self.count or below >= self.count:
             return False
@@ -88,7 +93,7 @@ class Outgoing:
         return True
 
     def news(self, below: int, bitmap: int) -> list[int]:
-        """Take in what an ACK says; returns the chunks of which it is the first to tell."""
+        """Apply an ACK, and return the numbers of the newly acknowledged chunks."""
         found = list(range(self.below, below))
         if self._beyond:
             found = [number for number in found if not self.has_arrived(number)]
@@ -98,16 +103,16 @@ class Outgoing:
         return found
 
     def has_arrived(self, number: int) -> bool:
-        """Whether an ACK told of it."""
+        """Return whether chunk `number` has been acknowledged."""
         return number < self.below or bool(number > self.below and self._beyond >> (number - self.below - 1) & 1)
 
     @property
     def waits_for_the_end(self) -> bool:
-        """Whether all was sent and answered, but not that it is complete: that answer may be lost."""
+        """Whether no chunk is left to send or in flight, but the final ACK, which may be lost, has not arrived."""
         return self.accepted and not self.in_flight and not self.lost and self.next_new == self.count
 
     def next_chunk(self) -> int | None:
-        """The chunk to send next: lost ones first."""
+        """Return the next chunk to send, with retransmissions first, or None if there is none."""
         if not self.accepted:
             return None
         if self.lost:
@@ -115,7 +120,7 @@ class Outgoing:
         return self.next_new if self.next_new < min(self.count, self.below + WINDOW_MAX) else None
 
     def frame(self, number: int) -> bytes:
-        """The frames that carry chunk `number`."""
+        """Encode chunk `number`, preceded by the OPEN frame if the receiver may not know the batch yet."""
         size, offset = self._source.size, number * CHUNK_SIZE
         data = self._source.read(offset, min(CHUNK_SIZE, size - offset))
         body = frames.chunk(self.transfer, number, data)
@@ -123,7 +128,7 @@ class Outgoing:
 
 
 class Sender:
-    """All transfers to one peer. `emit` sends the frames of one datagram, or says that there is no channel."""
+    """Sends the transfers to one peer. `emit` sends one datagram's frames, and returns False without a channel."""
 
     def __init__(
         self,
@@ -148,12 +153,12 @@ class Sender:
 
     @property
     def round_trip(self) -> RoundTripTime:
-        """Of chunks and their acknowledgements."""
+        """The RTT estimate, measured from chunks to their acknowledgments."""
         return self.controller.round_trip
 
     @property
     def deadline(self) -> float:
-        """When `tick` has something to do."""
+        """When `tick` is due."""
         if not self._active:
             return INFINITE
         deadline = min(self._rto_at, self._pace_at)
@@ -165,11 +170,11 @@ class Sender:
 
     @property
     def active(self) -> int:
-        """Transfers under way."""
+        """The number of transfers in progress."""
         return len(self._active)
 
     def send_batch(self, body: bytes, now: float) -> None:
-        """Queue one encoded message; full queues drop it, counted."""
+        """Queue an encoded message as a batch. If the queue is full, the message is dropped and counted."""
         over = self._waiting_bytes + len(body) > BATCHES_WAITING_BYTES_MAX
         if over or len(self._waiting) >= BATCHES_WAITING_MAX:
             self._counters["transfer: queue full"] += 1
@@ -179,10 +184,10 @@ class Sender:
         self.send_more(now)
 
     def send_snapshot(self, header: bytes, source: SnapshotSource, now: float) -> None:
-        """Begin a snapshot; an unfinished one to the same peer is given up.
+        """Start a snapshot transfer, aborting any unfinished one to the same peer.
 
-        That is no failure to tell of: it would be taken for one of the new transfer, which would begin again, and
-        give up this one.
+        The aborted transfer is not reported as failed. The caller would attribute the failure to the new transfer
+        and restart it, which would abort that one in turn.
         """
         for each in [each for each in self._active.values() if each.is_snapshot]:
             self._emit(frames.end(each.transfer, True), now)
@@ -191,7 +196,7 @@ class Sender:
         self.send_more(now)
 
     def accepted(self, frame: frames.Accept, now: float) -> None:
-        """The receiver wants the snapshot's chunks, or those that it lacks."""
+        """Handle an ACCEPT frame by starting to send the snapshot chunks that the receiver lacks."""
         outgoing = self._active.get(frame.transfer)
         if outgoing is None or outgoing.accepted:
             return
@@ -202,14 +207,14 @@ class Sender:
         self.send_more(now)
 
     def ended(self, frame: frames.End) -> None:
-        """The receiver refuses, or its disk or digest failed."""
+        """Handle an END frame: the receiver refused the transfer, could not store it, or found a wrong digest."""
         outgoing = self._active.get(frame.transfer)
         if outgoing is not None:
             self._counters["transfer: refused by the receiver"] += 1
             self._close(outgoing, False)
 
     def acknowledged(self, frame: frames.Ack, now: float) -> None:
-        """Chunks arrived."""
+        """Handle an ACK frame: update the RTT and the congestion window, detect losses and send more chunks."""
         outgoing = self._active.get(frame.transfer)
         if outgoing is None:
             return
@@ -236,7 +241,7 @@ class Sender:
             if not is_again:
                 sample_from = max(sample_from, sent_at)
             elif now - sent_at < self.round_trip.minimum_s:
-                continue  # it was late, and no more: this one answers the first
+                continue  # too soon for the retransmission, so this ACK is for the delayed original
             newest_at = max(newest_at, sent_at)
         if not fresh:
             return
@@ -249,7 +254,7 @@ class Sender:
         self._find_lost(outgoing)
 
     def _find_lost(self, outgoing: Outgoing) -> None:
-        """What left clearly earlier than something that has arrived."""
+        """Mark chunks as lost if they were sent more than the reordering window before an acknowledged one."""
         lost_before, missing = outgoing.arrived_sent_at - self.round_trip.reordering_s, []
         for number, (sent_at, _) in outgoing.in_flight.items():
             if sent_at >= lost_before:
@@ -267,7 +272,9 @@ class Sender:
         self._counters["transfer: chunks sent again"] += len(missing)
 
     def send_more(self, now: float) -> None:
-        """Send what the window allows: batches in their order, then the snapshot."""
+        """Send as many chunks as the congestion window and the pacer allow: batches in order, then the
+        snapshot.
+        """
         self._pace_at = INFINITE
         while self._waiting and sum(not each.is_snapshot for each in self._active.values()) < BATCHES_AT_ONCE:
             body = self._waiting.popleft()
@@ -284,7 +291,7 @@ class Sender:
 
     def _send_more_of(self, outgoing: Outgoing, credit: int, now: float) -> int:
         if not outgoing.accepted and outgoing.open_at <= now:
-            # Twice as late each time: where nobody accepts, it would be said a hundred times a second.
+            # Back off exponentially, or an unanswered OPEN would be retransmitted a hundred times a second.
             later_s = max(self.round_trip.timeout_s * 2, now - outgoing.started_at)
             outgoing.open_at = now + min(later_s, RTO_MAX_S)
             self._emit(outgoing.opening, now)
@@ -294,7 +301,7 @@ class Sender:
             if number is None:
                 break
             if outgoing.has_arrived(number):
-                continue  # it was late, and no more
+                continue  # the chunk was marked as lost, but has been acknowledged since
             if not self._send_chunk(outgoing, number, now):
                 return credit
             credit -= 1
@@ -321,13 +328,13 @@ class Sender:
         return min(self.round_trip.timeout_s * (1 << self._timeouts), RTO_MAX_S)
 
     def tick(self, now: float) -> None:
-        """Retransmit, give up, go on."""
+        """Abort transfers that have timed out, handle the retransmission timeout, and send more chunks."""
         for outgoing in list(self._active.values()):
             if now >= self._gives_up_at(outgoing):
                 self._counters["transfer: receiver silent"] += 1
                 self._give_up(outgoing, now)
                 if now - self._heard_at >= BATCH_SILENCE_S:
-                    # What waits would be tried for half a minute more, and is out of date: it is said again.
+                    # The queued batches would be tried for another half minute and are stale. Raft resends them.
                     self._counters["transfer: receiver silent"] += len(self._waiting)
                     self._drop_waiting()
         if now >= self._rto_at:
@@ -347,7 +354,7 @@ class Sender:
             self.controller.timed_out()
 
     def reset(self) -> None:
-        """The peer's process is a new one: nothing that was under way means anything to it."""
+        """Fail all transfers and drop the queued batches, for example because the peer has restarted."""
         for outgoing in list(self._active.values()):
             self._close(outgoing, False)
         self._drop_waiting()
@@ -362,7 +369,7 @@ class Sender:
         self._active[outgoing.transfer] = outgoing
 
     def _gives_up_at(self, outgoing: Outgoing) -> float:
-        """Any answer shows that the receiver lives: one transfer may have to wait while others have the window."""
+        """Return when a transfer times out. An ACK for any transfer counts, since all of them share the window."""
         heard_at = max(outgoing.started_at, self._heard_at) if outgoing.accepted else outgoing.started_at
         return heard_at + (SNAPSHOT_SILENCE_S if outgoing.is_snapshot else BATCH_SILENCE_S)
 
@@ -388,7 +395,7 @@ def _is_snapshot(outgoing: Outgoing) -> bool:
 
 
 def _reach(below: int, bitmap: int) -> int:
-    """The chunk after the last one that an ACK tells of."""
+    """Return one more than the highest chunk number that an ACK covers."""
     return below + bitmap.bit_length() + (1 if bitmap else 0)
 
 
