@@ -125,7 +125,7 @@ class Components:
         self.lifecycle.closed_first = (engine.stop, self.server.stop, self.requests.close, self.unreliable.stop)
 
     def _lan_search(self) -> LanSearch | None:
-        """How this member looks for others on its LAN; not at all over a game's own network."""
+        """Create the mDNS search. Returns None if it is disabled, or by default if the transport is not UDP."""
         context = self.context
         open_board = context.surroundings.open_board
         if open_board is None and isinstance(self.transport.real, UdpTransport):
@@ -139,13 +139,13 @@ class Components:
         return lan_search
 
     def failed(self, error: BaseException) -> None:
-        """Something went wrong that the member cannot go on with."""
+        """Stop the member because of a fatal error, and log the traceback if the error is unexpected."""
         if not isinstance(error, FailoverError):
             log.error("member %s stops: %r", self.context.me.hex()[:8], error, exc_info=error)
         self.lifecycle.stop(error)
 
     def dropped(self) -> dict[str, int]:
-        """What the net dropped and the transport lost, by reason."""
+        """Return the counts of dropped datagrams and messages from all components, by reason."""
         transport = self.transport.transport
         lost = dict(transport.counters) if isinstance(transport, CountsLosses) else {}
         found = dict(self.lan_search.dropped) if self.lan_search is not None else {}

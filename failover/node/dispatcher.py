@@ -30,7 +30,7 @@ from failover.state.log_records import Admit, AdmitWitness, Caller, Depart, Syst
 
 @unbroken
 class Dispatcher:
-    """The engine's `Listener`."""
+    """Implements the engine's `Listener`: applies committed entries, and routes messages to the components."""
 
     def __init__(self, parts: Components) -> None:
         self._parts = parts
@@ -38,11 +38,11 @@ class Dispatcher:
         self._emit = parts.context.events.put
         self._view: CoreView | None = None
         self._version = parts.opened.known.version
-        """The version of the game's rules that the application last learned of."""
+        """The latest application version that has been reported to the application."""
         parts.replica.on_action = self._on_action
 
     def on_view(self, view: CoreView, previous_contact: tuple[float, float]) -> None:
-        """See `Listener.on_view`."""
+        """Propagate a change of leader, term or membership to the components."""
         parts, before, self._view = self._parts, self._view, view
         if before is None or (view.leader, view.term) != (before.leader, before.term):
             parts.requests.set_host(view.host, view.term)
@@ -53,7 +53,7 @@ class Dispatcher:
             parts.directory.sync()
 
     def on_effects(self, effects: Effects, received_snapshot: object) -> None:
-        """See `Listener.on_effects`."""
+        """Execute the core's effects: apply entries, handle snapshots and reads, and start or stop hosting."""
         parts = self._parts
         if effects.stop_host is not None:
             parts.host_changes.on_stop_host(effects.stop_host)
@@ -80,7 +80,7 @@ class Dispatcher:
             parts.reads.on_confirmed(effects.reads)
 
     def after_iteration(self) -> None:
-        """See `Listener.after_iteration`."""
+        """Let the host start any membership change that is no longer blocked."""
         if (changes := self._parts.server.changes) is not None:
             changes.advance()
 
@@ -139,7 +139,7 @@ class Dispatcher:
     # --- messages ---
 
     def on_message(self, sender: MemberId, message: object) -> None:
-        """See `Listener.on_message`. The sender may be this member itself."""
+        """Route a non-Raft message to its component. The sender may be this member itself."""
         parts = self._parts
         match message:
             case _ if sender in parts.engine.departed:
@@ -166,12 +166,12 @@ class Dispatcher:
                 parts.directory.on_introduction(message.members)
 
     def on_joiner_message(self, sender: MemberId, message: object) -> None:
-        """See `Listener.on_joiner_message`."""
+        """Route a join request, or the lineage of a member of another generation."""
         if isinstance(message, JoinRequest):
             self._parts.joiners.on_request(sender, message)
         elif isinstance(message, Lineage) and self._parts.generations.is_relative(sender):
             self._parts.generations.on_lineage(sender, message)
-        else:  # a late response from this member's own joining, or a lineage from a mere ticket holder
+        else:  # a late response to this member's own join, or a lineage from a non-member
             self._parts.engine.counters["guest: message not allowed"] += 1
 
     def _on_departed_message(self, sender: MemberId, message: object) -> None:

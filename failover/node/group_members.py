@@ -1,4 +1,6 @@
-"""A member of a group looks after its machines: those that come later get in, and those that are gone leave."""
+"""Maintains the membership of a `Group`: admits computers that start late, and removes members that were
+replaced.
+"""
 
 from __future__ import annotations
 
@@ -22,18 +24,23 @@ from failover.storage.memory import MemoryStorage
 
 TICKET_SIZE_MAX = 1000
 TICKET_S = 60.0
-"""A machine that asks again within this time gets the same ticket."""
+"""A computer that repeats its `Hello` within this time gets the same ticket."""
 FIRST_HOST_S = 15.0
-"""The founders have so long to find each other."""
+"""How long a member waits for a host before it may conclude that its cluster can never reach a quorum."""
 TIDY_S = 1.0
 REPLACED_S = 5.0
-"""Whoever is away for so long is gone, if a machine of the same name is here."""
+"""A member is removed after being disconnected for this long, if a connected member has the same name or if it is
+only a placeholder.
+"""
 GONE_S = 60.0
-"""The same, if all machines of the group are here without it."""
+"""Any member is removed after being disconnected for this long, if the group is complete without it."""
 
 
 class GroupMembers:
-    """One member's part in it. Machines that say hello are answered by the host, or by all while there is none."""
+    """Answers bootstrap messages on a running member, and removes replaced members while this member is the host.
+
+    The host answers a `Hello` with a ticket. While there is no host, every member answers with `NoHost`.
+    """
 
     def __init__(self, parts: Components, line: GroupLine) -> None:
         self._parts, self._line = parts, line
@@ -42,12 +49,12 @@ class GroupMembers:
         self._founding = founded.founding if isinstance(founded, Founded) else None
         self._patient_until = parts.loop.clock() + FIRST_HOST_S
         self._hellos: dict[MemberId, float] = {}
-        """When which machine without a cluster was heard that is no founder."""
+        """When the last `Hello` arrived from each computer that is not an initial member of this cluster."""
         self._tickets: dict[MemberId, tuple[float, str]] = {}
         self._away_since: dict[MemberId, float] = {}
 
     async def run(self) -> NoReturn:
-        """Until the member is over."""
+        """Handle bootstrap messages and prune the membership, until cancelled."""
         clock, tidy_at = self._parts.loop.clock, 0.0
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._line.keep_resolving)
@@ -79,7 +86,7 @@ class GroupMembers:
 
     @property
     def _has_never_begun(self) -> bool:
-        """Whether this member has nothing but the founding: then nothing was accepted that needed it."""
+        """Whether the log holds only the initial entries, so that no commit can have depended on this member."""
         founding = self._founding
         return founding is not None and self._parts.engine.with_core(Core.status).last_index == len(
             founding.members
@@ -87,11 +94,15 @@ class GroupMembers:
 
     @property
     def _may_give_up(self) -> bool:
-        """Nothing is lost by that; or what was kept in memory alone is lost already, with most of the machines."""
+        """Whether abandoning the cluster loses nothing more. An in-memory cluster is lost once most members
+        restart.
+        """
         return self._has_never_begun or type(self._parts.context.storage) is MemoryStorage
 
     def _cannot_begin(self, hello: Hello, now: float) -> bool:
-        """Whether more than half of the machines are here without this cluster: the others are no majority."""
+        """Record a `Hello`, and return whether too many computers are outside this cluster for it to have a
+        quorum.
+        """
         if self._parts.engine.view.leader is not None:
             self._patient_until = now + FIRST_HOST_S
         if self._founding is None or hello.member not in {each.member for each in self._founding.members}:
@@ -103,7 +114,7 @@ class GroupMembers:
         self._parts.lifecycle.stop(FoundedElsewhere(f"{why}: use a new storage"))
 
     async def _answer(self, hello: Hello, source: Address) -> None:
-        """Say to a machine without a cluster how it gets into this one."""
+        """Answer a `Hello` with the initial entries, a ticket, or `NoHost`."""
         founding = self._founding
         if founding is not None and hello.member in {each.member for each in founding.members}:
             self._line.send(Founded(founding), source)
@@ -125,7 +136,7 @@ class GroupMembers:
         self._tickets = {each: known for each, known in self._tickets.items() if now - known[0] < TICKET_S}
 
     async def _tidy(self) -> None:
-        """The host ends the membership of one that another machine has taken the place of."""
+        """On the host, remove at most one disconnected member that another computer has replaced."""
         now = self._parts.loop.clock()
         self._expire_tickets(now)
         members = members_of(self._parts, self._parts.engine.view, self._parts.engine.with_core(Core.status))
@@ -137,7 +148,7 @@ class GroupMembers:
         if (
             self._parts.server.session is None
             or len(members) <= self._line.group.machines
-            or len(joined) < len(self._tickets)  # a removal would end their tickets
+            or len(joined) < len(self._tickets)  # a removal would invalidate the unused tickets
         ):
             return
         names = {each.name for each in members if each.is_connected}

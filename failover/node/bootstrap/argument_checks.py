@@ -1,7 +1,8 @@
-"""What a program gives to `open_member`, looked at before anything happens: a slip gets one clear line.
+"""Validates the arguments of `open_member` before anything is changed.
 
-What cannot work is refused. What would only stop members later (a state machine's `digest` is first needed after
-256 entries, its `snapshot` after 20,000) is said in the log, and so on the terminal of who writes the game.
+Invalid arguments raise an error with a one-line explanation. Defects that would only stop members later are logged
+as warnings, so that the developer sees them at once: a state machine's `digest` is not called until entries have
+been applied, and its `snapshot` not until there are about 20,000.
 """
 
 from __future__ import annotations
@@ -24,16 +25,15 @@ log = logging.getLogger("failover")
 
 GIVEN_MAX = 4
 INVITE_ID_SIZE_MAX = 32
-"""The most that a log record can hold."""
+"""The longest invite id that a log record can hold, in bytes."""
 
 
 def check(
     machine: StateMachine, serve: object, name: object, port: object, addresses: Sequence[str]
 ) -> tuple[str, ...]:
-    """Raise UsageError for what cannot work, BadAddress for a port or an address that is none.
+    """Validate the arguments of `open_member`, and return the addresses in canonical form.
 
-    Returns:
-        The addresses in their one form.
+    Raises BadAddress for an invalid port or address, and UsageError for any other invalid argument.
     """
     _check_loop()
     _check_machine(machine)
@@ -52,7 +52,7 @@ def check_member_id(member: object) -> None:
 
 
 def check_invite_id(invite_id: object) -> None:
-    """Raise UsageError unless this can be the id of an invite."""
+    """Raise UsageError unless `invite_id` has the type and size of an invite id."""
     if not isinstance(invite_id, bytes) or len(invite_id) > INVITE_ID_SIZE_MAX:
         raise UsageError(f"invite_id must be the bytes of an `Invite.id`, got {invite_id!r:.80}")
 
@@ -79,7 +79,7 @@ def _check_addresses(given: Sequence[str]) -> tuple[str, ...]:
 def _is_name(name: object) -> bool:
     try:
         return isinstance(name, str) and 1 <= len(name.encode()) <= NAME_SIZE_MAX
-    except UnicodeEncodeError:  # a half of a surrogate pair
+    except UnicodeEncodeError:  # the name contains a lone surrogate
         return False
 
 
@@ -87,7 +87,7 @@ def _check_serve(serve: object) -> None:
     if serve is None:
         return
     if inspect.iscoroutine(serve):
-        serve.close()  # else Python complains that nobody waited for it
+        serve.close()  # avoids Python's "coroutine was never awaited" warning
         raise UsageError("give the server function itself, not a call of it: serve=serve, without brackets")
     if not callable(serve):
         raise UsageError(f"serve={serve!r:.60} is no function: write `async def serve(host): ...`")
@@ -115,7 +115,7 @@ def _check_machine(machine: StateMachine) -> None:
 def _check_call(function: Callable[..., Any], name: str, wanted: str, hint: str, *arguments: object) -> None:
     try:
         signature = inspect.signature(function)
-    except (TypeError, ValueError):  # in C: Python cannot tell
+    except (TypeError, ValueError):  # some functions that are written in C have no signature
         return
     try:
         signature.bind(*arguments)
@@ -124,10 +124,10 @@ def _check_call(function: Callable[..., Any], name: str, wanted: str, hint: str,
 
 
 def faults(machine: StateMachine) -> Iterator[str]:
-    """What is wrong with a machine in its first state that nobody would notice for a while."""
+    """Yield a warning for each defect of a new state machine that would otherwise only show up much later."""
     try:
         view = machine.view()
-    except Exception:  # opening says so in a moment
+    except Exception:  # opening the member calls `view` again and reports the error
         return
     if any(each is view for each in getattr(machine, "__dict__", {}).values()) and type(view).__hash__ is None:
         yield (

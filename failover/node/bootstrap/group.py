@@ -1,7 +1,7 @@
-"""Machines that are named beforehand, and what they say to each other before there is a cluster.
+"""The static bootstrap list (`Group`), and the messages that its computers exchange before they have a cluster.
 
-Each datagram is sealed with the secret that they have in common. It travels on the members' own port, and the
-first byte tells it from theirs.
+Each datagram is encrypted and authenticated with the group's shared secret. These datagrams use the member's own
+UDP port, and their first byte distinguishes them from the member's traffic.
 """
 
 from __future__ import annotations
@@ -28,27 +28,30 @@ from failover.state.log_records import Name, Versions
 
 SECRET_SIZE_MIN = 16
 FIRST_BYTE = b"G"
-"""The first byte; those of members are 1 to 15."""
+"""Marks a bootstrap datagram. The datagrams of members start with a byte from 1 to 15."""
 NONCE_SIZE = 12
 WAITING_MAX = 64
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Group:
-    """Machines that are named beforehand and found their cluster together; for `open_member(group=...)`.
+    """A static list of computers that create a cluster together. Pass it to `open_member(group=...)`.
 
-    Equal on all of them. They may start in any order; a majority of them founds the cluster, once.
+    All computers must use the same `Group`. They may start in any order. The cluster is created once, when a
+    majority of them is running, and the others join it later.
     """
 
     addresses: tuple[str, ...]
-    """Where they are: "10.0.0.1:7700", or a name of one or of all of them, "tasks.node:7700"."""
+    """The computers' addresses, such as "10.0.0.1:7700". A DNS name, such as "tasks.node:7700", may resolve to one
+    computer or to all of them.
+    """
     secret: bytes = field(repr=False)
-    """16 bytes or more from a random source. Whoever has them can join."""
+    """A shared secret of at least 16 random bytes. Any computer that knows the secret can join the cluster."""
     size: int = 0
-    """How many machines there are, 1 to 7; 0 = as many as addresses."""
+    """The number of computers, from 1 to 7. The default of 0 means one for each entry in `addresses`."""
 
     def __post_init__(self) -> None:
-        """Refuse what cannot work."""
+        """Validate the size, the secret and the addresses."""
         if not self.addresses or not 1 <= self.machines <= FOUNDERS_MAX:
             raise UsageError(f"a group has 1 to {FOUNDERS_MAX} machines, not {self.machines}")
         if len(self.secret) < SECRET_SIZE_MIN:
@@ -58,74 +61,78 @@ class Group:
 
     @property
     def machines(self) -> int:
-        """How many there are."""
+        """The number of computers in the group."""
         return self.size or len(self.addresses)
 
     def port(self) -> int:
-        """The one that all machines use. UsageError: they use several, and this machine's own must be given."""
+        """Return the port that all addresses share. Raises UsageError if they use different ports."""
         ports = {place.port for place in self.places()}
         if len(ports) > 1:
             raise UsageError("the machines of the group use several ports: give this machine's own")
         return ports.pop()
 
     def places(self) -> tuple[Address | HostName, ...]:
-        """The addresses and names, read."""
+        """Return `addresses` parsed into IP addresses and host names."""
         return tuple(map(host_names.parse, self.addresses))
 
     def digest(self) -> bytes:
-        """Equal where the same machines are named."""
+        """Return a hash of the size and the addresses, with which computers check that they have the same list."""
         words = " ".join([str(self.machines), *sorted({str(place) for place in self.places()})])
         return blake2s(words.encode(), digest_size=8).digest()
 
 
 @dataclass(frozen=True, slots=True)
 class Hello:
-    """A machine that is in no cluster is here."""
+    """Announces a computer that is not in a cluster yet. It is sent periodically to all addresses of the group."""
 
     member: MemberId
-    """That it will be."""
+    """The member id that the sender will have."""
     group: Annotated[bytes, MaxSize(8)]
-    """`Group.digest`."""
+    """The sender's `Group.digest`."""
     name: Name
     addresses: Annotated[tuple[Annotated[str, MaxSize(64)], ...], MaxSize(2)]
     versions: Versions
     hears: Annotated[tuple[MemberId, ...], MaxSize(FOUNDERS_MAX)]
-    """The others of its kind: a machine that nobody can answer must not found."""
+    """The other computers whose `Hello` the sender has received recently. Only computers that can reach each other
+    in both directions may create a cluster together.
+    """
     supports: Annotated[bytes, MaxSize(32)]
-    """Who shall found the cluster, if it is up to this machine; empty = nobody yet."""
+    """The id of the computer that the sender supports as the cluster's creator, or empty if it has not chosen
+    yet.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class Founded:
-    """The cluster is founded, and the receiver is one of its founders."""
+    """Announces that the cluster has been created, and lists its initial members."""
 
     founding: JointFounding
 
 
 @dataclass(frozen=True, slots=True)
 class Welcome:
-    """There is a cluster already: join it."""
+    """Answers a `Hello` with a ticket, because the cluster already exists."""
 
     member: MemberId
-    """That said hello."""
+    """The member whose `Hello` this message answers."""
     ticket: Annotated[str, MaxSize(1000)]
 
 
 @dataclass(frozen=True, slots=True)
 class NoHost:
-    """There is a cluster already, which has no host at present: wait."""
+    """Answers a `Hello` when the cluster exists but currently has no host. The receiver must wait."""
 
 
 @dataclass(frozen=True, slots=True)
 class Lost:
-    """A member of this cluster has never had a host."""
+    """Announces that the sender is a member of `cluster` and has never had a host."""
 
     cluster: ClusterId
 
 
 @dataclass(frozen=True, slots=True)
 class Elsewhere:
-    """The machines of this group are another cluster, which has a host."""
+    """Answers `NeverHadHost`: the group's computers have formed a different cluster, which has a host."""
 
     cluster: ClusterId
 
@@ -134,20 +141,20 @@ SAID = Codec({1: Hello, 2: Founded, 3: Welcome, 4: NoHost, 5: Lost, 6: Elsewhere
 
 
 class Seal:
-    """Writes and reads a group's datagrams."""
+    """Encrypts and decrypts bootstrap datagrams with a key that is derived from the group's secret."""
 
     def __init__(self, secret: bytes) -> None:
         self._cipher = ChaCha20Poly1305(blake2s(b"failover group" + secret).digest())
 
     def close(self, message: object, nonce: bytes) -> bytes:
-        """The datagram; `nonce` is a new one for each."""
+        """Return the encrypted datagram for `message`. A nonce must never be used twice."""
         sealed = self._cipher.encrypt(nonce, SAID.encode(message), None)
         datagram = FIRST_BYTE + nonce + sealed
         assert len(datagram) <= DATAGRAM_SIZE_MAX
         return datagram
 
     def open_untrusted(self, datagram: bytes) -> object:
-        """What it says. Raises MalformedBytes, also for what another secret has sealed."""
+        """Decrypt and decode a datagram. Raises MalformedBytes if it is invalid or uses a different secret."""
         try:
             content = self._cipher.decrypt(datagram[1 : 1 + NONCE_SIZE], datagram[1 + NONCE_SIZE :], None)
         except (InvalidTag, ValueError):
@@ -157,21 +164,21 @@ class Seal:
 
 @runtime_checkable
 class KeepsApart(Transport, Protocol):
-    """A transport that gives the group's datagrams to nobody else."""
+    """A transport that diverts bootstrap datagrams into a separate queue."""
 
     of_group: deque[tuple[bytes, Address]]
-    """Those that have arrived, the newest."""
+    """The most recent unread bootstrap datagrams, each with its source address."""
 
 
 class GroupTransport(UdpTransport):
-    """A member's socket that is one."""
+    """A UDP transport that separates bootstrap datagrams from the member's own traffic."""
 
     def __init__(self, bind: str, port: int) -> None:
         super().__init__(bind, port)
         self.of_group: deque[tuple[bytes, Address]] = deque(maxlen=WAITING_MAX)
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
-        """The next datagram of a member."""
+        """Return the next datagram for the member, and queue any bootstrap datagrams that precede it."""
         while (received := super().receive_nowait()) is not None and received[0][:1] == FIRST_BYTE:
             self.of_group.append(received)
         return received

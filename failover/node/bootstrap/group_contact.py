@@ -1,4 +1,4 @@
-"""How the machines of a group talk before they are in a cluster, until there is one for each of them."""
+"""Runs the bootstrap protocol of a `Group` until this computer has created a cluster or received a ticket."""
 
 from __future__ import annotations
 
@@ -42,23 +42,23 @@ log = logging.getLogger("failover")
 
 LOOK_S = 0.1
 TELL_S = 10.0
-"""Between two lines in the log about what this machine waits for."""
+"""The interval between log lines that explain what this computer is waiting for."""
 RESOLVE_S = 5.0
 NAMED_MAX = 16
-"""Addresses of one name."""
+"""The maximum number of IP addresses that are used for one DNS name."""
 ADDRESSES_MAX = 2
-"""Of each machine; its member says the others later."""
+"""The maximum number of addresses per computer in a bootstrap message. Members publish the rest later."""
 FOUNDED_SIZE_MAX = 1_100
-"""Of the message, so that it fits into a datagram."""
+"""The maximum encoded size of a `ClusterCreated` message in bytes, so that it fits into one datagram."""
 TOLD_TIMES = 3
 NO_HOST_S = 5.0
-"""After a member said that there is a cluster, which has no host, nobody founds another one."""
+"""After receiving `NoHost`, a computer refrains from creating a second cluster for this long."""
 NOTE_FOUNDING = "founding"
 NOT_STARTED = "(not started yet)"
 
 
 class GroupLine:
-    """Talks with the machines of the group, on the socket of a member."""
+    """Sends and receives bootstrap messages on the member's socket."""
 
     def __init__(self, group: Group, transport: Transport, surroundings: Surroundings) -> None:
         if not isinstance(transport, KeepsApart):
@@ -71,17 +71,19 @@ class GroupLine:
         self._told: set[object] = set()
 
     def send(self, message: object, address: Address) -> None:
-        """To one machine."""
+        """Send a bootstrap message to one address."""
         self._transport.send(self._seal.close(message, self.surroundings.entropy(NONCE_SIZE)), address)
 
     def send_to_all(self, message: object) -> None:
-        """To all addresses of the group; this machine hears itself."""
+        """Send a bootstrap message to every address of the group, including this computer's own."""
         for place in self.group.places():
             for ip in self._named.get(place.host, ()) if isinstance(place, HostName) else (place.ip,):
                 self.send(message, Address(ip, place.port))
 
     async def keep_resolving(self) -> NoReturn:
-        """Ask for the names in the group, again and again: a service's name appears with its first machine."""
+        """Resolve the group's DNS names periodically. A service's name may not exist until an instance has
+        started.
+        """
         while True:
             for place in self.group.places():
                 if isinstance(place, HostName):
@@ -91,12 +93,12 @@ class GroupLine:
             await trio.sleep(RESOLVE_S)
 
     def take_in(self) -> None:
-        """Read the socket while no member does; what is said to one is too early, or too late."""
+        """Read the socket before the member runs, queuing bootstrap datagrams and discarding all others."""
         while self._transport.receive_nowait() is not None:
             pass
 
     def received(self) -> Iterator[tuple[object, Address]]:
-        """What has arrived, as far as it can be read."""
+        """Yield each queued message with its source, skipping those with a different secret or address list."""
         while self._transport.of_group:
             datagram, source = self._transport.of_group.popleft()
             try:
@@ -110,14 +112,14 @@ class GroupLine:
             yield message, source
 
     def tell_once(self, what: object, words: str) -> None:
-        """A line in the log."""
+        """Log a warning about mismatched configuration, once for each distinct key."""
         if what not in self._told and len(self._told) < 1000:
             self._told.add(what)
             log.warning("%s; all machines need the same addresses and secret", words)
 
 
 class FirstContact:
-    """A machine that is in no cluster yet: founds one with the others, or gets a ticket."""
+    """Bootstraps a computer that is not in a cluster yet: creates one with its group, or obtains a ticket."""
 
     def __init__(
         self, line: GroupLine, storage: Storage, name: str, addresses: tuple[str, ...], versions: Versions
@@ -129,18 +131,21 @@ class FirstContact:
         self._info = MemberInfo(me, name, addresses[:ADDRESSES_MAX], versions).shown()
         self._start = GroupStart(me, line.group.machines, self._clock())
         self._places: dict[MemberId, str] = {}
-        """Where each was heard, this one too: it says hello to itself. That is where the others reach it."""
+        """The source address of each computer's `Hello`, which is where the others can reach it. This computer is
+        included, because it receives its own `Hello`.
+        """
         self._may_found_at = -math.inf
         self._tell_at = self._clock() + TELL_S
 
     async def run(self, promise_ceiling_s: float) -> str | None:
-        """Wait until there is a cluster.
+        """Wait until the group has a cluster.
 
         Returns:
-            The ticket to join it with; None if this machine is one of its founders, and the storage says so.
+            The ticket to join with, or None if this computer is an initial member and its storage has been
+            initialized.
 
         Raises:
-            FoundedElsewhere: this was interrupted in this storage before.
+            FoundedElsewhere: an earlier attempt with this storage was interrupted.
         """
         if self._storage.identity() is not None:
             raise FoundedElsewhere("founding or joining was interrupted in this storage: use a new one")
@@ -194,7 +199,9 @@ class FirstContact:
             log.warning("%d of %d machines of the group are here; waiting: %s", here, group.machines, why)
 
     def _agreed(self, founders: list[Hello]) -> JointFounding:
-        """A new cluster of all machines; those that are not here yet have a place each, for the majority."""
+        """Draft the new cluster. Each absent computer gets a placeholder voter, so that it counts for the
+        quorum.
+        """
         infos = [self._info, *(MemberInfo(h.member, h.name, h.addresses, h.versions) for h in founders)]
         infos = [replace(info, addresses=self._reachable(info)) for info in infos]
         while len(infos) < self._line.group.machines:
@@ -207,7 +214,8 @@ class FirstContact:
             Term(max(1, int(self._line.surroundings.unix_time()))),
             tuple(infos),
         )
-        if len(SAID.encode(Founded(founding))) > FOUNDED_SIZE_MAX:  # seven machines with long names and IPv6
+        # This can happen with seven members, long names and IPv6.
+        if len(SAID.encode(Founded(founding))) > FOUNDED_SIZE_MAX:
             short = (replace(info, name=info.name[:8], addresses=info.addresses[:1]) for info in infos)
             founding = replace(founding, members=tuple(short))
         return founding
@@ -221,6 +229,6 @@ class FirstContact:
         founding.write_to(self._storage, self._private_key, promise_ceiling_s)
 
     def _join(self, ticket: Ticket, promise_ceiling_s: float) -> None:
-        """Be the member that the others know already."""
+        """Store the identity that this computer announced in its `Hello`, so that it joins with the same id."""
         identity = Identity(self._info.member, self._private_key, ticket.cluster)
         self._storage.found(identity, HardState(Term(0), None, promise_ceiling_s))

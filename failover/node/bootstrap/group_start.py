@@ -1,10 +1,12 @@
-"""Which machine founds a group's cluster: pure, like the core.
+"""Elects the computer that creates a group's cluster. Like the Raft core, this module does no I/O.
 
-Each machine supports one other, or itself: that with the smallest id of those that hear it. Whoever a majority
-of the group supports at the same moment founds. A machine changes its mind only after it was silent about it for
-longer than its last word counts, so two are hardly ever supported by a majority. And if they were, with datagrams
-that were held up: all machines count for the majority of either cluster, and each machine is in one, so only one
-of them can ever have a host.
+Each computer supports the smallest id among itself and the computers that it can reach in both directions. A
+computer creates the cluster when a majority of the group supports it at the same time. Before switching to another
+candidate, a computer supports no candidate for longer than its last `Hello` stays valid, so two candidates almost
+never have a majority at once.
+
+Delayed datagrams can still produce two clusters, but that is safe. Both clusters count every computer of the group
+toward their quorum, and each computer belongs to only one of them, so at most one can ever elect a host.
 """
 
 from __future__ import annotations
@@ -15,13 +17,13 @@ from failover.ids import MemberId
 from failover.node.bootstrap.group import Hello
 
 LISTENS_S = 1.0
-"""Before it supports anybody, and before it supports another one."""
+"""How long a computer waits before it supports its first candidate, and before it switches to another."""
 HERE_S = 1.0
-"""Who was heard so lately is here."""
+"""A computer counts as reachable for this long after its last `Hello`."""
 COUNTS_S = 0.5
-"""Support counts for so long."""
+"""The support in a `Hello` stays valid for this long. It must be shorter than `LISTEN_S`."""
 WAITS_FOR_ALL_S = 2.0
-"""With a majority, for the others."""
+"""How long a candidate with a majority waits for the remaining computers before it creates the cluster."""
 
 
 @dataclass(slots=True)
@@ -31,7 +33,7 @@ class _Heard:
 
 
 class GroupStart:
-    """One machine's view, before it is in a cluster."""
+    """One computer's state in the election of the cluster's creator."""
 
     def __init__(self, me: MemberId, machines: int, now: float) -> None:
         self._me, self._machines = me, machines
@@ -41,22 +43,22 @@ class GroupStart:
         self.supports = b""
 
     def heard(self, hello: Hello, now: float) -> None:
-        """A machine without a cluster is here."""
+        """Record a `Hello` from another computer that has no cluster."""
         if hello.member != self._me:
             self._heard[hello.member] = _Heard(hello, now)
 
     def hears(self, now: float) -> tuple[MemberId, ...]:
-        """The machines without a cluster that were heard lately; at most as many as there are."""
+        """Return the computers whose `Hello` arrived recently, limited to the size of the group."""
         heard = [member for member, heard in self._heard.items() if now - heard.at <= HERE_S]
         return tuple(sorted(heard)[-self._machines :])
 
     def others(self, now: float) -> list[Hello]:
-        """Those of them that hear this one, too."""
+        """Return the latest `Hello` of each computer that is reachable in both directions."""
         heard = [self._heard[member].hello for member in self.hears(now)]
         return [hello for hello in heard if self._me in hello.hears]
 
     def founders(self, now: float) -> list[Hello] | None:
-        """Choose; return the others with whom this machine is to found the cluster now, if it is."""
+        """Update this computer's choice. Return its supporters if it should create the cluster now, else None."""
         here = {hello.member: hello for hello in self.others(now)}
         self._choose(here, now)
         supporters = [
@@ -64,7 +66,7 @@ class GroupStart:
             for heard in self._heard.values()
             if heard.hello.supports == self._me and now - heard.at <= COUNTS_S
         ]
-        is_too_many = len(here) + 1 > self._machines  # then two majorities would be possible
+        is_too_many = len(here) + 1 > self._machines  # extra computers would make two disjoint majorities possible
         if is_too_many or self.supports != self._me or 2 * (len(supporters) + 1) <= self._machines:
             self._majority_since = None
             return None

@@ -1,7 +1,8 @@
-"""Several machines found a cluster together, each with a new storage: none can go on without a majority of all.
+"""The initial state of a cluster that several computers create together, each with a new storage.
 
-All of them write the same first entries, so it does not matter who wrote them first. They know each other from
-then on, and the first host is elected like every other.
+Every initial member writes the same first log entries, so the order in which they do so does not matter. All of
+them are voters from the first entry on, so progress requires a majority of the whole group, and the first host is
+chosen by an ordinary election.
 """
 
 from __future__ import annotations
@@ -23,31 +24,33 @@ from failover.state.log_records import ACTIONS, RECORDS, Admit, Founding, Member
 from failover.storage.contract import Identity, Storage
 
 FOUNDERS_MAX = 7
-"""So many fit into one datagram."""
+"""The maximum number of initial members, limited by what fits into one datagram."""
 
 
 @dataclass(frozen=True, slots=True)
 class JointFounding:
-    """What the founders have agreed on; equal on all of them."""
+    """The parameters of a new cluster, which are identical on all of its initial members."""
 
     cluster: ClusterId
     generation: Generation
     secrets: Secrets
     first_term: Term
-    """Above all terms of whatever these machines founded before, so that epochs only rise."""
+    """The term of the first entries. It exceeds the terms of any cluster that these computers created earlier, so
+    that epochs never decrease.
+    """
     members: Annotated[tuple[MemberInfo, ...], MaxSize(FOUNDERS_MAX)]
-    """All that count for a majority from the beginning on, also those that have not started yet."""
+    """The initial voters, including placeholders for computers that have not started yet."""
 
     def write_to(self, storage: Storage, private_key: bytes, promise_ceiling_s: float) -> None:
-        """Make a new storage that of one of these members; `open_member` resumes it.
+        """Initialize a new storage for one of the initial members, so that `open_member` can resume from it.
 
         Args:
-            storage: a new one.
-            private_key: of the member: 32 bytes from a random source.
-            promise_ceiling_s: `Timing.promise_ceiling_first_s`.
+            storage: an empty storage.
+            private_key: the member's private key, 32 random bytes.
+            promise_ceiling_s: the value of `Timing.promise_ceiling_first_s`.
 
         Raises:
-            UsageError: the key is of no member, or the storage is not new.
+            UsageError: the key does not belong to an initial member, or the storage is not empty.
         """
         member = MemberId(public_key(private_key))
         if storage.identity() is not None or member not in {info.member for info in self.members}:

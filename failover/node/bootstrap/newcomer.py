@@ -1,4 +1,4 @@
-"""A newcomer asks members of a cluster to let it in, with a ticket or, as a member that was away, without."""
+"""The joiner's side of admission: asks members to admit it, with a ticket or as a current or former member."""
 
 from __future__ import annotations
 
@@ -28,38 +28,42 @@ log = logging.getLogger("failover")
 UNREACHABLE_AFTER_S = 5.0
 ADMITTED_WITHIN_S = 30.0
 CONFIRMED_WITHIN_S = 900.0
-"""A newcomer waits no longer for people to decide, however many hosts ask them."""
+"""The total time that a joiner waits for manual approval, even if the host changes meanwhile."""
 ASK_AGAIN_S = 0.25
-"""A lost answer costs this long; asking twice admits once."""
+"""The interval between retransmissions of the join request. Duplicate requests are harmless."""
 WAIT_S_MIN = 0.001
-"""Two clocks that are read one after the other may differ by a rounding."""
+"""The minimum wait, so that a rounding difference between two clocks cannot cause a busy loop."""
 NOTE_CLUSTER = "cluster"
-"""Secrets and addresses as known last: what a member needs to find the others again. A coded `JoinAccepted`."""
+"""The metadata key of the last known secrets and member addresses, stored as an encoded `JoinAccepted`. A member
+needs them to find the others after a restart.
+"""
 NOTE_TICKET = "ticket"
-"""The id of the invite with which this storage got in last: the same ticket again is no news."""
+"""The metadata key of the id of the invite that this storage last joined with, so that a ticket is not used
+again.
+"""
 
 
 @mutable
 class _Heard:
-    """What a newcomer has heard up to now."""
+    """The responses that a joiner has received so far."""
 
     connected_at: float
-    """When a contact was last there; at first, the beginning."""
+    """When a contact was last connected; initially, when the attempt began."""
     pending_at: float
-    """When somebody last said that the application is being asked; at first, the beginning."""
+    """When the last `JoinPending` arrived; initially, when the attempt began."""
     is_pending: bool = False
     answer: JoinAccepted | JoinRefused | None = None
 
 
 @unbroken
 class Newcomer:
-    """Somebody who asks to be let in.
+    """Sends a join request to members of a cluster and waits for the decision.
 
     Args:
-        peers: for this member.
-        transport: what datagrams pass through.
-        request: what is asked.
-        clock: the member's.
+        peers: this member's network layer.
+        transport: the transport to read datagrams from, since the main loop is not running yet.
+        request: the join request to send.
+        clock: this member's clock.
     """
 
     def __init__(self, peers: Peers, transport: OpenedTransport, request: JoinRequest, clock: Clock) -> None:
@@ -69,11 +73,14 @@ class Newcomer:
         self._clock = clock
 
     async def join(self, ticket: Ticket, known: JoinAccepted | None) -> JoinAccepted:
-        """Ask with a ticket; return what is known after that.
+        """Join with a ticket, and return the cluster's secrets and members.
+
+        An existing member passes its stored information as `known`, and falls back to it if the contacts are
+        unreachable.
 
         Raises:
             NotAdmitted, StorageCopied: see `ask`.
-            Unreachable: nobody let this newcomer in; a member (`known`) goes on with what it knows.
+            Unreachable: no decision arrived in time, and `known` is None.
         """
         self.peers.set_secrets((guest_secrets(ticket),))
         self.request = replace(self.request, invite=ticket.invite_id)
@@ -90,16 +97,16 @@ class Newcomer:
         return told
 
     async def ask(self, contacts: Sequence[Contact], invite: tuple[bytes, bytes] | None) -> JoinAccepted:
-        """Ask all of these until somebody answers.
+        """Send the join request to all contacts, and retransmit it until one of them returns a decision.
 
         Args:
-            contacts: members of the cluster, which use the newest secrets that `peers` has.
-            invite: its id and its secret; None for a present or former member.
+            contacts: members of the cluster. They must accept the newest secrets that `peers` has.
+            invite: the invite's id and secret, or None for a current or former member.
 
         Raises:
-            NotAdmitted: the cluster said no.
-            StorageCopied: a member has met a later run of this one.
-            Unreachable: nobody answered at all, or there was no host for too long.
+            NotAdmitted: the cluster refused the request.
+            StorageCopied: a contact knows of a later incarnation of this member.
+            Unreachable: no contact responded, or no decision arrived in time.
         """
         for contact in contacts:
             self.peers.connect_as_guest(contact.member, contact.addresses, invite, self._clock())
@@ -153,7 +160,7 @@ class Newcomer:
 def _check_patience(
     heard: _Heard, contacts: Sequence[Contact], transport: Transport, began: float, now: float
 ) -> None:
-    """Raises Unreachable where waiting has no sense any more."""
+    """Raise Unreachable if the timeout for connecting, for admission or for manual approval has expired."""
     if now - heard.connected_at > UNREACHABLE_AFTER_S:
         _raise_unreachable(contacts, transport)
     if now - heard.pending_at > ADMITTED_WITHIN_S:
@@ -166,11 +173,11 @@ def _check_patience(
 
 
 _NEWEST = "it is of no use if a member was removed, or more than three have left, since it was made"
-"""Only newcomers that know the secrets of a version that still counts are answered (`net.secrets.SECRETS_MAX`)."""
+"""Explains why tickets go stale: members ignore joiners whose secrets are too old (`net.secrets.SECRETS_MAX`)."""
 
 
 def _raise_unreachable(contacts: Sequence[Contact], transport: Transport) -> None:
-    """Say at which addresses nobody answered."""
+    """Raise Unreachable with the addresses that did not respond."""
     addresses = [address for contact in contacts for address in contact.addresses]
     if isinstance(transport, NamedTransport):
         names = ", ".join(repr(name_of(address)) for address in addresses)
@@ -185,7 +192,10 @@ def _raise_unreachable(contacts: Sequence[Contact], transport: Transport) -> Non
 
 
 def known_cluster(storage: Storage) -> JoinAccepted | None:
-    """What a storage last knew (`NOTE_CLUSTER`); None if it was in no cluster. Raises StorageCorrupt."""
+    """Return the stored secrets and members, or None if the storage has no cluster.
+
+    Raises StorageCorrupt if the record cannot be decoded.
+    """
     note = storage.get_note(NOTE_CLUSTER)
     if note is None:
         return None
@@ -200,16 +210,16 @@ def known_cluster(storage: Storage) -> JoinAccepted | None:
 
 
 def guest_secrets(ticket: Ticket) -> Secrets:
-    """A guest knows the entry key alone."""
+    """Return the secrets that a joiner has before admission, which contain only the ticket's entry key."""
     return Secrets(0, SecretKey(bytes(32)), SecretKey(ticket.entry_key))
 
 
 def with_news(ticket: Ticket, known: JoinAccepted, storage: Storage) -> Ticket | None:
-    """The ticket with those contacts that the storage knows; None if it says nothing new.
+    """Return the ticket reduced to contacts that are known members, or None if it offers no new secrets.
 
-    A member that slept through more departures than there are versions that stay good has no secrets with which
-    anybody would answer it; with a new ticket it gets new ones, as the member that it is. It believes members
-    alone: anybody can write a ticket that names their own machine.
+    Secrets are rotated when members leave. A member that was offline for too many rotations gets no response from
+    the others, but it can fetch the current secrets with a new ticket and keep its identity. Only known members
+    are trusted for this, because an attacker can write a ticket that names the attacker's own computer.
     """
     if storage.get_note(NOTE_TICKET) == ticket.invite_id or any(
         each.entry_key == ticket.entry_key for each in known.secrets

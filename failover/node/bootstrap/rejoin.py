@@ -1,7 +1,8 @@
-"""Giving up a generation for another: what only this member had goes to a file, and it joins again, as itself.
+"""Abandons this member's generation for another one: saves its unshared commands to a file, and joins again.
 
-All of it happens while the storage is opened, before anything runs: there is no moment at which a member has half
-of one generation and half of another. A crash in the middle begins it again.
+The member keeps its identity. All of this happens while the storage is being opened, before the main loop runs, so
+a running member never holds parts of two generations. The storage is reset in the last step. After a crash before
+that step, the member resumes in its old generation and can rejoin again.
 """
 
 from __future__ import annotations
@@ -36,23 +37,25 @@ from failover.storage.scanned_files import when_free
 log = logging.getLogger("failover")
 
 NOTE_REJOIN = "rejoin"
-"""A coded `Rejoin`: the next opening tries it, once; empty when that is over."""
+"""The metadata key of an encoded `Rejoin`. The next start attempts the rejoin once and clears the record."""
 NOTE_BEEN = "been"
-"""The generations that this storage has left, 16 bytes each."""
+"""The metadata key of the ids of the generations that this storage has left, 16 bytes each."""
 BEEN_MAX = 64
 MET_MAX = 16
-"""Members of the other generation that are noted."""
+"""The maximum number of contacts in a `Rejoin`."""
 
 
 @immutable
 class Rejoin:
-    """Which generation to rejoin, where, and what of the own log is in it."""
+    """A stored plan to join another generation: its id, its contacts, and the log prefix that both share."""
 
     generation: Generation
     left: Generation
     shared: Ancestor
     been: Annotated[tuple[Generation, ...], MaxSize(BEEN_MAX)]
-    """Where this member has been; it counts there, and must not come back with an empty log."""
+    """The generations that this member has belonged to. Their quorums still count it, so it must never return to
+    them with an empty log.
+    """
     contacts: Annotated[tuple[MemberInfo, ...], MaxSize(MET_MAX)]
 
 
@@ -60,14 +63,14 @@ NOTES = Codec({1: Rejoin})
 
 
 def noted_rejoin(storage: Storage) -> Rejoin | None:
-    """What `Generations.rejoin` noted, if it did."""
+    """Return the plan that `Generations.rejoin` stored, or None if there is no readable plan."""
     note = storage.get_note(NOTE_REJOIN)
     if not note:
         return None
     try:
         found = NOTES.decode_untrusted(note)
     except MalformedBytes:
-        return None  # the storage's checksums hold: of another version; the member resumes where it was
+        return None  # the checksums passed, so another version wrote the plan; resume as usual
     assert isinstance(found, Rejoin)
     return found
 
@@ -75,12 +78,19 @@ def noted_rejoin(storage: Storage) -> Rejoin | None:
 async def rejoin(
     newcomer: Newcomer, plan: Rejoin, storage: Storage, known: JoinAccepted
 ) -> tuple[JoinAccepted, Rejoined] | None:
-    """Ask to be let in, then give up the log. None if nobody answers, or they went elsewhere meanwhile.
+    """Ask the other generation for admission, then discard the local log.
+
+    Returns:
+        The new cluster information and the event to emit, or None if the contacts are unreachable or have moved to
+        yet another generation.
 
     Raises:
-        NotAdmitted, WrongVersion: they say no; nothing has changed, and the next opening resumes.
+        NotAdmitted, WrongVersion: this member was refused or is incompatible. The log is unchanged, and the next
+            start resumes the old generation.
     """
-    storage.set_note(NOTE_REJOIN, b"")  # one try for each decision: what this member does next may be worth more
+    # Attempt each plan only once: if the attempt fails, this member may later commit entries that are worth
+    # keeping.
+    storage.set_note(NOTE_REJOIN, b"")
     contacts = [Contact(each.member, each.parsed_addresses(), ()) for each in plan.contacts]
     contacts = [each for each in contacts if each.addresses][:CONTACTS_MAX]
     if not contacts:
@@ -106,8 +116,10 @@ async def rejoin(
 
 
 def keep_what_only_we_had(storage: Storage, plan: Rejoin) -> tuple[int, str]:
-    """Write the commands that are not in the other generation to a file beside the storage; returns (how many,
-    where)."""
+    """Save the commands that the other generation may lack to a file next to the storage file.
+
+    Returns the number of commands and the file's path, which is empty if no file was written.
+    """
     stored, path = storage.load(), getattr(storage, "path", None)
     places = [(entry.index, entry.term) for entry in stored.entries]
     if stored.snapshot is not None:
@@ -122,16 +134,16 @@ def keep_what_only_we_had(storage: Storage, plan: Rejoin) -> tuple[int, str]:
         return len(lines), ""
     beside = _free_name(path, plan.left)
     _write_whole(beside, (f"{each}\n".encode() for each in lines))
-    if has_snapshot:  # the commands before it are in nothing else any more
+    if has_snapshot:  # commands that were compacted survive only in the snapshot
         _write_whole(beside.with_suffix(".snapshot"), storage.read_snapshot())
     return len(lines), str(beside)
 
 
 def shared_index(places: Sequence[tuple[LogIndex, Term]], shared: Ancestor) -> LogIndex:
-    """Up to which of these places, in ascending order, the log is in the other generation, too, as far as that is
-    certain.
+    """Return the highest index up to which the local log is known to match the other generation's log.
 
-    Two logs that have the same term at an index are equal up to there (Raft, 5.3).
+    `places` holds the local log's (index, term) pairs in ascending order. Two logs that have the same term at an
+    index are identical up to that index (Raft, 5.3).
     """
     ends = sorted((end.last_index, end.term) for end in shared.terms)
     lasts = [last for last, _ in ends]
@@ -139,16 +151,17 @@ def shared_index(places: Sequence[tuple[LogIndex, Term]], shared: Ancestor) -> L
         if index > shared.index:
             continue
         at = bisect_left(lasts, index)
-        # Before the first end that was told, too: entries of one term come from one leader (Raft, 5.3).
+        # This also holds below the oldest reported term end, because one leader wrote all entries of a term (Raft,
+        # 5.3).
         if at < len(ends) and ends[at][1] == term:
             return index
         if at == 0:
-            break  # how the other log was there, nobody said
+            break  # the other log's terms are unknown this far back
     return LogIndex(0)
 
 
 def _lines(entries: Iterable[Entry]) -> Iterator[str]:
-    """The application's commands. The library's own say nothing that is of use elsewhere, and hold secrets."""
+    """Yield a JSON line for each application command. System records are skipped, since they contain secrets."""
     import json  # noqa: PLC0415
 
     for entry in entries:
@@ -161,7 +174,7 @@ def _lines(entries: Iterable[Entry]) -> Iterator[str]:
 
 
 def _free_name(path: Path, left: Generation) -> Path:
-    """What was kept before stays."""
+    """Return an unused file name, so that the files from earlier rejoins are not overwritten."""
     for number in count(1):
         again = f"-{number}" if number > 1 else ""
         beside = path.with_name(f"{path.name}.left-{left.hex()[:8]}{again}.jsonl")
@@ -171,7 +184,7 @@ def _free_name(path: Path, left: Generation) -> Path:
 
 
 def _write_whole(path: Path, pieces: Iterable[bytes]) -> None:
-    """All of it or nothing, for the owner's eyes."""
+    """Write a file atomically and durably, readable only by its owner."""
     from failover.storage.sqlite_file import sync_directory  # noqa: PLC0415
 
     unborn = path.with_name(path.name + ".new")

@@ -1,4 +1,4 @@
-"""From a storage (new or old), a ticket or a wish to found, to everything that a member starts from."""
+"""Opens a member's storage, socket and identity, and then resumes, joins or creates its cluster."""
 
 from __future__ import annotations
 
@@ -53,39 +53,39 @@ if TYPE_CHECKING:
 log = logging.getLogger("failover")
 
 NOTE_KIND = "kind"
-"""Whether the identity is a `WITNESS`; else there is no such note. No member ever becomes one, or ceases to be."""
+"""The metadata key that marks a storage as a `WITNESS`'s. A missing record means an ordinary member."""
 MEMBER, WITNESS = b"member", b"witness"
 NOTE_PORT = "port"
-"""Of the last run, in ASCII."""
+"""The metadata key of the UDP port that the previous run used, in ASCII digits."""
 PORT_RETRIES = 25
 PORT_RETRY_INTERVAL_S = 0.02
 
 
 @immutable
 class Opened:
-    """A member that may begin to live."""
+    """The result of bootstrap: everything that a member needs to start running."""
 
     identity: Identity
     known: JoinAccepted
-    """Secrets, generation and the other members, as known last."""
+    """The last known secrets, generation and other members."""
     peers: Peers
     info: MemberInfo
-    """What this member says of itself."""
+    """This member's own name, addresses and versions."""
     incarnation: int
-    """The number of this run; larger than those of all earlier runs of this storage."""
+    """The number of this run. It is larger than that of every earlier run with the same storage."""
     has_joined: bool
-    """Whether this run joined the cluster: its state has yet to come."""
+    """Whether this run has just joined or rejoined the cluster, and must still receive the state."""
     given: tuple[str, ...] = ()
-    """Addresses that people gave for this member."""
+    """The addresses that the application configured for this member."""
     rejoined: Rejoined | None = None
-    """Whether this run gave up a generation for another."""
+    """The event to emit if this run abandoned its generation for another, else None."""
 
 
 def open_storage(storage: Storage | str | os.PathLike[str] | None) -> Storage:
-    """The storage to use: a file's path, one's own object, or None for memory.
+    """Open the storage, given a file path, a `Storage` object, or None for an in-memory storage.
 
     Raises:
-        StorageCopied: it is a copy, or was found out to be one before.
+        StorageCopied: the storage has been identified as a copy.
     """
     if storage is None:
         return MemoryStorage()
@@ -102,17 +102,17 @@ def open_storage(storage: Storage | str | os.PathLike[str] | None) -> Storage:
 
 
 def check_stored(storage: Storage, versions: Versions) -> None:
-    """Before anything is changed: raise WrongVersion if such a program cannot play what this storage last knew."""
+    """Raise WrongVersion, before anything is changed, if this program is incompatible with the stored cluster."""
     known = known_cluster(storage)
     if known is not None:
         check_versions(versions, known.version, known.level)
 
 
 async def open_transport(bind: str, port: int, storage: Storage, group: Group | None = None) -> UdpTransport:
-    """Open the socket; where any port will do, on that of the last run if it is free.
+    """Open the UDP socket. With port 0, prefer the port of the previous run if it is free.
 
-    Members that were all away at once know of each other only where they were: if each came back on another port,
-    none would ever find the others.
+    Members that were all offline at once know only each other's old addresses. If each restarted on a new port,
+    they would never find each other.
     """
     if group is not None:
         from failover.node.bootstrap.group import GroupTransport  # noqa: PLC0415
@@ -137,7 +137,7 @@ async def _bind_with_retry(kind: type[UdpTransport], bind: str, port: int) -> Ud
 
 
 async def read_ticket(text: str | None, storage: Storage, bind: str, surroundings: Surroundings) -> Ticket | None:
-    """The ticket, also that of a short code, of which a storage that was admitted before has no need."""
+    """Parse a ticket, or exchange a short code for one. A short code is ignored if the storage has a cluster."""
     if text is not None and short_code_text.is_code(text):
         if storage.get_note(NOTE_CLUSTER) is not None:
             return None
@@ -147,28 +147,30 @@ async def read_ticket(text: str | None, storage: Storage, bind: str, surrounding
 
 
 def all_addresses(given: Sequence[str], transport: Transport) -> tuple[str, ...]:
-    """Where others may reach this member: what people gave, then what the machine knows of itself."""
+    """Return the addresses at which others may reach this member: configured ones first, then local interfaces."""
     return tuple(dict.fromkeys((*given, *map(str, transport.local_addresses))))[:ADDRESSES_MAX]
 
 
 @immutable
 class Start:
-    """What the application wants to open."""
+    """The application's arguments that determine how a member starts."""
 
     _: KW_ONLY
     ticket: Ticket | None
     found: bool
     name: str
     addresses: tuple[str, ...]
-    """Given by people (`check_given`)."""
+    """The addresses that the application configured, already validated by `argument_checks.check`."""
     versions: Versions
     promise_ceiling_s: float
-    """Before anybody has told it."""
+    """The initial upper bound on the length of promises, in seconds, for a new storage."""
     is_witness: bool
 
 
 async def reach_group(line: GroupLine, storage: Storage, transport: OpenedTransport, start: Start) -> Start:
-    """A machine of a group founds the cluster with the others, or gets a ticket; at once if it is a member."""
+    """Create a cluster with the group, or obtain a ticket from it. Returns at once if the storage has a
+    cluster.
+    """
     from failover.node.bootstrap.group_contact import FirstContact  # noqa: PLC0415
 
     if known_cluster(storage) is not None:
@@ -182,7 +184,7 @@ async def reach_group(line: GroupLine, storage: Storage, transport: OpenedTransp
 async def open_identity(
     storage: Storage, transport: OpenedTransport, surroundings: Surroundings, start: Start
 ) -> Opened:
-    """Resume what the storage holds, else join with the ticket, else found, else say what is missing."""
+    """Resume from the storage if possible; otherwise join with the ticket, or create a cluster."""
     _check_start(storage, start)
     _check_kind(storage, is_witness=start.is_witness)
     identity = storage.identity() or _draw_identity(storage, start, surroundings.entropy)
@@ -210,7 +212,7 @@ async def open_identity(
 
 
 def _draw_identity(storage: Storage, start: Start, entropy: Entropy) -> Identity:
-    """A new storage is a new member, of the ticket's cluster or of a new one."""
+    """Generate and store a new identity, in the ticket's cluster or in a new cluster."""
     private_key = entropy(32)
     cluster = start.ticket.cluster if start.ticket else ClusterId(entropy(16))
     identity = Identity(MemberId(public_key(private_key)), private_key, cluster)
@@ -221,7 +223,7 @@ def _draw_identity(storage: Storage, start: Start, entropy: Entropy) -> Identity
 async def _resume(
     newcomer: Newcomer, ticket: Ticket | None, storage: Storage, known: JoinAccepted, surroundings: Surroundings
 ) -> tuple[JoinAccepted, Rejoined | None]:
-    """Go on with what is known, unless another generation is to be rejoined, or the ticket has news."""
+    """Resume with the stored information, after executing a stored rejoin plan or fetching newer secrets."""
     newcomer.peers.set_generation(known.generation)
     plan = noted_rejoin(storage)
     if plan is not None and (outcome := await rejoin(newcomer, plan, storage, known)) is not None:
@@ -235,7 +237,7 @@ async def _resume(
 async def _join(
     newcomer: Newcomer, ticket: Ticket, storage: Storage, known: JoinAccepted | None, surroundings: Surroundings
 ) -> JoinAccepted:
-    """Get in with the ticket, and note what was told."""
+    """Join with the ticket, and store the secrets and members from the response."""
     names = DnsCache(surroundings.resolve, surroundings.clock, allow_loopback=newcomer.transport.is_on_loopback)
     ticket = await names.with_addresses(ticket)
     told = await newcomer.join(ticket, known)
@@ -246,7 +248,7 @@ async def _join(
 
 
 def _check_start(storage: Storage, start: Start) -> None:
-    """Refuse where there is nothing to start from, or a ticket that is for somebody else."""
+    """Raise an error if there is no way to start, or if the ticket belongs to a different cluster."""
     identity = storage.identity()
     if storage.get_note(NOTE_CLUSTER) is None and start.ticket is None and not start.found:
         again = "founding or joining was interrupted in this storage: "
@@ -265,7 +267,7 @@ def _check_start(storage: Storage, start: Start) -> None:
 
 @contextmanager
 def _copies_marked(storage: Storage, peers: Peers) -> Iterator[None]:
-    """A storage that turns out to be a copy is refused at every later opening, too."""
+    """Mark the storage as a copy if the block raises StorageCopied, so that later starts fail as well."""
     try:
         yield
     except StorageCopied:
@@ -275,7 +277,9 @@ def _copies_marked(storage: Storage, peers: Peers) -> Iterator[None]:
 
 
 def _check_kind(storage: Storage, *, is_witness: bool) -> None:
-    """A storage is a player's or a witness's for ever. Which of the two is noted before it has an identity."""
+    """Record whether a new storage belongs to a witness, and raise UsageError on an attempt to change that
+    later.
+    """
     kind = WITNESS if is_witness else MEMBER
     if (storage.get_note(NOTE_KIND) or MEMBER) == kind:
         return
@@ -291,7 +295,7 @@ def _check_kind(storage: Storage, *, is_witness: bool) -> None:
 def _found(
     storage: Storage, identity: Identity, info: MemberInfo, promise_ceiling_s: float, entropy: Entropy
 ) -> None:
-    """Write the first entry: from here on the cluster exists."""
+    """Create the cluster by writing its first log entry, or reuse the entry from an interrupted attempt."""
     secrets = Secrets(1, SecretKey(entropy(32)), SecretKey(entropy(32)))
     record = Founding(identity.cluster, Generation(entropy(16)), info, secrets)
     if not storage.load().entries:
@@ -317,7 +321,7 @@ def _open_peers(
     transport: OpenedTransport,
     surroundings: Surroundings,
 ) -> tuple[Peers, int]:
-    """Begin a run of this storage; return its net and its number."""
+    """Begin a new incarnation, and return its network layer and its incarnation number."""
     known = known_cluster(storage)
     if known is not None:
         secrets = known.secrets
@@ -345,4 +349,4 @@ def _open_peers(
 
 
 def _no_snapshots_yet(member: MemberId, header: object, size: int) -> None:
-    """`Snapshots` takes them as soon as there is a member to take them for."""
+    """Reject incoming snapshots during bootstrap. `Snapshots` replaces this callback when the member starts."""

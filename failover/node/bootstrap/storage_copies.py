@@ -1,9 +1,9 @@
-"""Storages that are copies or old backups: the notes that find those of others, and the note that ours is one.
+"""Persists the records that detect a storage that was copied or restored from an old backup.
 
-What was stored since the backup is forgotten in it: votes, promises, entries that count as accepted. So it must
-not run, and nothing here tries to repair it. A peer finds it out, as soon as they meet, by the runs that the peer
-has met before (`net.crypto.copy_detection`); here these are kept over restarts. Each is noted when it is met, and
-before anything that came from it is stored; a crash in the few milliseconds until then forgets it.
+Such a storage has forgotten votes, promises and entries that the other members rely on, so it must not run, and no
+repair is attempted. A peer detects the copy on first contact, by comparing it with the latest incarnation that the
+peer has seen (`net.crypto.copy_detection`). This module keeps those incarnations across restarts. Each is stored
+as soon as it is seen, ahead of any data that it sent. A crash within those few milliseconds loses the record.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from failover.net.crypto.copy_detection import SEAL_SIZE, Run
 from failover.node.runtime.context import NodeContext
 
 NOTE_COPIED = "copied"
-"""There is one if the storage was found out: the incarnation of the run that it does not know of, as ASCII."""
+"""The metadata key that marks this storage as a copy. The value is the later incarnation's number in ASCII."""
 NOTE_MET = "met"
-"""The newest runs of the others."""
+"""The metadata key of the latest known incarnation of each other member."""
 
 _ROW = Struct(f">{MEMBER_ID_SIZE}sQ{SEAL_SIZE}s")
 
@@ -29,13 +29,13 @@ SetNote = Callable[[str, bytes], None]
 
 
 def refuse_copy(get_note: GetNote) -> None:
-    """Raise StorageCopied if this storage was found out before."""
+    """Raise StorageCopied if this storage has been marked as a copy."""
     if get_note(NOTE_COPIED) is not None:
         raise found_out()
 
 
 def found_out() -> StorageCopied:
-    """The error for the caller that opened it."""
+    """Return the error that explains that this storage is a copy."""
     return StorageCopied(
         "this storage is a copy or an old backup: another member has met a later run of it; "
         "move the file away and join again with a ticket"
@@ -43,12 +43,12 @@ def found_out() -> StorageCopied:
 
 
 def mark_copy(set_note: SetNote, later: Run) -> None:
-    """Have every later opening refused at once."""
+    """Mark the storage as a copy, so that every later attempt to open it fails immediately."""
     set_note(NOTE_COPIED, b"%d" % later.incarnation)
 
 
 def read_met(note: bytes | None) -> dict[MemberId, Run]:
-    """The runs that were noted. Raises StorageCorrupt."""
+    """Decode the stored incarnations of the other members. Raises StorageCorrupt if the record is malformed."""
     if note is None:
         return {}
     if len(note) % _ROW.size:
@@ -57,10 +57,10 @@ def read_met(note: bytes | None) -> dict[MemberId, Run]:
 
 
 class RunNotes:
-    """Writes down which runs were met, and that this storage was found out."""
+    """Stores the other members' incarnations, and stops this member if its storage turns out to be a copy."""
 
     def __init__(self, context: NodeContext) -> None:
-        """Begin; the member stops when its storage was found out."""
+        """Register the callbacks with the network's copy detector."""
         self._runs = runs = context.loop.with_peers(lambda peers, _: peers.copy_detector)
         self._engine, self._set_note = context.loop.engine, context.storage.set_note
         self._stop = context.lifecycle.stop
@@ -68,7 +68,7 @@ class RunNotes:
         runs.on_met, runs.on_later = self._note_met, partial(self._engine.calls.append, self._found_out)
 
     def _note_met(self) -> None:
-        """One note at a time waits for the disk, however many runs are met meanwhile."""
+        """Store the known incarnations. At most one write is in flight, and later changes are coalesced."""
         self._is_news = True
         if self._is_writing:
             return

@@ -1,7 +1,7 @@
-"""Names of machines at work: asked off the loop, all addresses of a name, asked again now and then.
+"""Resolves and caches the DNS names of members without blocking the main loop.
 
-A name is asked for only while the member that it belongs to is not heard: a connected member itself says where it
-is. A name that is not known costs one line in the log; the others go on.
+A name is resolved only while its member is disconnected, because a connected member's address is already known. A
+name that does not resolve is logged once and does not affect the other names.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ log = logging.getLogger("failover")
 ADDRESSES_PER_NAME_MAX = 4
 RESOLVE_WITHIN_S = 5.0
 AGAIN_S = 30.0
-"""A name is asked for again after this long, while its member is missing: it may point elsewhere by now."""
+"""The interval at which a disconnected member's names are resolved again, in case they have changed."""
 LOOK_S = 1.0
 NAMES_KEPT_MAX = 64 * NAMES_MAX
 
@@ -40,12 +40,12 @@ class _Entry:
 
 @unbroken
 class DnsCache:
-    """What name servers said.
+    """Caches the IP addresses of DNS names.
 
     Args:
-        resolve: asks one.
-        clock: the member's.
-        allow_loopback: whether a name may mean this machine.
+        resolve: performs one DNS lookup.
+        clock: this member's clock.
+        allow_loopback: whether to accept loopback addresses in the results.
     """
 
     def __init__(self, resolve: Resolve, clock: Clock, *, allow_loopback: bool) -> None:
@@ -55,18 +55,18 @@ class DnsCache:
         self._entries: dict[HostName, _Entry] = {}
 
     def addresses_of(self, names: Iterable[HostName]) -> tuple[Address, ...]:
-        """What is known of these names at this moment."""
+        """Return the cached addresses of these names, without performing a lookup."""
         entries = (self._entries.get(name) for name in names)
         return tuple(dict.fromkeys(address for entry in entries if entry for address in entry.addresses))
 
     async def ask(self, name: HostName) -> bool:
-        """Ask for the name; whether there is news of it. What was known stays if nobody knows it now."""
+        """Resolve a name, and return whether its addresses changed. A failed lookup keeps the cached addresses."""
         known = self._entries.pop(name, None)
         ips: tuple[str, ...] = ()
         with trio.move_on_after(RESOLVE_WITHIN_S):
             try:
                 ips = tuple(await self._resolve(name.host))
-            except (OSError, UnicodeError):  # the second one is of Python's own reading of names
+            except (OSError, UnicodeError):  # Python raises UnicodeError for a name that it cannot encode
                 ips = ()
         fit = [ip for ip in dict.fromkeys(ips) if is_worth_a_try(ip, allow_loopback=self._allow_loopback)]
         found = tuple(Address(ip, name.port) for ip in fit[:ADDRESSES_PER_NAME_MAX])
@@ -79,14 +79,14 @@ class DnsCache:
         return bool(found) and set(found) != set(before)
 
     def is_due(self, name: HostName) -> bool:
-        """Whether it has not been asked for lately."""
+        """Return whether the name has no cache entry, or its entry is old enough to be refreshed."""
         entry = self._entries.get(name)
         return entry is None or self._clock() - entry.asked_at >= AGAIN_S
 
     async def with_addresses(self, ticket: Ticket) -> Ticket:
-        """The ticket, with the addresses of the names in it. A newcomer has nothing else to ask.
+        """Return the ticket with its DNS names resolved, and without the contacts that have no address.
 
-        Raises Unreachable if that leaves no address at all.
+        Raises Unreachable if no contact has an address.
         """
         names = list(dict.fromkeys(name for contact in ticket.contacts for name in contact.names))
         async with trio.open_nursery() as nursery:
@@ -109,14 +109,14 @@ class DnsCache:
         missing: Callable[[], Mapping[MemberId, Collection[HostName]]],
         found: Callable[[MemberId], None],
     ) -> NoReturn:
-        """While members are missing, ask for their names now and then; one at a time.
+        """Resolve the names of disconnected members periodically, one name at a time.
 
         Args:
-            missing: the members that are not heard, and their names.
-            found: called with the member that there is news of.
+            missing: returns the disconnected members and their names.
+            found: called with each member whose addresses have changed.
         """
         while True:
-            await trio.sleep(LOOK_S)  # at the start, too: most are heard before that
+            await trio.sleep(LOOK_S)  # sleep first, since most members connect without a lookup
             for member, names in missing().items():
                 for name in list(names)[:NAMES_MAX]:
                     if self.is_due(name) and await self.ask(name):

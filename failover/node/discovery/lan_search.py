@@ -1,8 +1,9 @@
-"""Finding members on the LAN that moved while they were apart: two laptops that both came back with new addresses.
+"""Uses mDNS to find members on the LAN whose addresses changed while they were disconnected.
 
-Costs nothing while everybody is heard: a member posts a note on the LAN's board, and reads it, only while somebody
-has been missing for a while. So does the one that is missed, for it misses others too. Notes are announcements of
-`net/lan/announcements.py`; what they say of a member is tried by a handshake, and by nothing else.
+The typical case is two laptops that both restart with new addresses. The search costs nothing while all members
+are connected: a member publishes and browses mDNS records only after a peer has been disconnected for a while.
+That peer does the same, since the disconnection is mutual. The records carry the announcements of
+`net/lan/announcements.py`. An announced address is only a hint, and is used for nothing but a handshake.
 """
 
 from __future__ import annotations
@@ -25,29 +26,33 @@ from failover.node.runtime.surroundings import OpenBoard
 from failover.node.runtime.trio_tools import unbroken
 
 KEY = "f"
-"""Under which an announcement stands in a note."""
+"""The key of the announcement in the TXT record."""
 LOOK_S = 1.0
 READ_S = 0.25
-"""How often the board is read while it is open."""
+"""The interval at which received mDNS records are processed during a search."""
 MISSING_S = 4.0
-"""A member that is not heard for this long may be elsewhere: by then the known addresses have been tried, and what
-its leaving set off is over. Opening the board makes the loop some 10 ms late on a busy machine; a lease has 50."""
+"""The search starts after a member has been disconnected for this long. By then its known addresses have been
+tried, and any resulting failover is over. That matters because starting mDNS delays the main loop by about 10 ms
+on a busy computer, and a lease can be as short as 50 ms.
+"""
 CALM_S = 30.0
-"""The board is left when nobody has been missing for this long: others may still look for somebody."""
+"""The search continues for this long after all members have connected, because others may still be searching."""
 TRY_EVERY_S = 2.0
-"""A member's new addresses are tried at once, but no more often than this, whatever is claimed."""
+"""The minimum interval between attempts to reach a member at announced addresses, however many announcements
+arrive.
+"""
 FRESH_S = 10.0
-"""Own addresses and the entry key are looked at this often while a note is up."""
+"""The interval at which the published record is checked against the current addresses and entry key."""
 
 
 @unbroken
 class LanSearch:
-    """One member's search.
+    """Searches the LAN for disconnected members, and announces this member's addresses meanwhile.
 
     Args:
-        context: the member's.
-        transport: the member's own.
-        open_board: goes to the LAN's board.
+        context: this member's shared context.
+        transport: this member's transport, which provides the addresses to announce.
+        open_board: starts mDNS.
         members: returns the members to search for.
         on_found: called with a member that has new addresses.
     """
@@ -76,11 +81,11 @@ class LanSearch:
         return tuple(each.entry_key for each in self._engine.with_peers(lambda peers, _: peers.secrets))
 
     def addresses_of(self, member: MemberId) -> tuple[Address, ...]:
-        """Where the LAN says that a member is."""
+        """Return the addresses that a member has announced on the LAN."""
         return self._announcements.addresses_of(member)
 
     async def run(self) -> NoReturn:
-        """Look, for as long as the member lives."""
+        """Search whenever a member stays disconnected, until cancelled."""
         while True:
             await self._until_missing()
             board = self._open_board(lan_side(self._transport), self._entropy)
@@ -133,7 +138,7 @@ class LanSearch:
             self._due.add(member)
 
     def _try(self, now: float) -> None:
-        """Shake hands where the news says; news that comes too fast waits."""
+        """Call `on_found` for the members with new addresses, at most once per `RETRY_INTERVAL_S` for each."""
         ready = {member for member in self._due if now - self._tried.get(member, -math.inf) >= TRY_EVERY_S}
         self._due -= ready
         for member in sorted(ready):
@@ -142,12 +147,12 @@ class LanSearch:
 
     @property
     def dropped(self) -> Counter[str]:
-        """Announcements that were not taken, by reason."""
+        """The counts of rejected announcements, by reason."""
         return self._announcements.counters
 
 
 def lan_side(transport: Transport) -> str:
-    """The IPv4 address that is used on the LAN: the member's own, or "0.0.0.0" for all."""
+    """Return the IPv4 address to bind for LAN discovery: the member's own, or "0.0.0.0" for all interfaces."""
     bound = transport.address.ip if isinstance(transport, UdpTransport) else ""
     if bound in ("::1", "127.0.0.1"):
         return "127.0.0.1"

@@ -1,8 +1,6 @@
-"""Short codes at work: a member keeps one open while people type it; a newcomer turns what it typed into a ticket,
-or asks which games are listed.
+"""Serves a member's short code, exchanges a typed code for a ticket, and lists the games on the LAN.
 
-The exchange itself is in `net/lan/` (`short_code_giver.py` judges what was typed); here it gets its sockets
-and its time.
+The protocol itself is in `net/lan/` and does no I/O. This module drives it with sockets and a clock.
 """
 
 from __future__ import annotations
@@ -31,14 +29,16 @@ if TYPE_CHECKING:
 log = logging.getLogger("failover")
 
 CODE_S = 600.0
-"""How long a code is good for unless its giver says otherwise."""
+"""The default lifetime of a short code, in seconds."""
 CODE_MAX_S = 86_400.0
 USES_MAX = 64
 LISTING_MIN_S, LISTING_MAX_S = 0.1, 60.0
 READ_AT_ONCE_MAX = 64
-"""Datagrams between two looks at the clock: a flood must not make a second of asking longer."""
+"""The maximum number of datagrams to read between deadline checks, so that a flood cannot prolong a listing."""
 INVITE_LONGER_S = 60.0
-"""The ticket outlives its code: a newcomer that gets it in the last moment still has to join."""
+"""The ticket outlives its code by this many seconds, so that a joiner that gets it at the last moment can use
+it.
+"""
 
 
 async def preload(surroundings: Surroundings) -> None:
@@ -48,7 +48,7 @@ async def preload(surroundings: Surroundings) -> None:
 
 
 def check(uses: int, valid_s: float, listed: str) -> str:
-    """The title as it is told, "" if there is none. Raises UsageError for what no code can be."""
+    """Validate the arguments of a short code, and return the sanitized title, or "" if the code is unlisted."""
     if not 1 <= uses <= USES_MAX:
         raise UsageError(f"a short code lets in 1 to {USES_MAX} members, not {uses}")
     if not 1 <= valid_s <= CODE_MAX_S:
@@ -57,7 +57,7 @@ def check(uses: int, valid_s: float, listed: str) -> str:
 
 
 def title_of(listed: str) -> str:
-    """The title as it is told. Raises UsageError if nothing of it can be seen, or too much."""
+    """Return the sanitized title of a listed game. Raises UsageError if the result is empty or too long."""
     title = displayed_title(listed)
     size = len(title.encode())
     if not 1 <= size <= TITLE_SIZE_MAX:
@@ -67,7 +67,7 @@ def title_of(listed: str) -> str:
 
 @unbroken
 class OwnShortCode:
-    """Keeps at most one code of this member open."""
+    """Serves this member's short code. At most one code is open at a time."""
 
     def __init__(self, surroundings: Surroundings, nursery: trio.Nursery, bind: str) -> None:
         self._surroundings = surroundings
@@ -75,21 +75,22 @@ class OwnShortCode:
         self._bind = bind
         self._scope: trio.CancelScope | None = None
         self._giver: CodeGiver | None = None
-        """Of the newest code, also when that has ended by itself; None = it was closed, or there was none."""
+        """The server of the latest code, even if it has expired. None before the first code and after `close`."""
         self.dropped: Counter[str] = Counter()
-        """What was not taken, by reason."""
+        """The counts of dropped datagrams, by reason."""
 
     def open(self, ticket: str, uses: int, valid_s: float, is_good: Callable[[], bool], title: str = "") -> str:
-        """Open a code for the ticket, in place of the one that is open; returns it.
+        """Open a new short code for the ticket, close the previous code, and return the new one.
 
         Args:
-            ticket: what the code stands for.
-            uses: how often it is handed out.
-            valid_s: for how long, in seconds.
-            is_good: whether the ticket still lets in; once it does not, the code is closed.
-            title: of `title_of`: told, with the code, to anybody who asks; "" = to nobody.
+            ticket: the ticket that the code is exchanged for.
+            uses: how many times the ticket may be handed out.
+            valid_s: the code's lifetime in seconds.
+            is_good: returns whether the ticket is still valid. The code is closed when it is not.
+            title: a result of `sanitize_title`, which is published on the LAN along with the code, or "" for an
+                unlisted code.
 
-        Raises PortInUse, Unreachable: see `UdpLanSockets`; then the old one is closed all the same.
+        Raises PortInUse or Unreachable if the sockets cannot be opened. The previous code is closed even then.
         """
         from failover.net.lan.short_code_giver import CodeGiver  # noqa: PLC0415
 
@@ -113,14 +114,14 @@ class OwnShortCode:
         return code
 
     def close(self) -> None:
-        """From now on the code is of no use, and nobody listens for calls."""
+        """Invalidate the current code, and stop listening for discovery queries."""
         if self._scope is not None:
-            self._scope.cancel()  # its task closes the sockets
+            self._scope.cancel()  # the cancelled task closes the sockets
             self._scope = None
         self._giver = None
 
     def relist(self, title: str) -> None:
-        """Tell another title from now on. Raises UsageError: see `Member.relist`."""
+        """Change the title of the listed code. Raises UsageError if no code is listed or the title is invalid."""
         shown = title_of(title)
         if self._giver is None or not self._giver.title:
             raise UsageError("no code is listed: open one by short_code(listed=...)")
@@ -135,10 +136,11 @@ class OwnShortCode:
                 while not giver.is_over(clock()):
                     with trio.move_on_after(max(0.0, giver.deadline - clock())):
                         await rendezvous.wait_readable()
-                    if not is_good():  # a member was removed, which closes all invites, or this one was closed
+                    if not is_good():  # the invite was closed, either directly or by the removal of a member
                         log.warning("the short code is of no use any more, since its invite was closed")
                         break
-                    # One at a time: each may cost milliseconds, and heartbeats have to get in between.
+                    # Handle one datagram at a time: each may take milliseconds, and heartbeats must run in
+                    # between.
                     datagram = rendezvous.receive_nowait()
                     if datagram is not None:
                         giver.datagram_received(*datagram, clock())
@@ -154,19 +156,21 @@ class OwnShortCode:
 
 @unbroken
 async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surroundings | None = None) -> str:  # noqa: S104
-    """Find the member on this LAN that gave a short code, and get its ticket. `open_member(ticket=code)` does so.
+    """Exchange a short code for a ticket, by finding the member on this LAN that issued the code.
+
+    `open_member(ticket=code)` does this automatically.
 
     Args:
-        code: as a person typed it; case, dashes and spaces do not matter.
-        bind: the address of this machine to ask from; "0.0.0.0" = all.
-        surroundings: clock, dice and the like; None = the real ones.
+        code: the code as the user typed it. Case, dashes and spaces are ignored.
+        bind: the local address to send from, or "0.0.0.0" for all interfaces.
+        surroundings: replaces the clock, the RNG and the sockets in tests. None uses the real system.
 
     Raises:
-        BadTicket: it is no code.
-        Unreachable: nobody on the LAN knows it, within 12 seconds; or a firewall drops what is said. One on this
-            computer that lets in only answers drops the reply to a call; a ticket works in spite of it.
+        BadTicket: `code` is not a well-formed short code.
+        Unreachable: no member on the LAN accepted the code within 12 seconds. A stateful firewall on this computer
+            can cause this by dropping the reply to the discovery query; a ticket works despite such a firewall.
 
-    If cancelled, nothing is kept; the code may be used up.
+    Cancellation releases all resources, but may still consume one use of the code.
     """
     world = surroundings or Surroundings()
     letters = short_code_text.parse(code)
@@ -206,22 +210,23 @@ async def listed_games(
     bind: str = "0.0.0.0",  # noqa: S104  # the word for "all"
     surroundings: Surroundings | None = None,
 ) -> tuple[ListedGame, ...]:
-    """Ask on this LAN which games are open, for a menu: those whose members called `short_code(listed=...)`.
+    """Return the games on this LAN that a member has published with `short_code(listed=...)`, for use in a menu.
 
     Args:
-        within_s: how long to ask and to wait, 0.1 to 60 seconds. All of it passes: nobody knows who will answer.
-        bind: the address of this machine to ask from; "0.0.0.0" = all.
-        surroundings: clock, dice and the like; None = the real ones.
+        within_s: how long to collect replies, from 0.1 to 60 seconds. The call always takes this long, because the
+            number of games is unknown.
+        bind: the local address to send from, or "0.0.0.0" for all interfaces.
+        surroundings: replaces the clock, the RNG and the sockets in tests. None uses the real system.
 
     Returns:
-        At most 32, by title, then by code; the code goes into `open_member(ticket=...)`. Not promised: that all
-        answer in time, or that a game is what its title says; anybody on the LAN may answer anything.
+        At most 32 games, sorted by title and then by code. Pass a game's code to `open_member(ticket=...)`. Games
+        that reply late are missing. Titles are not authenticated, so any computer on the LAN can claim any title.
 
     Raises:
-        Unreachable: this machine has no socket for it.
-        UsageError: the time.
+        Unreachable: the socket cannot be opened.
+        UsageError: `within_s` is out of range.
 
-    If cancelled, nothing stays open. `trio.run(failover.listed_games)` asks from a thread without a trio loop.
+    Cancellation closes the sockets. From a thread without a trio loop, call `trio.run(failover.listed_games)`.
     """
     from failover.net.lan.short_code_list import CodeLister  # noqa: PLC0415
 
