@@ -141,7 +141,9 @@ class Components:
     def failed(self, error: BaseException) -> None:
         """Stop the member because of a fatal error, and log the traceback if the error is unexpected."""
         if not isinstance(error, FailoverError):
-            log.error("member %s stops: %r", self.context.me.hex()[:8], error, exc_info=error)
+            log.error(
+                "member %s stopped after an unexpected error: %r", self.context.me.hex()[:8], error, exc_info=error
+            )
         self.lifecycle.stop(error)
 
     def dropped(self) -> dict[str, int]:
@@ -172,7 +174,7 @@ def _restore(replica: Replica, index: LogIndex, storage: Storage) -> None:
         replica.restore(index, storage.read_snapshot())
     except MalformedBytes as error:
         raise StorageCorrupt(
-            f"the storage's snapshot cannot be read ({error}); nothing was changed. Join again with a new storage"
+            f"cannot read the storage's snapshot ({error}); nothing was changed, so join again with a new storage"
         ) from None
 
 

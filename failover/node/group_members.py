@@ -64,13 +64,15 @@ class GroupMembers:
                         case Hello():
                             nursery.start_soon(self._answer, message, source)
                             if self._may_give_up and self._cannot_begin(message, clock()):
-                                self._give_up("too few machines know of this cluster")
+                                self._give_up(
+                                    "too few of the group's machines belong to this cluster to form a quorum"
+                                )
                         case Lost(cluster) if (
                             cluster != self._cluster and self._parts.engine.view.leader is not None
                         ):
                             self._line.send(Elsewhere(self._cluster), source)
                         case Elsewhere(cluster) if cluster != self._cluster and self._has_never_begun:
-                            self._give_up("the other machines founded a cluster without this one")
+                            self._give_up("the other machines created a cluster without this one")
                         case _:
                             pass
                 if clock() >= tidy_at:
@@ -111,7 +113,7 @@ class GroupMembers:
         return now > self._patient_until and 2 * (len(self._hellos) + 1) > self._line.group.machines
 
     def _give_up(self, why: str) -> None:
-        self._parts.lifecycle.stop(FoundedElsewhere(f"{why}: use a new storage"))
+        self._parts.lifecycle.stop(FoundedElsewhere(f"{why}; use a new storage"))
 
     async def _answer(self, hello: Hello, source: Address) -> None:
         """Answer a `Hello` with the initial entries, a ticket, or `NoHost`."""

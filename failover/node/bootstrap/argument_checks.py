@@ -39,9 +39,9 @@ def check(
     _check_machine(machine)
     _check_serve(serve)
     if not _is_name(name):
-        raise UsageError(f"a name has 1 to {NAME_SIZE_MAX} bytes of UTF-8")
+        raise UsageError(f"name must be a string of 1 to {NAME_SIZE_MAX} bytes in UTF-8")
     if not isinstance(port, int):
-        raise BadAddress(f"port={port!r} is no number; leave it out for any free one")
+        raise BadAddress(f"port must be an integer, got {port!r}; omit it to use any free port")
     return _check_addresses(addresses)
 
 
@@ -60,8 +60,8 @@ def check_invite_id(invite_id: object) -> None:
 def _check_loop() -> None:
     if not trio.lowlevel.in_trio_run():
         raise UsageError(
-            "open_member needs trio (`trio.run`); with asyncio, pygame, pyglet or a loop of your own use "
-            "failover.start_member"
+            "open_member must be called under trio (`trio.run`); with asyncio, pygame, pyglet or your own "
+            "loop, use failover.start_member"
         )
 
 
@@ -69,10 +69,13 @@ def _check_addresses(given: Sequence[str]) -> tuple[str, ...]:
     parsed = [host_names.parse(text) for text in ([given] if isinstance(given, str) else given)]
     named = [each for each in parsed if isinstance(each, host_names.HostName)]
     if len(parsed) > GIVEN_MAX or len(named) > host_names.NAMES_MAX:
-        raise BadAddress(f"a member has at most {GIVEN_MAX} addresses, {host_names.NAMES_MAX} of them names")
+        raise BadAddress(
+            f"a member may have at most {GIVEN_MAX} addresses, of which at most {host_names.NAMES_MAX} may be "
+            "host names"
+        )
     unfit = next((each for each in parsed if each.port == 0), None)
     if unfit is not None:
-        raise BadAddress(f"{unfit} has no port by which others could reach this member")
+        raise BadAddress(f"address {unfit} needs a port at which others can reach this member")
     return tuple(map(str, parsed))
 
 
@@ -88,25 +91,37 @@ def _check_serve(serve: object) -> None:
         return
     if inspect.iscoroutine(serve):
         serve.close()  # avoids Python's "coroutine was never awaited" warning
-        raise UsageError("give the server function itself, not a call of it: serve=serve, without brackets")
+        raise UsageError(
+            "serve must be the server function itself, not the result of calling it; write serve=serve, "
+            "without parentheses"
+        )
     if not callable(serve):
-        raise UsageError(f"serve={serve!r:.60} is no function: write `async def serve(host): ...`")
-    _check_call(serve, "the server function", "serve(host)", "functools.partial can fill in others", None)
+        raise UsageError(f"serve must be a function, got {serve!r:.60}; write `async def serve(host): ...`")
+    _check_call(serve, "the server function", "serve(host)", "bind other arguments with functools.partial", None)
     if inspect.isasyncgenfunction(serve):
-        raise UsageError("the server function has a `yield` in it, so it would never run")
+        raise UsageError(
+            "the server function must not contain `yield`, because an async generator would never run"
+        )
 
 
 def _check_machine(machine: StateMachine) -> None:
     if isinstance(machine, type):
         name = machine.__name__
-        raise UsageError(f"{name} is a class: give an object of it, {name}()")
+        raise UsageError(f"the state machine must be an instance, got the class {name}; pass {name}()")
     name = type(machine).__name__
     for method in ("apply", "view"):
         if not callable(getattr(machine, method, None)):
-            raise UsageError(f"{name} has no method `{method}`, which every state machine has")
+            raise UsageError(f"{name} has no method `{method}`, which every state machine must define")
     if inspect.iscoroutinefunction(machine.apply):
-        raise UsageError(f"{name}.apply is async; it must return its reply at once, and wait for nothing")
-    _check_call(machine.apply, f"{name}.apply", "apply(self, command, context)", "it gets nothing else", b"", None)
+        raise UsageError(f"{name}.apply must not be async; it must return its reply without waiting for anything")
+    _check_call(
+        machine.apply,
+        f"{name}.apply",
+        "apply(self, command, context)",
+        "it receives no other arguments",
+        b"",
+        None,
+    )
     if not isinstance(machine, WitnessMachine):
         for fault in faults(machine):
             log.warning("%s.%s", name, fault)
@@ -120,7 +135,7 @@ def _check_call(function: Callable[..., Any], name: str, wanted: str, hint: str,
     try:
         signature.bind(*arguments)
     except TypeError as error:
-        raise UsageError(f"{name} is called as {wanted}, and cannot be: {error}; {hint}") from None
+        raise UsageError(f"{name} must be callable as {wanted}: {error}; {hint}") from None
 
 
 def faults(machine: StateMachine) -> Iterator[str]:
@@ -131,24 +146,27 @@ def faults(machine: StateMachine) -> Iterator[str]:
         return
     if any(each is view for each in getattr(machine, "__dict__", {}).values()) and type(view).__hash__ is None:
         yield (
-            f"view() returns the machine's own {type(view).__name__}: it changes while others read it, and who "
-            "changes it makes this member differ from the others; return a copy"
+            f"view() returns the state machine's own mutable {type(view).__name__}; it changes while it is "
+            "being read, and modifying it makes this member diverge from the others, so return a copy"
         )
     try:
         digest = machine.digest()
         if not isinstance(digest, bytes) or len(digest) > DIGEST_SIZE_MAX:
-            yield f"digest() returns {_kind(digest)}, not 4 to {DIGEST_SIZE_MAX} bytes: its members will stop"
+            yield (
+                f"digest() must return 4 to {DIGEST_SIZE_MAX} bytes, got {_kind(digest)}; members will stop "
+                "when they compare states"
+            )
     except Exception as error:
-        yield f"digest() raises {type(error).__name__}: {error}; its members will stop when they compare states"
+        yield f"digest() raises {type(error).__name__}: {error}; members will stop when they compare states"
     try:
         pieces = iter(machine.snapshot())
         piece = next(pieces, b"")
         if not isinstance(piece, bytes | bytearray | memoryview):
-            yield (f"snapshot() yields {_kind(piece)}, not bytes: its members will stop when the log is shortened")
+            yield (f"snapshot() must yield bytes, got {_kind(piece)}; members will stop when the log is compacted")
         if inspect.isgenerator(pieces):
             pieces.close()
     except Exception as error:
-        yield f"snapshot() raises {type(error).__name__}: {error}; its members will stop when the log is shortened"
+        yield f"snapshot() raises {type(error).__name__}: {error}; members will stop when the log is compacted"
 
 
 def _kind(value: object) -> str:

@@ -53,11 +53,11 @@ class Group:
     def __post_init__(self) -> None:
         """Validate the size, the secret and the addresses."""
         if not self.addresses or not 1 <= self.machines <= FOUNDERS_MAX:
-            raise UsageError(f"a group has 1 to {FOUNDERS_MAX} machines, not {self.machines}")
+            raise UsageError(f"a group must have 1 to {FOUNDERS_MAX} machines, got {self.machines}")
         if len(self.secret) < SECRET_SIZE_MIN:
-            raise UsageError(f"a group's secret has at least {SECRET_SIZE_MIN} bytes")
+            raise UsageError(f"a group's secret must be at least {SECRET_SIZE_MIN} bytes long")
         if unfit := [text for text in self.addresses if host_names.parse(text).port == 0]:
-            raise BadAddress(f"{unfit[0]} has no port by which others could reach this machine")
+            raise BadAddress(f"group address {unfit[0]} needs a port at which the other machines can reach it")
 
     @property
     def machines(self) -> int:
@@ -68,7 +68,7 @@ class Group:
         """Return the port that all addresses share. Raises UsageError if they use different ports."""
         ports = {place.port for place in self.places()}
         if len(ports) > 1:
-            raise UsageError("the machines of the group use several ports: give this machine's own")
+            raise UsageError("the group's addresses use different ports; specify this machine's port")
         return ports.pop()
 
     def places(self) -> tuple[Address | HostName, ...]:
@@ -158,7 +158,7 @@ class Seal:
         try:
             content = self._cipher.decrypt(datagram[1 : 1 + NONCE_SIZE], datagram[1 + NONCE_SIZE :], None)
         except (InvalidTag, ValueError):
-            raise MalformedBytes("sealed with another secret") from None
+            raise MalformedBytes("it was not encrypted with this group's secret") from None
         return SAID.decode_untrusted(content)
 
 

@@ -62,7 +62,7 @@ class GroupLine:
 
     def __init__(self, group: Group, transport: Transport, surroundings: Surroundings) -> None:
         if not isinstance(transport, KeepsApart):
-            raise UsageError("an own transport carries members alone: leave `group` or `transport` out")
+            raise UsageError("`group` cannot be combined with a custom `transport`; omit one of them")
         self.group = group
         self._transport = transport
         self.surroundings = surroundings
@@ -104,10 +104,10 @@ class GroupLine:
             try:
                 message = self._seal.open_untrusted(datagram)
             except MalformedBytes as error:
-                self.tell_once((source.ip, "seal"), f"{source} says what this machine cannot read: {error}")
+                self.tell_once((source.ip, "seal"), f"cannot read a bootstrap message from {source}: {error}")
                 continue
             if isinstance(message, Hello) and message.group != self.group.digest():
-                self.tell_once((source.ip, "group"), f"{source} names other machines as its group")
+                self.tell_once((source.ip, "group"), f"{source} is configured with a different group")
                 continue
             yield message, source
 
@@ -148,7 +148,10 @@ class FirstContact:
             FoundedElsewhere: an earlier attempt with this storage was interrupted.
         """
         if self._storage.identity() is not None:
-            raise FoundedElsewhere("founding or joining was interrupted in this storage: use a new one")
+            raise FoundedElsewhere(
+                "an earlier attempt to create or join a cluster with this storage was interrupted; use a new "
+                "storage"
+            )
         async with open_hidden_nursery() as nursery:
             nursery.start_soon(self._line.keep_resolving)
             ticket = await self._contact(promise_ceiling_s)
@@ -192,11 +195,13 @@ class FirstContact:
         if now >= self._tell_at:
             self._tell_at = now + TELL_S
             has_cluster = now < self._may_found_at
-            why = "there is a cluster, which has no host" if has_cluster else "more than half must be here"
+            why = "the cluster exists but has no host" if has_cluster else "a majority must be reachable"
             here = 1 + len(self._start.others(now))
             if here > group.machines:
-                why = "they are more than the cluster file says"
-            log.warning("%d of %d machines of the group are here; waiting: %s", here, group.machines, why)
+                why = "there are more machines than the cluster file specifies"
+            log.warning(
+                "%d of the group's %d machines are reachable; waiting because %s", here, group.machines, why
+            )
 
     def _agreed(self, founders: list[Hello]) -> JointFounding:
         """Draft the new cluster. Each absent computer gets a placeholder voter, so that it counts for the

@@ -54,7 +54,9 @@ class JointFounding:
         """
         member = MemberId(public_key(private_key))
         if storage.identity() is not None or member not in {info.member for info in self.members}:
-            raise UsageError("a cluster is founded by its founders, each with a new storage")
+            raise UsageError(
+                "creating a cluster requires an empty storage and the key of one of its initial members"
+            )
         storage.found(Identity(member, private_key, self.cluster), HardState(Term(0), None, promise_ceiling_s))
         first_state = HardState(self.first_term, None, promise_ceiling_s)
         storage.write((Write(number=1, hard_state=first_state, entries=self._entries()),))

@@ -89,7 +89,7 @@ class Newcomer:
         except Unreachable as error:
             if known is None:
                 raise
-            log.warning("the ticket was of no use (%s); going on with what the storage knows", error)
+            log.warning("cannot use the ticket (%s); resuming with the stored addresses and secrets", error)
             told = known
         if known is not None and told is not known:
             told = replace(told, secrets=(*told.secrets, *known.secrets)[:SECRETS_MAX])
@@ -152,7 +152,8 @@ class Newcomer:
                 if not heard.is_pending:
                     heard.is_pending = True
                     log.info(
-                        "waiting to be let in; this member's fingerprint is %s", fingerprint(self.peers.member)
+                        "waiting for approval to join; this member's fingerprint is %s",
+                        fingerprint(self.peers.member),
                     )
         self.peers.guest_inbox.clear()
 
@@ -165,14 +166,14 @@ def _check_patience(
         _raise_unreachable(contacts, transport)
     if now - heard.pending_at > ADMITTED_WITHIN_S:
         raise Unreachable(
-            f"members answered, but nobody could admit this one within {ADMITTED_WITHIN_S:g} s: "
-            "too few of them are there to have a host; try again when they are"
+            f"members responded, but this member was not admitted within {ADMITTED_WITHIN_S:g} s because "
+            "too few are connected to elect a host; try again when more are"
         )
     if now - began > CONFIRMED_WITHIN_S:
-        raise Unreachable(f"nobody confirmed this member within {CONFIRMED_WITHIN_S:g} s; try again")
+        raise Unreachable(f"the request to join was not approved within {CONFIRMED_WITHIN_S:g} s; try again")
 
 
-_NEWEST = "it is of no use if a member was removed, or more than three have left, since it was made"
+_NEWEST = "a ticket stops working once a member is removed or more than three have left"
 """Explains why tickets go stale: members ignore joiners whose secrets are too old (`net.secrets.SECRETS_MAX`)."""
 
 
@@ -182,12 +183,13 @@ def _raise_unreachable(contacts: Sequence[Contact], transport: Transport) -> Non
     if isinstance(transport, NamedTransport):
         names = ", ".join(repr(name_of(address)) for address in addresses)
         raise Unreachable(
-            f"nobody answered under the names {names} within {UNREACHABLE_AFTER_S:g} s; check that the game still "
-            f"runs, that the ticket is the newest ({_NEWEST}) and that its members use this kind of transport, too"
+            f"no response from {names} within {UNREACHABLE_AFTER_S:g} s; check that the game is still "
+            f"running, that the ticket is current ({_NEWEST}) and that its members use the same kind of "
+            "transport"
         )
     raise Unreachable(
-        f"nobody answered at {', '.join(map(str, addresses))} within {UNREACHABLE_AFTER_S:g} s; "
-        f"check that the game still runs, that the ticket is the newest ({_NEWEST}) and that no firewall drops UDP"
+        f"no response from {', '.join(map(str, addresses))} within {UNREACHABLE_AFTER_S:g} s; check that "
+        f"the game is still running, that the ticket is current ({_NEWEST}) and that no firewall blocks UDP"
     )
 
 
@@ -202,9 +204,7 @@ def known_cluster(storage: Storage) -> JoinAccepted | None:
     try:
         known = WIRE.decode_untrusted(note)
     except MalformedBytes as error:
-        raise StorageCorrupt(
-            f"the storage's note of the cluster is damaged ({error}); nothing was changed"
-        ) from None
+        raise StorageCorrupt(f"the storage's cluster metadata is corrupt ({error}); nothing was changed") from None
     assert isinstance(known, JoinAccepted)
     return known
 
@@ -228,6 +228,6 @@ def with_news(ticket: Ticket, known: JoinAccepted, storage: Storage) -> Ticket |
     members = {info.member for info in known.members}
     contacts = tuple(contact for contact in ticket.contacts if contact.member in members)
     if not contacts:
-        log.warning("the ticket names no member that this storage knows; going on without it")
+        log.warning("ignoring the ticket, because it names no member that this storage knows")
         return None
     return replace(ticket, contacts=contacts)

@@ -98,10 +98,15 @@ async def rejoin(
     try:
         told = await newcomer.ask(contacts, None)
     except Unreachable as error:
-        log.warning("generation %s could not be rejoined (%s); resuming", plan.generation.hex()[:6], error)
+        log.warning(
+            "cannot rejoin generation %s (%s); resuming the current generation", plan.generation.hex()[:6], error
+        )
         return None
     if told.generation != plan.generation:
-        log.warning("generation %s was given up for another meanwhile; resuming", plan.generation.hex()[:6])
+        log.warning(
+            "generation %s has been abandoned for another; resuming the current generation",
+            plan.generation.hex()[:6],
+        )
         return None
     versions.check(newcomer.request.versions, told.version, told.level)
     kept, place = keep_what_only_we_had(storage, plan)
@@ -130,7 +135,9 @@ def keep_what_only_we_had(storage: Storage, plan: Rejoin) -> tuple[int, str]:
     if not lines and not has_snapshot:
         return 0, ""
     if not isinstance(path, Path):
-        log.warning("%d commands of this member alone are given up: this storage is no file", len(lines))
+        log.warning(
+            "discarding %d commands that only this member has, because its storage is not a file", len(lines)
+        )
         return len(lines), ""
     beside = _free_name(path, plan.left)
     _write_whole(beside, (f"{each}\n".encode() for each in lines))
@@ -180,7 +187,7 @@ def _free_name(path: Path, left: Generation) -> Path:
         beside = path.with_name(f"{path.name}.left-{left.hex()[:8]}{again}.jsonl")
         if not beside.exists() and not beside.with_suffix(".snapshot").exists():
             return beside
-    raise AssertionError("there is always a next number")
+    raise AssertionError("unreachable: count() never ends")
 
 
 def _write_whole(path: Path, pieces: Iterable[bytes]) -> None:
@@ -198,4 +205,4 @@ def _write_whole(path: Path, pieces: Iterable[bytes]) -> None:
         when_free(partial(unborn.replace, path))
         sync_directory(path.parent)
     except OSError as error:
-        raise StorageFailed(f"{path}: what only this member has could not be kept: {error.strerror}") from error
+        raise StorageFailed(f"cannot save this member's unshared commands to {path}: {error.strerror}") from error

@@ -203,7 +203,7 @@ async def open_identity(
         if known is not None:
             known, rejoined = await _resume(newcomer, start.ticket, storage, known, surroundings)
         else:
-            assert start.ticket is not None, "else it was founded"
+            assert start.ticket is not None, "without a ticket, a cluster was created above"
             known = await _join(newcomer, start.ticket, storage, None, surroundings)
     peers.set_generation(known.generation)
     peers.set_members({other.member: other.parsed_addresses() for other in known.members})
@@ -251,18 +251,18 @@ def _check_start(storage: Storage, start: Start) -> None:
     """Raise an error if there is no way to start, or if the ticket belongs to a different cluster."""
     identity = storage.identity()
     if storage.get_note(NOTE_CLUSTER) is None and start.ticket is None and not start.found:
-        again = "founding or joining was interrupted in this storage: "
+        again = "an earlier attempt to create or join a cluster with this storage was interrupted; "
         way = (
-            "the ticket of the game that it is to witness"
+            "the ticket of the cluster to witness"
             if start.is_witness
-            else "a ticket to join with, or found=True"
+            else "a ticket to join a cluster, or create=True to create one"
         )
         raise StorageMissing(
-            f"{'there is nothing in this storage yet: ' if identity is None else again}give {way}"
-            " (or look whether you meant another storage)"
+            f"{'this storage is empty; ' if identity is None else again}pass {way} (or check that this is "
+            "the right storage)"
         )
     if start.ticket is not None and identity is not None and identity.cluster != start.ticket.cluster:
-        raise BadTicket("the ticket is for another cluster than this storage; use a new storage for it")
+        raise BadTicket("the ticket is for a different cluster than this storage; use a new storage to join it")
 
 
 @contextmanager
@@ -285,9 +285,9 @@ def _check_kind(storage: Storage, *, is_witness: bool) -> None:
         return
     if storage.identity() is not None:
         raise UsageError(
-            "this storage is a player's, and no witness; a witness needs a storage of its own"
+            "this storage belongs to an ordinary member; a witness needs its own storage"
             if is_witness
-            else "this storage is a witness's, which never plays; use a storage of its own for a player"
+            else "this storage belongs to a witness; an ordinary member needs its own storage"
         )
     storage.set_note(NOTE_KIND, kind)
 
@@ -326,7 +326,7 @@ def _open_peers(
     if known is not None:
         secrets = known.secrets
     else:
-        assert ticket is not None, "else it was founded"
+        assert ticket is not None, "without a ticket, the storage must have a cluster"
         secrets = (guest_secrets(ticket),)
     previous, incarnation = storage.begin_incarnation(int(surroundings.unix_time() * 1_000))
     peers = Peers(

@@ -37,8 +37,8 @@ def refuse_copy(get_note: GetNote) -> None:
 def found_out() -> StorageCopied:
     """Return the error that explains that this storage is a copy."""
     return StorageCopied(
-        "this storage is a copy or an old backup: another member has met a later run of it; "
-        "move the file away and join again with a ticket"
+        "this storage is a copy or an old backup: another member has seen a later run of it; move the "
+        "file away and join again with a ticket"
     )
 
 
@@ -52,7 +52,7 @@ def read_met(note: bytes | None) -> dict[MemberId, Run]:
     if note is None:
         return {}
     if len(note) % _ROW.size:
-        raise StorageCorrupt("the storage's note of other members' runs is damaged; nothing was changed")
+        raise StorageCorrupt("the storage's record of other members' incarnations is corrupt; nothing was changed")
     return {MemberId(member): Run(incarnation, seal) for member, incarnation, seal in _ROW.iter_unpack(note)}
 
 

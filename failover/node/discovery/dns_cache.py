@@ -72,7 +72,7 @@ class DnsCache:
         found = tuple(Address(ip, name.port) for ip in fit[:ADDRESSES_PER_NAME_MAX])
         before = known.addresses if known is not None else ()
         if not found and (known is None or known.is_known):
-            log.warning("no name server knows %s, or it leads nowhere; it will be asked for again", name.host)
+            log.warning("cannot resolve %s to a usable address; will retry", name.host)
         self._entries[name] = _Entry(self._clock(), found or before, bool(found))
         if len(self._entries) > NAMES_KEPT_MAX:
             del self._entries[next(iter(self._entries))]
@@ -95,8 +95,8 @@ class DnsCache:
         contacts = tuple(self._with_addresses(contact) for contact in ticket.contacts)
         if not any(contact.addresses for contact in contacts):
             raise Unreachable(
-                f"the name server does not know {' or '.join(name.host for name in names)}; "
-                "check the network, or ask for a ticket with addresses"
+                f"cannot resolve {' or '.join(name.host for name in names)}; check the network, or ask for "
+                "a ticket with IP addresses"
             )
         return replace(ticket, contacts=tuple(contact for contact in contacts if contact.addresses))
 

@@ -156,4 +156,4 @@ def lan_side(transport: Transport) -> str:
     bound = transport.address.ip if isinstance(transport, UdpTransport) else ""
     if bound in ("::1", "127.0.0.1"):
         return "127.0.0.1"
-    return "0.0.0.0" if not bound or ":" in bound else bound  # noqa: S104  # the word for "all"
+    return "0.0.0.0" if not bound or ":" in bound else bound  # noqa: S104  # all interfaces

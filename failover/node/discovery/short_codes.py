@@ -50,9 +50,9 @@ async def preload(surroundings: Surroundings) -> None:
 def check(uses: int, valid_s: float, listed: str) -> str:
     """Validate the arguments of a short code, and return the sanitized title, or "" if the code is unlisted."""
     if not 1 <= uses <= USES_MAX:
-        raise UsageError(f"a short code lets in 1 to {USES_MAX} members, not {uses}")
+        raise UsageError(f"a short code's uses must be from 1 to {USES_MAX}, got {uses}")
     if not 1 <= valid_s <= CODE_MAX_S:
-        raise UsageError(f"a short code is good for 1 to {CODE_MAX_S:g} seconds, not {valid_s:g}")
+        raise UsageError(f"a short code's lifetime must be from 1 to {CODE_MAX_S:g} seconds, got {valid_s:g}")
     return title_of(listed) if listed else ""
 
 
@@ -61,7 +61,7 @@ def title_of(listed: str) -> str:
     title = displayed_title(listed)
     size = len(title.encode())
     if not 1 <= size <= TITLE_SIZE_MAX:
-        raise UsageError(f"the title of a listed game has 1 to {TITLE_SIZE_MAX} bytes of UTF-8, not {size}")
+        raise UsageError(f"the title of a listed game must be 1 to {TITLE_SIZE_MAX} bytes in UTF-8, got {size}")
     return title
 
 
@@ -124,7 +124,7 @@ class OwnShortCode:
         """Change the title of the listed code. Raises UsageError if no code is listed or the title is invalid."""
         shown = title_of(title)
         if self._giver is None or not self._giver.title:
-            raise UsageError("no code is listed: open one by short_code(listed=...)")
+            raise UsageError("no short code is listed; open one with short_code(listed=...)")
         self._giver.title = shown
 
     async def _give(
@@ -137,7 +137,7 @@ class OwnShortCode:
                     with trio.move_on_after(max(0.0, giver.deadline - clock())):
                         await rendezvous.wait_readable()
                     if not is_good():  # the invite was closed, either directly or by the removal of a member
-                        log.warning("the short code is of no use any more, since its invite was closed")
+                        log.warning("the short code is no longer valid, because its invite was closed")
                         break
                     # Handle one datagram at a time: each may take milliseconds, and heartbeats must run in
                     # between.
@@ -193,13 +193,12 @@ async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surr
     if seeker.ticket is not None:
         return seeker.ticket
     if seeker.met:
-        raise Unreachable(
-            "somebody on this network gave a short code, but not this one; check it, or ask for a new one"
-        )
+        raise Unreachable("a different short code is open on this network; check the code, or ask for a new one")
     raise Unreachable(
-        "nobody on this network has this short code open; check that both are on the same network, and that no "
-        "firewall drops UDP, on this computer too: one that lets in only answers drops the reply to a short code, "
-        "since that is asked of everybody. Ask for a new code, or for a ticket, which works in spite of that"
+        "nobody on this network has this short code open; check that both computers are on the same "
+        "network and that no firewall blocks UDP (a stateful firewall on this computer drops the reply to "
+        "a short code query), or ask for a new code, or for a ticket, which works despite a stateful "
+        "firewall"
     )
 
 
@@ -207,7 +206,7 @@ async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surr
 async def listed_games(
     *,
     within_s: float = 1.0,
-    bind: str = "0.0.0.0",  # noqa: S104  # the word for "all"
+    bind: str = "0.0.0.0",  # noqa: S104  # all interfaces
     surroundings: Surroundings | None = None,
 ) -> tuple[ListedGame, ...]:
     """Return the games on this LAN that a member has published with `short_code(listed=...)`, for use in a menu.
@@ -231,7 +230,7 @@ async def listed_games(
     from failover.net.lan.short_code_list import CodeLister  # noqa: PLC0415
 
     if not LISTING_MIN_S <= within_s <= LISTING_MAX_S:
-        raise UsageError(f"games are asked for {LISTING_MIN_S:g} to {LISTING_MAX_S:g} seconds, not {within_s:g}")
+        raise UsageError(f"within_s must be from {LISTING_MIN_S:g} to {LISTING_MAX_S:g} seconds, got {within_s:g}")
     world = surroundings or Surroundings()
     rendezvous = world.open_rendezvous(bind, hears_calls=False)
     lister = CodeLister(within_s=within_s, entropy=world.entropy, call=rendezvous.call, now=world.clock())
