@@ -36,8 +36,9 @@ CLOSE_ROUND_TRIPS = 8
 """Closing waits this long, plus this many round trips, for a hand-over and for the member's vote to be removed."""
 CLOSE_MAX_S = 6.0
 VOTE_TAKEN_S = 0.5
-"""The limit, plus the same round trips, when the host may never answer: with `voters_kept` above 1 it may leave
-the vote where it is, and a host of an older version does not dismiss learners."""
+"""The shorter limit, plus the same round trips, for when the host may never respond: with `voters_kept` above 1
+the host may keep this member as a voter, and a host of an older version does not dismiss learners.
+"""
 RETRY_S = 0.02
 SLEEP_EXPECTED_S = 30.0
 """If no wake-up is reported after this much running time, the announced sleep is assumed to be cancelled."""
@@ -115,7 +116,7 @@ class Node:
                     self._nursery.cancel_scope.cancel()
 
     def _start_heartbeat_thread(self) -> HeartbeatThread | None:
-        """Start it unless no game runs here, or the transport or the clock may not be thread-safe."""
+        """Start the heartbeat thread, except on a witness or if the transport or clock may not be thread-safe."""
         loop, transport, settings = self.parts.loop, self.parts.transport.real, self.parts.context.settings
         is_own = loop.clock is not system_clock or settings.net.faults.is_on
         if self.parts.replica.is_witness or is_own or not isinstance(transport, UdpTransport):

@@ -23,24 +23,24 @@ _OVERLOADED = "too many commands are waiting for a quorum; nothing was appended"
 
 @unbroken
 class Host(Generic[View]):
-    """This member is the host, for as long as its tenure lasts."""
+    """The server function's handle to the cluster. It is valid for one period as host."""
 
     def __init__(self, tenure: HostSession, me: MemberId) -> None:
         self._session = tenure
         self.id = me
-        """This member."""
+        """This member's id."""
 
     @property
     def epoch(self) -> Epoch:
-        """The fencing token of this tenure."""
+        """The epoch of this period as host. Use it as a fencing token for external systems."""
         return self._session.epoch
 
     @property
     def state(self) -> View:
-        """The newest picture of the application's state (`StateMachine.view`).
+        """The latest view of the application's state, as returned by `StateMachine.view`.
 
         Raises:
-            NotHost: the tenure is over; somebody else may have changed the state since.
+            NotHost: this member is no longer the host, so another host may have changed the state.
         """
         view = self._session.context.replica.view
         self._session.check()
@@ -48,57 +48,62 @@ class Host(Generic[View]):
 
     @property
     def time(self) -> float:
-        """Cluster seconds now: never backwards, standing still while there is no host."""
+        """The cluster time in seconds. It never decreases, and it does not advance while there is no host."""
         return self._session.time_us(self._session.context.loop.clock()) / 1_000_000
 
     def is_running(self) -> bool:
-        """Whether the tenure goes on at this moment; from any thread."""
+        """Return whether this member is still the host. Any thread may call this."""
         return self._session.is_running()
 
     @property
     def lease_s(self) -> float:
-        """For how many seconds from now no other member can host, even if nothing is heard of this one; 0 = the
-        tenure is over. For what must have ended by then though this process may not be able to end it.
+        """The remaining lease in seconds, or 0 if this member is no longer the host.
 
-        The value holds even if this process dies. An exit notice would cut it short, so reading it turns off this
-        member's notice, as `Settings(exit_notice=False)` does. To check whether this is still the host, use
-        `is_running`.
+        No other member can become the host before the lease ends, even if this member is cut off. Use the value as
+        the deadline for external work that must stop in time even if this process cannot stop it.
+
+        The value holds even if this process dies. An exit notice would cut the lease short, so reading this
+        property turns off this member's notice, as `Settings(exit_notice=False)` does. To check whether this
+        member is still the host, use `is_running`.
         """
         if self._session.is_running():
             self._session.context.exit_notice.turn_off()
         return max(0.0, self._session.lease_until - self._session.clock())
 
     def alive(self) -> None:
-        """Say that the server function lives. Once called, it must be called again within `Settings.alive_s`.
+        """Report that the server function is healthy. After the first call, call this at least every
+        `Settings.alive_s`.
 
         Raises:
-            NotHost: the tenure is over.
+            NotHost: this member is no longer the host.
         """
         self._session.check()
         self._session.alive_at = self._session.clock()
 
     def requests(self) -> AsyncIterator[Request]:
-        """Yield the members' requests in the order of their arrival, each once in this tenure.
+        """Yield the members' requests in order of arrival. Each request is yielded once per period as host.
 
-        Ends only by cancellation, with the tenure. A request that is taken and neither proposed nor refused is
-        asked again by its sender, and yielded again by the next host only. Several tasks may share the work.
+        The iteration ends only by cancellation, when this member stops being the host. If a request is neither
+        proposed nor refused, its sender keeps retransmitting it, but only the next host yields it again. Several
+        tasks may iterate at once to share the work.
 
         Raises:
-            NotHost: the tenure is over.
+            NotHost: this member is no longer the host.
         """
         return _Requests(self._session)
 
     def propose(self, command: bytes, answering: Request | None = None) -> LogIndex:
-        """Append a command; returns its index at once, before it is stored or committed anywhere.
+        """Append a command and return its log index immediately, before it is stored or committed.
 
         Args:
             command: 1 to 65,536 bytes.
             answering: the request whose sender gets the reply.
 
         Raises:
-            NotHost: this member is no longer the host; nothing happened.
-            Overloaded: too many commands are waiting for a quorum; nothing happened. This is a `NotHost`, too.
-            UsageError: the request was proposed or refused before.
+            NotHost: this member is no longer the host. Nothing was appended.
+            Overloaded: too many commands are waiting for a quorum. Nothing was appended. This is a subclass of
+                `NotHost`.
+            UsageError: the request has already been proposed or refused.
         """
         index = self._session.propose(command, answering)
         if index is None:
@@ -106,52 +111,53 @@ class Host(Generic[View]):
         return index
 
     def send_unreliable(self, body: bytes, to: MemberId | Literal["all"] = "all") -> None:
-        """Send what is not worth a commit, such as all positions, 60 times a second; see `Member.send_unreliable`.
+        """Send an unreliable message as the host, such as a 60 Hz position update. See `Member.send_unreliable`.
+
+        The message arrives with `is_from_host` set, and only on members that are in this host's epoch.
 
         Args:
             body: 1 to 1,024 bytes.
-            to: "all" members, also the one on this machine, whose window wants it as well; or one member.
-
-        It arrives marked as from the host, only on members that follow this very tenure.
+            to: a member id, or "all" for all members including this one.
 
         Raises:
-            NotHost: the tenure is over; nothing was sent.
-            UsageError: the size, or nobody to send to.
+            NotHost: this member is no longer the host. Nothing was sent.
+            UsageError: the size or the recipient is invalid.
         """
         self._session.check()
         self._session.unreliable.host_sends(self._session.epoch, body, to)
 
     def poll_unreliable(self) -> list[Unreliable]:
-        """Return what members sent to the host of this tenure since the last call, oldest first; never blocks.
+        """Return the unreliable messages sent to this host since the last call, oldest first. This never blocks.
 
         Raises:
-            NotHost: the tenure is over.
+            NotHost: this member is no longer the host.
         """
         taken = self._session.unreliable.for_host.take()
         self._session.check()
         return taken
 
     def unreliable(self) -> AsyncIterator[Unreliable]:
-        """Yield what members send to the host of this tenure, each to one reader.
+        """Yield the unreliable messages that members send to this host. Each message goes to one reader.
 
-        Ends only by cancellation, with the tenure. The last 1,024 wait for a reader that is slow.
+        The iteration ends only by cancellation, when this member stops being the host. If the reader falls behind,
+        the latest 1,024 messages are kept.
 
         Raises:
-            NotHost: the tenure is over.
+            NotHost: this member is no longer the host.
         """
         return _UnreliableReader(self._session)
 
     async def commit(self, command: bytes) -> bytes:
-        """Append a command and wait until it is applied here; returns `apply`'s reply.
+        """Append a command, wait until this member has applied it, and return the reply from `apply`.
 
-        When this has returned, every later host has the entry.
+        Once this has returned, the command is committed and every later host has it.
 
         Raises:
-            NotHost: the tenure was over before; nothing happened.
-            Overloaded: too many commands are waiting for a quorum; nothing happened.
-            OutcomeUnknown: the tenure ended meanwhile; it may have happened or not.
+            NotHost: this member was no longer the host. Nothing was appended.
+            Overloaded: too many commands are waiting for a quorum. Nothing was appended.
+            OutcomeUnknown: this member lost the host role while waiting. The command may or may not be applied.
 
-        If cancelled, it may have happened or not.
+        If the call is cancelled, the command may or may not be applied.
         """
         done, replies = trio.Event(), list[bytes | None]()
 
@@ -169,7 +175,9 @@ class Host(Generic[View]):
 
 @unbroken
 class _Requests:
-    """Not a generator, because one that is abandoned midway would be finalized by the garbage collector."""
+    """Iterates over requests. An async generator would need garbage collector finalization if it were
+    abandoned.
+    """
 
     def __init__(self, session: HostSession) -> None:
         self._session = session

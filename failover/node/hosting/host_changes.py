@@ -21,11 +21,12 @@ TIMELINE_MAX = 8
 
 @immutable
 class Change:
-    """One line of the timeline: a change of host, as this member saw it."""
+    """One host migration in `Status.timeline`, as this member observed it."""
 
     at: float
-    """On this member's clock."""
+    """When the new host was reported, in seconds on this member's clock."""
     event: HostChanged
+    """The event that was emitted for the migration."""
 
 
 class HostChanges:
@@ -38,8 +39,9 @@ class HostChanges:
         self.term = Term(0)
         """The term of the last host that was reported."""
         self._election: tuple[float, float, float] | None = None
-        """When this member first noticed the current election, when it had last heard the old host, and the length
-        of its last promise to that host."""
+        """When this member first noticed the current election, when the old host's last message arrived, and the
+        length of this member's last promise to that host.
+        """
         self._own_end: StopReason | None = None
         """Why this member stopped hosting, until the next host is reported."""
         self._is_quorum_lost = False
@@ -74,7 +76,7 @@ class HostChanges:
         began_at, heard_at, promise_s = self._election or (now, now, 0.0)
         silence_s = max(0.0, began_at - heard_at) if self.term else 0.0
         cause = self._cause(silence_s, promise_s) if self.term else "founded"
-        if cause in ("crashed", "handed over"):  # the host was probably there until its next heartbeat was due
+        if cause in ("crashed", "handed over"):  # the host was probably running until its next heartbeat was due
             silence_s = max(0.0, silence_s - self._heartbeat_s)
         reason = "silent" if cause == "crashed" else cause
         self.term, self._election, self._own_end = term, None, None
@@ -86,11 +88,12 @@ class HostChanges:
 
     def _cause(self, silence_s: float, promise_s: float) -> str:
         """Return why the host of `self.term` was replaced."""
-        if self._own_end is not None:  # the old host knows, and its own silence means nothing
+        if self._own_end is not None:  # this member was the old host, so it knows the reason directly
             return "handed over" if self._own_end == StopReason.HANDED_OVER else "silent"
         if self._view.crashed_term == self.term:
             return "crashed"
-        # Voters receive the release. Learners infer it from an election long before their promise has ended.
+        # Voters receive the lease release. Learners infer it from an election that starts long before their
+        # promise ends.
         return "handed over" if self._view.released_term >= self.term or silence_s < promise_s / 2 else "silent"
 
     def _regain_quorum(self) -> None:

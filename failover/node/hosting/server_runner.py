@@ -41,11 +41,11 @@ class ServeHung(FailoverError):
 
 
 class ServeReturned(FailoverError):
-    """The server function returned, though its tenure went on."""
+    """The server function returned while this member was still the host."""
 
 
 async def propose_all(host: Host) -> None:
-    """The server function of a game that gives none: every request is proposed as it comes."""
+    """Propose every request unchanged. This is the default server function."""
     async for request in host.requests():
         await request.propose()
 
@@ -179,7 +179,7 @@ class ServerRunner:
         if not session.queue:
             session.taken_at = now
         if self._failure is not None:
-            self._abdicate()  # again, because a transfer to an unresponsive target is abandoned
+            self._abdicate()  # retry, because a leadership transfer to an unresponsive target is abandoned
         elif now - session.taken_at > settings.serve_hang_s:
             problem = f"it took none of the waiting requests for {settings.serve_hang_s:g} s (host.requests())"
             self._on_failure(ServeHung(problem))

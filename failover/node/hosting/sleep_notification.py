@@ -1,4 +1,4 @@
-"""Tells a member that the computer is about to sleep, so that it can hand over while the network is still up.
+"""Notifies a member that the computer is about to sleep, so that it can hand over while the network is still up.
 
 The notification only makes failover faster. Without it, the other members replace a sleeping host after the usual
 timeout, so every failure in this module is logged and otherwise ignored.

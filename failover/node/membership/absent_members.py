@@ -1,9 +1,10 @@
-"""Which of the members that are away makes room, as the host sees them.
+"""Chooses which disconnected member the host evicts when the cluster is full.
 
-Whoever closes stays a member, and whoever comes with a new storage is a new one. Up to `MEMBERS_MAX` get the log.
-For one more, the one without a vote that was away for longest becomes inactive: it is taken out of the log's
-membership and stays in the cluster info, so it may come back without a ticket, and its keys still count. Beyond
-`INACTIVE_MAX` of those, the membership of the one that was away for longest ends.
+A member that closes remains a member, and a player who returns with a new storage is a new member, so disconnected
+members accumulate. At most `MEMBERS_MAX` members receive the log. To admit one more, the host makes the learner
+that has been disconnected longest inactive: it is removed from the Raft membership but stays in the cluster info,
+so its keys remain valid and it can return without a ticket. If more than `INACTIVE_MAX` members are inactive, the
+one that has been disconnected longest is removed for good.
 """
 
 from __future__ import annotations
@@ -18,35 +19,41 @@ from failover.raft.core import Core
 from failover.state.cluster_info import ClusterInfo
 
 INACTIVE_MAX = 40
-"""Each is in every snapshot with its addresses and last replies, and knows the secrets."""
+"""The maximum number of inactive members. Each knows the secrets, and its addresses and last replies take up space
+in every snapshot.
+"""
 HERE_S = 5.0
-"""Who was heard so lately is here."""
+"""A member counts as connected for this long after its last message."""
 AWAY_S = 20.0
-"""Who was not heard for this long, and has no vote, makes room where there is none left."""
+"""A learner may be evicted after it has been unresponsive for this long."""
 CLOSED_S = 1.0
-"""The same for who said that it closes: it may only start again."""
+"""A learner that announced its shutdown may be evicted after this long. The delay allows for a quick restart."""
 
 
 class AbsentMembers:
-    """Of one tenure. It is asked only while no change of membership is under way."""
+    """Picks members to evict during one period as host. Use it only while no membership change is in flight."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
         self._loop = context.loop
         self._hosts_since = context.loop.clock()
-        """Or earlier: before it, this member may not have known who is here."""
+        """The start of this period as host. Before then, this member may not have known which members were
+        connected.
+        """
 
     def are_all_here(self) -> bool:
-        """Whether nobody can make room, now or soon."""
+        """Return whether all learners are connected, so that none can be evicted now or soon."""
         now = self._loop.clock()
         return all(now - self._heard_at(each) < HERE_S and not self._has_closed(each) for each in self._learners())
 
     def next_inactive(self) -> MemberId | None:
-        """Who makes room; None if all may be back in a moment."""
+        """Return the learner to make inactive, or None if none has been disconnected long enough."""
         return self._longest_away(filter(self._is_gone, self._learners()))
 
     def next_forgotten(self, cluster_info: ClusterInfo) -> MemberId | None:
-        """An inactive member that is one too many, or that keeps the others from a newer version."""
+        """Return an inactive member to remove for good, because it exceeds the limit or blocks a version
+        upgrade.
+        """
         inactive = self._context.inactive_members()
         if len(inactive) > INACTIVE_MAX:
             return self._longest_away(inactive)
@@ -64,12 +71,13 @@ class AbsentMembers:
         return [member for member in self._context.active_members() if member in learners]
 
     def _longest_away(self, members: Iterable[MemberId]) -> MemberId | None:
-        # Whom this host has not heard at all was here before it was: the last time that each asked for something.
+        # Members that this host has never received a message from are ordered by the session of their last
+        # request.
         asked = self._context.replica.answered_requests.newest_session
         return min(members, key=lambda member: (self._heard_at(member), asked(member)), default=None)
 
     def _is_gone(self, member: MemberId) -> bool:
-        """Whether it is away for so long that it need not be waited for."""
+        """Return whether the member has been disconnected long enough to be evicted."""
         heard_at, now = self._heard_at(member), self._loop.clock()
         return now - max(heard_at, self._hosts_since) >= AWAY_S or (
             self._has_closed(member) and now - heard_at >= CLOSED_S

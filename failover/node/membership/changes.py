@@ -1,13 +1,37 @@
-"""The host's side of who is a member: admissions, departures, invites, secrets, judged before they are appended.
+"""The host's side of membership: validates admissions, removals and invites, and appends them to the log.
 
-Changes of membership go one after another, each when the last one is complete and applied here: it may have used
-up the invite of the next. What a change must not do is refused, and what cannot begin now waits.
+Membership has two layers. The Raft membership lists the voters and learners, and takes effect as soon as its entry
+is appended. The cluster info is replicated state that holds names, addresses, invites and secrets, and changes
+only when an entry is applied. An admission or removal updates both layers with a single log entry. This module
+adds and removes members, and the Raft core decides which of them vote.
 
-Where there are `MEMBERS_MAX`, one that is away makes room for the next: `absent_members` says which.
+    joiner --admit--> learner <--Raft core--> voter
+                       |   ^
+       cluster is full |   | reconnects              any member --remove or leave--> departed
+                       v   |
+                      inactive
 
-A member that departs knows the secrets, and gets the log for as long as the change needs its vote. So new secrets
-are drawn, and appended behind the entry after which it gets nothing more; that is due until done, whoever hosts.
-An invite holds a secret, too, and waits for the same entry.
+Any member can send a system action to the host as a request. A joiner is not a member yet, so the member that it
+contacted forwards its request (`joiners`). The host then proceeds as follows:
+
+1. It refuses an action that the sender may not request, or that some member's library does not support.
+2. For an admission, it checks the invite and the versions, and asks the application if that is configured
+   (`join_approval`).
+3. It queues admissions, removals and new invites, and appends all other actions immediately.
+4. It starts a queued change only after the previous membership change has been applied locally, because that
+   change may have used up the invite. Admissions are therefore validated again at this point. A change that cannot
+   start yet stays queued and does not block the others.
+
+The queue is not replicated. After a host migration, the senders retransmit their requests to the new host. A host
+never removes itself: it hands over, and its successor performs the removal. When the cluster has `MEMBERS_MAX`
+members, a disconnected learner is made inactive to free a slot (`absent_members`).
+
+A departing member knows the cluster's secrets, and keeps receiving the log while joint consensus needs its vote.
+The host therefore appends new secrets only after the joint phase has ended. The cluster info records that this
+rotation is due, so a new host completes it. New invites contain a secret too, and wait for the same point.
+
+While no change is in flight, the host also raises the cluster's version and feature level to the highest that all
+members support.
 """
 
 from __future__ import annotations
@@ -48,7 +72,7 @@ from failover.state.versions import why_not, why_not_yet
 log = logging.getLogger("failover")
 
 CHANGES_MAX = 16
-"""Changes of membership that wait for the one in progress."""
+"""The maximum number of queued changes. Further requests are dropped, and their senders retry."""
 
 
 @mutable
@@ -70,23 +94,25 @@ class MembershipChanges:
         self._approval = approval
         self._absent = AbsentMembers(self._context)
         self._back: list[MemberId] = []
-        """Inactive members that are here again."""
+        """Inactive members that have reconnected and are waiting to receive the log again."""
         self._kept_out: set[MemberId] = set()
-        """Those of them for which there was no room: the log says so once for each."""
+        """Returning members for which the cluster was full. The warning is logged once for each."""
         self._changes: list[_Change] = []
         self._closing: dict[bytes, LogIndex] = {}
-        """Invites whose end is appended, and where: nobody comes in behind that."""
+        """The log index of each unapplied `CloseInvite`, by invite id. These invites no longer admit joiners."""
         self._secrets_begun = 0
-        """Of the last secrets that this tenure has appended."""
+        """The version of the latest secrets that this host has appended."""
         self._raised_at = LogIndex(0)
-        """Where this tenure raised the version or the level last: joiners behind that are judged by it."""
+        """The log index of this host's latest version upgrade. Admissions wait for it, so that they use the new
+        version.
+        """
         self._looked_at: ClusterInfo | None = None
-        """In which nothing is to be raised, and nobody to be forgotten."""
+        """The latest cluster info that was found to need neither a version upgrade nor a removal."""
 
-    # --- requests of members ---
+    # --- requests from members ---
 
     def on_request(self, caller: Caller, body: bytes) -> None:
-        """A member asks for an action of the library."""
+        """Validate a member's request for a system action, then refuse, queue or append it."""
         try:
             action = self._replica.kinds.asked.decode_untrusted(body)
         except MalformedBytes:
@@ -116,22 +142,24 @@ class MembershipChanges:
             self._session.answer(caller, None)
 
     def on_member_without_host(self, member: MemberId) -> None:
-        """A member says so, twice a second. If it is inactive, it is to get the log again."""
+        """Reactivate the member if it is inactive. Members that have no leader trigger this twice a second."""
         if member not in self._back and member in self._context.inactive_members():
             self._back.append(member)
             self.advance()
 
-    # --- what is due ---
+    # --- pending work ---
 
     def advance(self) -> None:
-        """Begin what can begin now: the next change of membership, the secrets that a departure made due, what all
-        members know by now."""
+        """Start all work that is no longer blocked: queued changes, secret rotation, evictions and version
+        upgrades.
+        """
         if self._back and self._is_free() and self._activate(self._back[0]):
             del self._back[0]
         for change in tuple(self._changes):
             if not self._is_free():
                 return
-            # One that cannot begin now (no quorum would be left, ...) does not hold up the others.
+            # A change that cannot start yet, for example because it would leave no quorum, does not block the
+            # others.
             if self._begin(change) and change in self._changes:
                 self._changes.remove(change)
         cluster_info = self._replica.cluster_info
@@ -145,7 +173,7 @@ class MembershipChanges:
             else:
                 self._raise(cluster_info)
         if len(self._membership.members) > MEMBERS_MAX and self._is_free():
-            self._make_room()  # an older version let them in
+            self._make_room()  # an older version of the library may have admitted more members
 
     @property
     def _membership(self) -> Membership:
@@ -162,17 +190,18 @@ class MembershipChanges:
         if self._membership.is_joint or self._secrets_begun >= version:
             return
         if why_not_yet(NewSecrets, cluster_info) is not None:
-            return  # due until they all know it
+            return  # the rotation stays due until all members support it
         entropy = self._surroundings.entropy
         secrets = Secrets(version, SecretKey(entropy(32)), SecretKey(entropy(32)))
         if self._propose(None, NewSecrets(secrets)) is not None:
-            self._secrets_begun = version  # until it is applied, it is due and on its way
+            self._secrets_begun = version  # prevents a second rotation while this one is unapplied
 
     def _raise(self, cluster_info: ClusterInfo) -> None:
-        """Have the cluster play by what all its members know."""
+        """Raise the cluster's version and feature level to the highest that all members support."""
         due = cluster_info.known_to_all()
         is_news = (due.version, due.level) != (cluster_info.version, cluster_info.level)
-        # What the cluster info says of this member may be of another program, until it has said the news.
+        # The cluster info may still list the versions of a different program that ran this member earlier, so
+        # check that this program supports the upgrade.
         if not is_news or why_not(self._replica.versions, due.version, due.level) is not None:
             self._looked_at = cluster_info
         elif (index := self._propose(None, due)) is not None:
@@ -188,11 +217,13 @@ class MembershipChanges:
                 return self._open_invite(change.caller, change.action)
 
     def _open_invite(self, caller: Caller, invite: OpenInvite) -> bool:
-        """Append it where nobody who departs reads its secret."""
+        """Append the invite, except during joint consensus, when a departing member could still read its
+        secret.
+        """
         return not self._membership.is_joint and self._propose(caller, invite) is not None
 
     def _is_settled(self, caller: Caller, action: Admit) -> bool:
-        """Answer a joiner about whom there is nothing to decide; else False."""
+        """Answer the request and return True if the joiner is already a member or must be refused."""
         cluster_info = self._replica.cluster_info
         assert cluster_info is not None
         if not is_usable(action.info.member):
@@ -212,19 +243,21 @@ class MembershipChanges:
         return True
 
     def _has_witness_beside(self, joiner: MemberId) -> bool:
-        """One makes an even number of players odd; a second would make it even again, or wait for ever.
+        """Return whether the cluster has a witness other than the joiner.
 
-        The joiner itself is one as soon as that is appended, and may ask again before it is applied.
+        One witness makes an even number of voters odd, so a second would never be useful. The joiner is excluded
+        because it counts as a witness once its entry is appended, and may retransmit its request before that entry
+        is applied.
         """
         return bool(self._membership.witnesses - {joiner})
 
     def _is_confirmed(self, caller: Caller, action: Admit) -> bool:
-        """Whether the application lets the joiner in. It is asked before the joiner takes a place in the queue."""
+        """Return whether the application has approved the joiner. Only approved joiners enter the queue."""
         if self._is_settled(caller, action):
             return False
         cluster_info = self._replica.cluster_info
         if cluster_info is not None and action.info.member in cluster_info.former:
-            return True  # it was let in once, and did nothing but stay behind
+            return True  # a member of an earlier generation has already been approved
         verdict, reason = self._approval.judge(action.info, is_witness=isinstance(action, AdmitWitness))
         if verdict is Verdict.OPEN:
             self._session.answer(caller, b"", messages.Verdict.WAITING)
@@ -245,7 +278,7 @@ class MembershipChanges:
         return self._change(membership.voters, learners, self._record(caller, action), witnesses)
 
     def _activate(self, member: MemberId) -> bool:
-        """Give an inactive member the log again; False if that has to wait."""
+        """Make an inactive member a learner again. Returns False if this must be retried later."""
         if member not in self._context.inactive_members():
             return True
         if len(self._membership.members) < MEMBERS_MAX:
@@ -256,7 +289,7 @@ class MembershipChanges:
         return bool(is_full)
 
     def _make_room(self) -> str:
-        """Make a member inactive that nobody needs; returns why not, if there is none and will not be soon."""
+        """Try to make a disconnected learner inactive. Returns an error message if all are connected, else ""."""
         if self._absent.are_all_here():
             return f"there are {MEMBERS_MAX} members, and all of them are here: one has to leave first"
         if (member := self._absent.next_inactive()) is not None:
@@ -267,13 +300,13 @@ class MembershipChanges:
     def _dismiss(self, caller: Caller, member: MemberId) -> bool:
         membership = self._membership
         if member not in membership.members and member not in self._context.inactive_members():
-            if member != caller.member:  # else the farewell tells it
+            if member != caller.member:  # a member that asked to leave gets a removal notice instead
                 self._session.refuse(caller, "that is not a member")
             return True
         if membership.voters == {member}:
             self._session.refuse(caller, "the only voter cannot leave; close it instead")
             return True
-        if member == self._me:  # the next host does it, when it is asked again
+        if member == self._me:  # the next host removes this member when the request is retransmitted
             self._loop.command(lambda core, now: core.hand_over(None, now))
             return False
         depart = self._record(caller, Depart(member, is_removal=member != caller.member))
@@ -312,7 +345,7 @@ class MembershipChanges:
 
 
 def _why_not(action: SystemAction, caller: Caller) -> str | None:
-    """Why a member may not ask for this, if it may not."""
+    """Return the reason why the caller may not request this action, or None if it may."""
     match action:
         case Moved() if action.info.member != caller.member:
             return "a member says itself where it is"

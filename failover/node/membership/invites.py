@@ -1,4 +1,4 @@
-"""Opens invites, and writes the ticket for each."""
+"""Opens invites, and builds the ticket for each."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ INVITE_SECRET_SIZE = 32
 
 @unbroken
 class Invites:
-    """Those that this member opens."""
+    """Opens invites on behalf of this member."""
 
     def __init__(
         self,
@@ -39,7 +39,7 @@ class Invites:
         self._own_address = own_address
 
     async def open(self, uses: int, expires_s: float) -> str:
-        """Open one and return its ticket; see `Member.invite`."""
+        """Open an invite and return its ticket. See `Member.invite`."""
         if not isinstance(uses, int) or not 1 <= uses <= USES_MAX:
             raise UsageError(f"uses must be an integer from 1 to {USES_MAX}, got {uses!r}")
         if expires_s and not (isinstance(expires_s, SupportsFloat) and 0 < expires_s <= LIFETIME_MAX_S):
@@ -49,19 +49,19 @@ class Invites:
         asked = OpenInviteFor(entropy(INVITE_ID_SIZE), entropy(INVITE_SECRET_SIZE), uses, lifetime_s)
         invite = await self._ask(asked)
         with trio.move_on_after(self._context.settings.request_timeout_s) as in_time:
-            await self._reads.barrier()  # a member that was just resumed does not know the others yet
+            await self._reads.barrier()  # a member that has just resumed may not know all the others yet
         if in_time.cancelled_caught:
             raise OutcomeUnknown("no host in time; ask again")
         cluster_info = self._context.replica.cluster_info
-        if cluster_info is not None:  # there it stands with the end that the host gave it
+        if cluster_info is not None:  # prefer the replicated invite, which has the expiry time that the host set
             invite = cluster_info.invites.get(invite.invite, invite)
         return self._directory.ticket(invite, self._own_address.info()).text()
 
     async def _ask(self, asked: OpenInviteFor) -> OpenInvite:
-        """Have the host open it; returns it as it is by the clock of this member."""
+        """Ask the host to open the invite, and return it with an expiry time from this member's clock."""
         invite = asked.from_now(self._context.surroundings.unix_time())
         try:
             await self._requests.act(asked)
-        except Refused:  # an older host knows only invites whose end is given
+        except Refused:  # an older host supports only invites with an absolute expiry time
             await self._requests.act(invite)
         return invite

@@ -1,9 +1,11 @@
-"""Asking the application whether somebody may join: one question per joiner, on the member that would admit it.
+"""Asks the host's application to approve each joiner, if `Settings.confirm_identity` is set.
 
-A question is open for as long as the joiner goes on asking and this member hosts; the next host asks again. There
-is an event when it begins, and a list of the open ones, so that a reader that missed events sees who waits.
-Answers are calls, `Member.admit` and `Member.refuse`, and not what a coroutine of the application returns: windows
-with a loop of their own ask a player and say so from there, and what nobody answers leaves nothing running.
+An approval stays pending while the joiner keeps retransmitting and this member remains the host. After a host
+migration, the new host asks its own application. A `JoinRequested` event is emitted for each new joiner, and the
+pending joiners are also available as a list in case the application missed events.
+
+The application answers by calling `Member.admit` or `Member.refuse`, rather than by returning from a coroutine. A
+game with its own event loop can therefore answer from a dialog, and an unanswered request leaves no task running.
 """
 
 from __future__ import annotations
@@ -16,16 +18,18 @@ from failover.node.runtime.context import NodeContext
 from failover.state.log_records import MemberInfo
 
 QUESTIONS_MAX = 16
-"""Joiners that are asked about, or were just now; more wait for their turn."""
+"""The maximum number of pending and recently decided approvals. Further joiners wait for a free slot."""
 GIVEN_UP_S = 5.0
-"""A joiner asks four times a second: one that was silent for this long has gone."""
+"""A joiner retransmits four times a second, so it is assumed to have given up after this long without a
+request.
+"""
 REMEMBERED_S = 30.0
-"""A refusal stands for this long: the joiner hears it, and may then try again."""
+"""A refusal is remembered for this long, so that the joiner receives it. Afterward the joiner may try again."""
 REASON_SIZE_MAX = 160
 
 
 class Verdict(Enum):
-    """What became of a question."""
+    """The state of a joiner's approval."""
 
     OPEN = "open"
     YES = "yes"
@@ -42,13 +46,13 @@ class _Question:
     reason: str = ""
 
     def answer(self, verdict: Verdict, now: float, reason: str = "") -> None:
-        """The first answer counts."""
+        """Record the decision, unless one has already been made."""
         if self.verdict is Verdict.OPEN:
             self.verdict, self.answered_at, self.reason = verdict, now, reason
 
 
 class JoinApproval:
-    """One member's questions; `clear` forgets those of a tenure that is over."""
+    """Tracks the joiners that are waiting for the application's approval."""
 
     def __init__(self, context: NodeContext) -> None:
         self._settings = context.settings
@@ -57,11 +61,13 @@ class JoinApproval:
         self._questions: dict[MemberId, _Question] = {}
 
     def clear(self) -> None:
-        """This member no longer hosts."""
+        """Forget all approvals, because this member is no longer the host."""
         self._questions.clear()
 
     def judge(self, info: MemberInfo, *, is_witness: bool = False) -> tuple[Verdict, str]:
-        """Whether the joiner, which asks now, may come in; and the reason if it may not."""
+        """Return the decision on a join request and the reason for a refusal. A new joiner emits
+        `JoinRequested`.
+        """
         if not self._settings.confirm_identity:
             return Verdict.YES, ""
         now = self._clock()
@@ -81,7 +87,7 @@ class JoinApproval:
         return question.verdict, question.reason
 
     def answer(self, member: MemberId, *, is_yes: bool, reason: str = "") -> None:
-        """The application has decided; nothing happens if that one does not wait any more."""
+        """Record the application's decision. Does nothing if the joiner is no longer waiting."""
         question = self._questions.get(member)
         if question is not None:
             verdict = Verdict.YES if is_yes else Verdict.NO
@@ -89,7 +95,7 @@ class JoinApproval:
 
     @property
     def waiting(self) -> tuple[JoinRequested, ...]:
-        """The joiners that wait for an answer now, the first one first."""
+        """The joiners that are waiting for a decision, oldest first."""
         now = self._clock()
         return tuple(
             q.event for q in self._questions.values() if q.verdict is Verdict.OPEN and not _has_gone(q, now)

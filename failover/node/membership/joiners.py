@@ -64,7 +64,7 @@ class Joiners:
             cluster_info.version,
             cluster_info.level,
         )
-        while len(WIRE.encode(answer)) > MESSAGE_SIZE_MAX:  # the log brings the others
+        while len(WIRE.encode(answer)) > MESSAGE_SIZE_MAX:  # the joiner learns the omitted members from the log
             answer = replace(answer, members=answer.members[:-1])
         self._send(joiner, answer)
 

@@ -1,7 +1,7 @@
-"""Where this member itself is: looks now and then, and tells the cluster when that has changed.
+"""Monitors this member's own addresses, and publishes changes in the cluster info.
 
-A laptop that goes elsewhere is found by what it sends (`net.peer.paths`). The cluster info is for
-those that are away meanwhile, for newcomers, and for the day on which all start again.
+Connected peers follow a roaming member by the source address of its datagrams (`net.peer.paths`). The published
+addresses serve members that were offline during the move, joiners, and a restart of the whole cluster.
 """
 
 from __future__ import annotations
@@ -24,18 +24,24 @@ from failover.state.log_records import MemberInfo, Moved
 
 LOOK_S = 5.0
 MOVED_AGAIN_S = 1.0
-"""What could not be announced is announced again after this long, as far as there may be more of them:"""
+"""The pause after an attempt to publish the addresses, before they are checked again."""
 MOVED_PER_S, MOVED_BURST = 1 / 60, 6.0
-"""Each is an entry of everybody's log. Addresses that change all the time are told once a minute."""
+"""The rate limit for address updates: a burst of six, then one per minute. Each update is a replicated log
+entry.
+"""
 ANNOUNCE_S = 5.0
-"""An announcement waits this long for a host; then the addresses are looked at again: a new one may help."""
+"""How long an update waits for a host. The addresses are then checked again, since a new one may restore
+contact.
+"""
 OUTSIDE_STEADY_S = 10.0
-"""How the others see this member is told once it has been the same for this long: some routers change it."""
+"""The public address that peers observe is published only after being stable for this long, since some NATs vary
+it.
+"""
 
 
 @unbroken
 class OwnAddress:
-    """See the module's docstring."""
+    """Tracks this member's local and public addresses, and keeps its entry in the cluster info up to date."""
 
     def __init__(
         self, context: NodeContext, opened: Opened, transport: Transport, requests: RequestClient
@@ -51,15 +57,15 @@ class OwnAddress:
         self._announcements = TokenBucket(MOVED_PER_S, MOVED_BURST, clock())
 
     def info(self) -> MemberInfo:
-        """What to say of this member: the addresses that people gave, its own, and how others see it."""
+        """Return this member's info with its configured, local and public addresses."""
         local = list(map(str, self._local))
         outside = [str(self._outside)] if self._outside is not None else []
-        # A ticket has room for few: one for those at home, one for those elsewhere come first.
+        # A ticket has room for only a few addresses, so put one LAN address and the public address first.
         addresses = dict.fromkeys((*self._opened.given, *local[:1], *outside, *local[1:]))
         return replace(self._opened.info, addresses=tuple(addresses)[:ADDRESSES_MAX])
 
     async def keep_known(self) -> NoReturn:
-        """Look, and announce what is new."""
+        """Poll the addresses, and publish them whenever they differ from the cluster info."""
         while True:
             cluster_info = self._context.replica.cluster_info
             if cluster_info is None or self._context.me not in cluster_info.members:
@@ -87,7 +93,9 @@ class OwnAddress:
 
 
 async def _own_addresses(transport: Transport) -> tuple[Address, ...]:
-    """Of the machine's interfaces; off the loop, since some systems take their time."""
+    """Return the addresses of the local interfaces. This uses a thread, because the query is slow on some
+    systems.
+    """
     if isinstance(transport, UdpTransport):
         return await trio.to_thread.run_sync(lambda: tuple(transport.local_addresses))
     return tuple(transport.local_addresses)

@@ -1,4 +1,4 @@
-"""Tracks the other members: tells the network which peers to accept and where they are, and builds tickets."""
+"""Tracks the other members and their addresses, configures the network to accept them, and builds tickets."""
 
 from __future__ import annotations
 
@@ -44,18 +44,19 @@ from failover.state.versions import Kinds
 log = logging.getLogger("failover")
 
 ASK_WHO_S = 0.5
-"""A member that hears no leader asks the others this often."""
+"""The interval at which a member without a leader asks its peers for their member lists."""
 TRIED_MAX = 8
 TRIED_S = 3.0
-"""So many of those that another member introduces are tried, and for so long after it last did: their addresses
-may be of somebody who never asked for datagrams."""
+"""Previously unknown members from a peer's list are tried for this long, and at most `UNKNOWN_PEERS_MAX` of them.
+The limits matter because the listed addresses may belong to uninvolved third parties.
+"""
 NOBODY_S = 10.0
-"""A member that has heard nobody for this long says in the log what may be the matter."""
+"""A member that has received nothing from any peer for this long after starting logs a possible cause."""
 
 
 @unbroken
 class PeerDirectory:
-    """Keeps the net and the note in step with the cluster info and the membership in force."""
+    """Keeps the network layer and the stored member list in sync with the cluster info and the Raft membership."""
 
     def __init__(self, context: NodeContext, opened: Opened, stored: Iterable[Entry], names: DnsCache) -> None:
         self._context = context
@@ -66,8 +67,9 @@ class PeerDirectory:
         self._replica = context.replica
         self._set_note = context.storage.set_note
         self._stored_records = StoredRecords.by(stored, self._replica.kinds)
-        """By the stored log, applied or not. The note may know less: it follows what is applied, and a crash may
-        come before it is written."""
+        """Facts from the log as stored at startup, including unapplied entries. `NOTE_CLUSTER` may be older,
+        because it follows applied entries and a crash can prevent its update.
+        """
         self._cluster_info_seen: ClusterInfo | None = None
         self._active_seen: dict[MemberId, MemberInfo] = {}
         self._secrets_seen: tuple[Secrets, ...] = ()
@@ -75,22 +77,28 @@ class PeerDirectory:
         self._departures = Departures(loop.clock)
         founded = [each for each, founder in self._stored_records.founders.items() if founder == self._id]
         self.begun = founded[-1] if founded and founded[-1] != opened.known.generation else None
-        """The generation that was begun here, if a crash came before it was noted."""
+        """The generation that this member started, if it crashed before recording that in `NOTE_CLUSTER`; else
+        None.
+        """
         if self.begun is not None:
             loop.with_peers(lambda peers, _: peers.set_generation(founded[-1]))
         status = loop.engine.with_core(Core.status)
         self._stored = status.last_index, status.last_term
-        """Up to this entry the cluster info goes through old times, when it is applied again."""
+        """The index and term of the last entry at startup. Until the log is replayed this far, the cluster info is
+        stale.
+        """
         self._was_behind = False
         self.names = names
         self.heard_at: Callable[[MemberId], Addresses] = lambda member: ()
-        """Where the LAN says that a member is."""
+        """Returns the addresses that a member has announced on the LAN."""
         self._introduced: dict[MemberId, MemberInfo] = {}
-        """Members that others told of, while no leader was heard: one of them may be the host."""
+        """Members that peers listed while this member had no leader. One of them may be the host."""
         self._introduced_at = -math.inf
 
     def sync(self) -> None:
-        """Tell the network which peers to accept, and store that for the next start."""
+        """Update the network's members, secrets and invites, and store the members and secrets for the next
+        start.
+        """
         cluster_info = self._replica.cluster_info
         is_replaying = cluster_info is None or self._id not in cluster_info.members
         is_behind = self._was_behind = self._is_behind()
@@ -105,7 +113,7 @@ class PeerDirectory:
                 self.notify_removed(member)
         self._sync_secrets(cluster_info)
         if cluster_info is None or is_replaying or is_behind:
-            return  # invites of old times may be closed by now, and the note knows better
+            return  # during replay, invites may have been closed since, and the stored record is newer
         active = self._context.active_members()
         if cluster_info is self._cluster_info_seen and active == self._active_seen:
             return
@@ -113,7 +121,7 @@ class PeerDirectory:
         invites = {invite.invite: invite.secret for invite in cluster_info.invites.values()}
         self._loop.with_peers(lambda peers, _: peers.set_invites(invites))
         if cluster_info.generation != self._engine.generation:
-            return  # of old times, too
+            return  # this cluster info was replayed from an earlier generation
         known = JoinAccepted(
             self._secrets_seen,
             cluster_info.generation,
@@ -131,7 +139,7 @@ class PeerDirectory:
         infos = dict(cluster_info.members) if cluster_info else {}
         if self._was_behind:  # the stored log already knows of later departures
             infos = {member: info for member, info in infos.items() if member not in self._stored_records.departed}
-        if is_replaying:  # a joiner must keep the members that admitted it, or the rest of the log would not come
+        if is_replaying:  # a joiner must keep its initial contacts, or it would not receive the rest of the log
             infos |= {info.member: info for info in self._opened.known.members}
         infos = self._introduced_to(infos.keys()) | infos
         members = {member: self._hints(info) for member, info in infos.items()}
@@ -159,10 +167,10 @@ class PeerDirectory:
         self._loop.with_peers(lambda peers, now: peers.hurry(member, now))
 
     def _sync_secrets(self, cluster_info: ClusterInfo | None) -> None:
-        """Have the net use the newest secrets that are known from anywhere.
+        """Give the network the newest secrets from any source.
 
-        A cluster info that is applied again goes through old times. With its secrets alone, members that are ahead
-        by more than the versions that stay good would not be heard any more, and the rest would never come.
+        During log replay the cluster info holds old secrets. With only those, this member could not talk to peers
+        that are several rotations ahead, and would never receive the rest of the log.
         """
         known = {each.version: each for each in (self._stored_records.secrets if self._was_behind else ())}
         known |= {each.version: each for each in self._opened.known.secrets}
@@ -173,30 +181,32 @@ class PeerDirectory:
             self._loop.with_peers(lambda peers, _: peers.set_secrets(newest))
 
     def _hints(self, info: MemberInfo) -> Addresses:
-        """Where a member may be: what the LAN says is newer than what the log says."""
+        """Return a member's candidate addresses, freshest first: from mDNS, from DNS, then from the log."""
         named = self.names.addresses_of(info.parsed_names())
         newest_first = (*self.heard_at(info.member), *named, *info.parsed_addresses())
         return tuple(dict.fromkeys(newest_first))[:ADDRESSES_MAX]
 
     def names_of_missing(self) -> dict[MemberId, tuple[HostName, ...]]:
-        """The names of machines of members that are not heard."""
+        """Return the DNS names of each disconnected member."""
         infos = {info.member: info for info in self._opened.known.members} | self._context.active_members()
         missing = (info for info in infos.values() if not self._engine.is_connected(info.member))
         return {info.member: info.parsed_names() for info in missing if info.member != self._id}
 
     def _is_behind(self) -> bool:
-        """Whether the log that was stored at the start is not applied yet; a leader may have replaced its end."""
+        """Return whether the log from startup is still being replayed, unless a leader has overwritten its last
+        entry.
+        """
         index, term = self._stored
         is_unapplied = self._replica.applied_index < index
         return is_unapplied and self._engine.with_core(lambda core, _: core.log.term_at(index)) == term
 
     @property
     def parents(self) -> dict[Generation, Ancestor]:
-        """Where the generations came from that began in the stored log."""
+        """The parent of each generation that starts in the stored log."""
         return self._stored_records.parents
 
     def info(self, member: MemberId) -> MemberInfo:
-        """What is known of it here, with the address at which it is reached at this moment as the first."""
+        """Return the locally known info about a member, with its current address first."""
         cluster_info = self._replica.cluster_info
         address = self._engine.with_peers(lambda peers, _: peers.address_of(member))
         known = {info.member: info for info in self._opened.known.members} | self._stored_records.infos
@@ -207,23 +217,27 @@ class PeerDirectory:
 
     @property
     def members(self) -> list[MemberId]:
-        """Everybody that the net takes for a member, by id."""
+        """The ids of all peers that the network accepts as members, sorted."""
         return sorted(self._members_seen)
 
     @property
     def active(self) -> list[MemberId]:
-        """Those of them that are looked for; an inactive member comes by itself."""
+        """The peers that this member tries to connect to. Inactive members are omitted, since they must reconnect
+        first.
+        """
         return sorted(self._members_seen.keys() - set(self._context.inactive_members()))
 
     def notify_removed(self, member: MemberId) -> None:
-        """Tell a former member so, over a channel that is there: what waits for one may come too late."""
+        """Send a removal notice to a former member if it is connected. A queued notice could arrive too late."""
         if self._engine.is_connected(member):
             self._loop.send(member, Farewell(self._engine.with_core(Core.status).commit_index))
 
     def introduction(self) -> Introduction:
-        """Who the members are, for one that hears no leader: first those by whom it may get one.
+        """Return the member list for a peer that has no leader: the leader first, then connected members and
+        voters.
 
-        By the log, applied or not: after a restart nothing is applied until there is a leader.
+        The list includes unapplied membership changes, because after a restart nothing is applied until there is a
+        leader.
         """
         view, is_here = self._engine.view, self._engine.is_connected
         voters = view.membership.all_voters if view.membership else frozenset()
@@ -232,7 +246,7 @@ class PeerDirectory:
         return Introduction(tuple(map(self.info, members[:INTRODUCED_MAX])))
 
     def on_introduction(self, members: tuple[MemberInfo, ...]) -> None:
-        """Somebody says who the members are. A leader knows better, if one is heard."""
+        """Connect to the members in a peer's list. The list is ignored if this member has a leader."""
         if self._engine.view.leader is not None:
             return
         cluster_info = self._replica.cluster_info
@@ -246,7 +260,9 @@ class PeerDirectory:
         self.connect(self._introduced)
 
     async def look_for_host(self) -> NoReturn:
-        """While no leader is heard, ask those that are: the host may have joined while this member was away."""
+        """While there is no leader, ask peers for their member lists: the host may be a member that is unknown
+        here.
+        """
         warns_at = self._loop.clock() + NOBODY_S
         while True:
             await trio.sleep(ASK_WHO_S)
@@ -254,7 +270,7 @@ class PeerDirectory:
                 warns_at = math.inf
                 self._warn_if_nobody_answers()
             if self._departures.answered or self._was_behind:
-                self.sync()  # their time, or that of the stored log, may be over
+                self.sync()  # a removal notice may have expired, or the log replay may have finished
             if self._engine.view.leader is None:
                 self._forget_silent_introduced()
                 for member in self.members:
@@ -268,7 +284,9 @@ class PeerDirectory:
             self.sync()
 
     def _warn_if_nobody_answers(self) -> None:
-        """Those whose secrets are too old are not answered, and cannot be told why."""
+        """Log a hint if no peer has responded. Peers ignore a member with outdated secrets, and cannot report
+        why.
+        """
         if self.members and all(self._engine.last_heard(member) is None for member in self.members):
             log.info(
                 "no other member has answered since the start; if they are playing, this one was away while more "
@@ -278,11 +296,11 @@ class PeerDirectory:
 
     def _introduced_to(self, known: Collection[MemberId]) -> dict[MemberId, MemberInfo]:
         if self._engine.view.leader in known:
-            self._introduced.clear()  # the log tells the rest
+            self._introduced.clear()  # the leader is known, so the log will supply the other members
         return dict(self._introduced)
 
     def ticket(self, invite: OpenInvite, me: MemberInfo) -> Ticket:
-        """The ticket for an open invite: this member first, then others who may be up when it is used."""
+        """Build the ticket for an invite. Its contacts are this member and up to three others as fallbacks."""
         cluster_info = self._replica.cluster_info
         assert cluster_info is not None
         others = [
@@ -301,27 +319,27 @@ class PeerDirectory:
 
 
 def contact_of(info: MemberInfo) -> Contact:
-    """What a ticket says of a member: its names first, they outlive addresses."""
+    """Return a member's contact entry for a ticket. DNS names take priority, because they outlive IP addresses."""
     names = info.parsed_names()
     return Contact(info.member, info.parsed_addresses()[: ADDRESSES_PER_CONTACT_MAX - len(names)], names)
 
 
 @mutable
 class StoredRecords:
-    """What the records of the stored log say of members and secrets."""
+    """The members, secrets and generations that appear in the stored log, whether or not it has been applied."""
 
     infos: dict[MemberId, MemberInfo] = field(default_factory=dict)
-    """Of members, in the entries by which they came in."""
+    """Each member's info from the entry that admitted it."""
     departed: set[MemberId] = field(default_factory=set)
     secrets: list[Secrets] = field(default_factory=list)
     parents: dict[Generation, Ancestor] = field(default_factory=dict)
-    """Of the generations that began in them, the last one last."""
+    """The parent of each generation that starts in the log, in log order."""
     founders: dict[Generation, MemberId] = field(default_factory=dict)
-    """Who went on alone in each."""
+    """The member that started each generation with `continue_alone`."""
 
     @classmethod
     def by(cls, entries: Iterable[Entry], kinds: Kinds) -> StoredRecords:
-        """Read them all. Raises WrongVersion for what only newer programs know."""
+        """Scan the entries. Raises WrongVersion for a record that only a newer version supports."""
         records = cls()
         told = (entry.command for entry in entries if entry.command and not is_of_application(entry.command))
         for record in map(kinds.record, told):
@@ -347,32 +365,33 @@ class StoredRecords:
 
 Addresses = tuple[Address, ...]
 FAREWELL_S = 600.0
-"""A laptop that was closed for this long still learns that its member was removed meanwhile."""
+"""How long a departed member can still get a removal notice, for example after its laptop wakes from sleep."""
 ANSWERED_MAX = 16
 
 
 class Departures:
-    """The members that left lately: still answered, so that they hear of it though datagrams get lost.
+    """Tracks recently departed members, so that they can still get a removal notice despite packet loss.
 
-    A departure counts by the cluster info, which follows what is committed, and never by which members this one
-    happens to know: one that lags behind must not tell a living member that it has left. Nobody is told while the
-    log may still need its vote. From departed members only one question is taken: who the members are.
+    A departure is taken from the cluster info, which reflects only committed entries. It is never inferred from a
+    member being unknown, because a lagging member could then send a removal notice to a current member. No notice
+    is sent while the Raft membership may still need the departing member's vote. The only message accepted from a
+    departed member is a request for the member list, which is answered with the notice.
     """
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
         self._answered: dict[MemberId, tuple[float, Addresses]] = {}
-        """Until when, and where it was; the one that went last comes last."""
+        """The expiry time and last addresses of each departed member, in order of departure."""
 
     def follow(
         self, cluster_info: ClusterInfo, before: Mapping[MemberId, Addresses], members: Collection[MemberId]
     ) -> list[MemberId]:
-        """Take in what is applied by now; returns who has departed just now.
+        """Update the departures from the applied state, and return the members that have just departed.
 
         Args:
-            cluster info: the newest one.
-            before: who counted as a member until now, and where they were.
-            members: who counts as one now, by the cluster info or by the log.
+            cluster_info: the latest cluster info.
+            before: the previous members and their addresses.
+            members: the current members, according to either the cluster info or the log.
         """
         now = self._clock()
         newly = [member for member in cluster_info.departed if member in before and member not in members]
@@ -383,5 +402,5 @@ class Departures:
 
     @property
     def answered(self) -> dict[MemberId, Addresses]:
-        """Who is still answered, and where they were."""
+        """The departed members that can still get a removal notice, and their last addresses."""
         return {member: addresses for member, (_, addresses) in self._answered.items()}

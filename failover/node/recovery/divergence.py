@@ -1,6 +1,6 @@
-"""Are the states of all members equal? The host sends the digest of its own, and each member compares.
+"""Detects diverged replicas: the host periodically sends a digest of its state, and each member compares its own.
 
-The host applies first and says so at once, so a report may come before this member has the entry.
+The host applies entries first and reports immediately, so a report may arrive before the entry that it refers to.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ log = logging.getLogger("failover")
 
 DIGESTS_KEPT = 8
 EARLY = frozenset((16, 64))
-"""Compared in any case: a game that differs from the first minute on shall not differ for an hour unnoticed."""
+"""Log indexes that are always checked, so that a state machine that diverges from the start is noticed early."""
 
 
 @unbroken
 class DivergenceCheck:
-    """One member's newest digests, and those of the host."""
+    """Keeps this member's recent state digests, and compares them with the host's."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
@@ -58,10 +58,10 @@ class DivergenceCheck:
                 loop.send(member, report)
 
     def compare(self, sender: MemberId, report: DigestReport) -> None:
-        """Another member says what its state is at an index."""
+        """Compare a peer's digest with the local one, or keep it until its index has been applied."""
         index, loop = LogIndex(report.index), self._context.loop
         ours = self._digests.get(index)
-        may_host = loop.engine.view.leader in (sender, None)  # after a start no host may have been heard yet
+        may_host = loop.engine.view.leader in (sender, None)  # just after startup, the leader may not be known yet
         if ours is None and index > self._context.replica.applied_index and may_host:
             _keep(self._reported, index, (sender, report))
         if ours is None or ours == report.digest:
@@ -78,13 +78,13 @@ class DivergenceCheck:
             loop.send(sender, DigestReport(report.index, ours))
 
     def clear(self) -> None:
-        """What is known is of another generation's entries."""
+        """Forget all digests, because they belong to the previous generation."""
         self._reported.clear()
         self._digests.clear()
 
 
 def _keep(table: dict[LogIndex, _T], index: LogIndex, value: _T) -> None:
-    """Keep the newest few."""
+    """Add an item to the table, and keep only the `DIGESTS_KEPT` highest indexes."""
     table[index] = value
     if len(table) > DIGESTS_KEPT:
         del table[min(table)]

@@ -1,9 +1,35 @@
-"""Going on without a quorum, and what members of two generations say to each other.
+"""Forced recovery after quorum loss, and reconciliation of the forks that it creates.
 
-A generation is a line of history. A member that goes on alone founds a new one; the others stay in the old one,
-where they may have gone on, too. The two never mix: a channel between them carries nothing but where each of them
-went. A member that then gives up its own generation opens its storage again and joins the other
-(`node.bootstrap.rejoin`).
+Raft cannot make progress without a quorum. `Member.continue_alone` overrides that by making one member the only
+voter. The missing members may have committed entries that this member lacks, and may even still be running, so the
+result is a fork of the history. Each branch is a generation, identified by a random id:
+
+    generation A   1 - 2 - 3 - 4 - 5        the members that were left behind
+                           |
+    generation B           +-- 4' - 5'      the member that continued alone
+
+Raft's guarantees hold within a generation, and Raft messages must never cross between generations. `begin`
+therefore appends the new membership, discards the queued messages and switches the network to the new id in one
+step under the engine's lock. It reports what is known to be lost, and refuses to lose committed entries without
+`accept_loss`.
+
+Members of different generations can still connect, but exchange only join messages and their lineage: the chain of
+ancestor generations, with the index of each fork and the last terms before it. Members of a new generation keep
+contacting the members that were left behind. Both sides compute the shared log prefix from the lineage and emit
+`GenerationMet`.
+
+Generations are never merged. Instead, a member abandons its own generation: it stores a rejoin plan and stops with
+`Superseded`. The next start saves its unshared commands to a file and joins the other generation with an empty log
+(`node.bootstrap.rejoin`). This is automatic only if all of the following hold, and otherwise the application
+decides with `Member.rejoin`:
+
+- `Settings.rejoins` is on.
+- The other generation descends from this member's generation, and has a host.
+- This member has lost its quorum.
+- This member knows of no commit and no new leader since the fork.
+
+A member may never return to a generation that it has belonged to. That generation still counts on its votes and
+log entries, which it has discarded.
 """
 
 from __future__ import annotations
@@ -37,20 +63,24 @@ ANNOUNCE_INTERVAL_S = 1.0
 
 @dataclass(frozen=True, slots=True)
 class Loss:
-    """What going on alone gives up, as far as this member knows. There may be more: only the others know."""
+    """What `Member.continue_alone` gives up, as far as this member knows. The missing members may have committed
+    more.
+    """
 
     held: LogIndex
-    """The last entry that this member has; all of them stay, accepted or not."""
+    """The last index in this member's log. All entries up to it are kept, whether or not they were committed."""
     accepted: LogIndex
-    """The last entry that a host said was accepted."""
+    """The highest commit index that a host has reported, or `held` if that is higher."""
     own_requests: int
-    """RequestClient of this member that were answered, and of which it does not have the entry."""
+    """The number of this member's requests that a host confirmed, but whose entries are missing from the local
+    log.
+    """
     left_behind: tuple[MemberId, ...]
-    """The members that do not come along. Each may rejoin."""
+    """The members that remain in the old generation. Each may rejoin later."""
 
     @property
     def entries(self) -> int:
-        """How many entries are known to be accepted and are not here."""
+        """The number of entries that are known to be committed but are missing from this member's log."""
         return max(0, self.accepted - self.held, self.own_requests)
 
     def __str__(self) -> str:
@@ -64,7 +94,7 @@ class _Met:
     generation: Generation
     has_host: bool
     shared: Ancestor
-    """What of this member's own log may be in the other generation, too."""
+    """An upper bound on the log prefix that this member shares with the other generation."""
 
 
 @unbroken
@@ -85,12 +115,16 @@ class Generations:
         self._been = {Generation(been[at : at + GENERATION_SIZE]) for at in range(0, len(been), GENERATION_SIZE)}
         """The generations that this storage has left."""
         self._begun: Generation | None = directory.begun
-        """Founded here, and not applied yet; maybe by the run before, which crashed then."""
+        """The generation that this member has started but not applied yet, possibly in a previous run that
+        crashed.
+        """
         self._met: dict[MemberId, _Met] = {}
-        """By member: as many as there are members, and members left behind."""
+        """The latest known generation of each peer that is in another one. Only current and former members are
+        included.
+        """
         self._is_leaving = False
 
-    # --- going on alone ---
+    # --- forced recovery ---
 
     def loss(self) -> Loss:
         """Return what `begin` would give up."""
@@ -106,7 +140,7 @@ class Generations:
         return Loss(log.last_index, committed, unseen, tuple(sorted(others)))
 
     def begin(self, *, accept_loss: bool) -> Loss:
-        """Start a generation of this member alone. It becomes the host as soon as that is durable."""
+        """Start a generation with this member as the only voter. It becomes the host once the entry is durable."""
         loss = self._loop.command(partial(self._begin, accept_loss=accept_loss))
         self._divergence.clear()
         self._directory.sync()
@@ -162,13 +196,13 @@ class Generations:
         return sender in former or sender in self._directory.members
 
     def on_lineage(self, sender: MemberId, said: Lineage) -> None:
-        """A member of another generation says where that comes from."""
+        """Handle the lineage of a peer in another generation: emit `GenerationMet`, and rejoin if that is safe."""
         own = self._engine.generation
         if not said.line or said.line[0].generation == own:
             return
         shared = shared_part(self._line(), said.line)
         if shared is None or self._is_leaving:
-            return  # nothing in common any more: a new storage and a ticket are left
+            return  # without a common ancestor, the only way to join is a new storage and a ticket
         met = _Met(said.line[0].generation, said.has_host, shared)
         before = self._met.get(sender)
         self._met[sender] = met
@@ -177,14 +211,14 @@ class Generations:
         came_from_ours = any(each.generation == own for each in said.line)
         view, core = self._engine.view, self._engine.with_core(Core.status)
         is_alone = view.leader is None and view.quorum_loss is not None
-        # A leader since then, or what is known to be accepted beyond: that is for people to give up.
+        # If there has been a new leader or a commit since the fork, only the application may discard that history.
         had_no_other = core.last_term <= shared.terms[0].term if shared.terms else False
         is_behind = had_no_other and core.commit_index <= shared.index
         if self._context.settings.rejoins and came_from_ours and met.has_host and is_alone and is_behind:
             self.rejoin(met.generation)
 
     def rejoin(self, generation: Generation) -> None:
-        """Give this member's own generation up for one that it has met; the member stops when that is noted."""
+        """Store a plan to abandon this generation for `generation`, then stop the member with `Superseded`."""
         met = {member: each for member, each in self._met.items() if each.generation == generation}
         if not met:
             raise UsageError("no member of that generation was met; wait for GenerationMet")
@@ -204,12 +238,14 @@ class Generations:
         self._engine.writer.run(note, lambda _: self._context.lifecycle.stop(error))
 
     def _own_line(self) -> Ancestor:
-        """This member's generation, as far as its log goes by now."""
+        """Return the lineage entry for the current generation, up to the end of the local log."""
         ends = self._engine.with_core(lambda core, _: core.log.last_terms(TERMS_MAX))
         return Ancestor(self._engine.generation, ends[0][0], tuple(TermEnd(term, index) for index, term in ends))
 
     def _line(self) -> tuple[Ancestor, ...]:
-        """This member's generation, and those before; by the stored log as far as it is not applied (again)."""
+        """Return the current generation and its ancestors, newest first. Unapplied forks come from the stored
+        log.
+        """
         at, cluster_info = self._engine.generation, self._replica.cluster_info
         line = [self._own_line()]
         while cluster_info is None or at != cluster_info.generation:
@@ -226,7 +262,10 @@ def _key(caller: Caller) -> tuple[MemberId, int, int]:
 
 
 def shared_part(mine: Sequence[Ancestor], theirs: Sequence[Ancestor]) -> Ancestor | None:
-    """The newest generation that both lines have, how far both have it at most, and the terms of their log."""
+    """Return the newest generation in both lineages, or None if there is none.
+
+    The result has an upper bound on the shared log prefix, and the terms of the peer's log.
+    """
     own = {each.generation: each for each in mine}
     for each in theirs:
         if each.generation in own:

@@ -1,9 +1,10 @@
-"""Snapshots on their way: from the machine to the storage, from the storage to a peer, and back.
+"""Takes, sends, receives and installs snapshots without stalling the cluster.
 
-The main loop never waits for one. The machine gives its state in pieces, between which play goes on; disk work is
-done by the writer in small steps, between which the log is written; what comes from a peer goes to a temporary
-file first. All members take their snapshots at the same indices, so what a snapshot costs, it costs everywhere
-at once: when each was one long job of the writer, commits waited for it on every member.
+The state machine produces its snapshot in chunks, and the main loop runs between them. The disk writer stores the
+chunks as small jobs, and writes log entries between them. A snapshot from a peer goes to a temporary file first.
+
+Small jobs matter because all members take snapshots at the same log indexes. A single long disk job would delay
+commits on every member at once.
 """
 
 from __future__ import annotations
@@ -34,35 +35,38 @@ from failover.storage.contract import SnapshotWriter, Storage
 log = logging.getLogger("failover")
 
 IN_MEMORY_MAX = 4 * 1024 * 1024
-"""Larger ones go to a temporary file."""
+"""Snapshots larger than this many bytes are spooled to a temporary file."""
 PIECE = 256 * 1024
-"""What one job of the writer stores or reads: a write of the log waits for no more than this."""
+"""The bytes that one disk job stores or reads, which bounds how long a log write waits behind a snapshot."""
 WAITING_MAX = 4 * 1024 * 1024
-"""Bytes of a snapshot from a peer that wait for a slow disk; more is not taken, and comes again."""
+"""The maximum bytes of an incoming snapshot that are buffered for a slow disk. Further chunks are dropped and
+retransmitted.
+"""
 HASHED_AT_ONCE = 4 * 1024 * 1024
-"""In one job of the writer: some milliseconds."""
+"""The bytes that one disk job hashes, which takes a few milliseconds."""
 PIECES_S = 0.001
 PIECES_AT_ONCE = 32
-"""The machine's pieces follow each other for so long before play goes on: a turn of the loop costs more than a
-small piece. They are counted, too, since in a simulation no time passes."""
+"""Serialization yields to the main loop after this many chunks or after `SERIALIZE_SLICE_S`. Yielding after every
+small chunk would be too costly, and the count is needed because no time passes in a simulation.
+"""
 COPIED_AT_ONCE = 1024 * 1024
-"""In one job of the writer: reading costs no sync."""
+"""The bytes that one disk job copies for sending. This can exceed `CHUNK_SIZE` because it needs no fsync."""
 RESTORED_AT_ONCE = 64 * 1024
-"""The main loop has a turn before each: a machine written in Python takes some milliseconds for so many."""
+"""The bytes that are restored per main loop iteration, which takes a Python state machine a few milliseconds."""
 COPY_TRIES = 3
-"""A snapshot that makes way for a newer one while it is read is read again this often."""
+"""The number of attempts to copy the stored snapshot, which a newer one may replace during the copy."""
 COPY_KEPT_S = 60.0
-"""The file of a snapshot that was sent stays this long: a transfer that breaks off goes on from it."""
+"""The copy of a sent snapshot is kept for this long, so that an interrupted transfer can resume."""
 
 _T = TypeVar("_T")
 _Step = Callable[[SnapshotWriter], None]
 
 
 class Spool(tempfile.SpooledTemporaryFile[bytes]):
-    """Small in memory, large on disk; goes with whoever holds it last: a transfer may end in many ways.
+    """A temporary file that stays in memory while it is small, and closes when its last reference is dropped.
 
-    It lies beside the storage, for which there is room: the system's folder for temporary files may be small,
-    read-only or missing. Where the storage is in memory, so is this.
+    The file is created next to the storage file, because the system's temporary directory may be small, read-only
+    or missing. With an in-memory storage, the spool stays in memory at any size.
     """
 
     def __init__(self, storage: Storage) -> None:
@@ -76,13 +80,15 @@ class Spool(tempfile.SpooledTemporaryFile[bytes]):
         self.close()
 
     def close(self) -> None:
-        """A full disk may say so once more, when the rest is written; nobody wants that any more."""
+        """Close the file. A full disk may fail the final flush, which is ignored because the data is no longer
+        needed.
+        """
         with suppress(OSError):
             super().close()
 
 
 class FileSource:
-    """A snapshot in a temporary file, for sending (`SnapshotSource`)."""
+    """A `SnapshotSource` that reads an outgoing snapshot from a temporary file."""
 
     def __init__(self, file: IO[bytes], size: int, digest: bytes) -> None:
         self._file = file
@@ -90,13 +96,13 @@ class FileSource:
         self.digest = digest
 
     def read(self, offset: int, size: int) -> bytes:
-        """Exactly `size` bytes from `offset` on."""
+        """Return exactly `size` bytes, starting at `offset`."""
         self._file.seek(offset)
         return self._file.read(size)
 
 
 class FileSink:
-    """Where a snapshot from a peer goes (`SnapshotSink`): a temporary file, which the writer writes."""
+    """A `SnapshotSink` that writes an incoming snapshot to a temporary file, using the disk writer."""
 
     def __init__(
         self, run: Callable[[Callable[[], object], Callable[[object], None]], None], storage: Storage
@@ -107,21 +113,23 @@ class FileSink:
         self._pieces: list[tuple[int, bytes]] = []
         self._pieces_size = 0
         self._waiting_size = 0
-        """Bytes that the writer was given and has not written yet."""
+        """The bytes that have been submitted to the disk writer but not written yet."""
         self._found = hashlib.sha256()
         self._hashed = 0
-        """How far, in bytes. In order, as most pieces come, they are hashed while they are written."""
+        """The length of the prefix that has been hashed. Chunks that arrive in order are hashed as they are
+        written.
+        """
         self._error: OSError | None = None
         self._outcome: object = None
         self._is_aborted = False
 
     @property
     def is_busy(self) -> bool:
-        """Whether the disk is behind by more than what may be held for it."""
+        """Whether the write backlog has reached `BACKLOG_MAX`."""
         return self._waiting_size >= WAITING_MAX
 
     def write(self, offset: int, data: bytes) -> None:
-        """Take a piece; a job of the writer has many."""
+        """Buffer a received chunk. Chunks are written in batches of `CHUNK_SIZE` bytes."""
         if self._error is not None:
             raise self._error
         self._pieces.append((offset, data))
@@ -131,7 +139,7 @@ class FileSink:
             self._flush()
 
     def finish(self, digest: bytes) -> None:
-        """Write the rest, then hash what has not been, in steps."""
+        """Write the buffered chunks, then hash the rest of the file in small jobs and verify the digest."""
         self._flush()
         self._look(digest)
 
@@ -142,7 +150,7 @@ class FileSink:
             self._hash(data)
             if not data and self._hashed < self._size:
                 raise OSError("the temporary file was cut short")
-            self._file.flush()  # what is read back was written; of the rest a full disk may say so only now
+            self._file.flush()  # a full disk may not report buffered writes as failed until now
 
         def done(_: object) -> None:
             if self._error is not None or self._is_aborted:
@@ -159,13 +167,15 @@ class FileSink:
         self._hashed += len(data)
 
     def outcome(self) -> object:
-        """None, False, or the file."""
+        """Return the file once it is verified, False if its digest is wrong, or None while verification is
+        pending.
+        """
         if self._error is not None:
             raise self._error
         return self._outcome
 
     def abort(self) -> None:
-        """Throw it away, after what the writer is doing to it."""
+        """Discard the snapshot, and close the file after any pending disk jobs."""
         self._is_aborted = True
         self._pieces.clear()
         self._run(self._file.close, lambda _: None)
@@ -188,7 +198,7 @@ class FileSink:
         self._carry_out(write, written)
 
     def _carry_out(self, job: Callable[[], None], done: Callable[[object], None]) -> None:
-        """A disk without room for the file ends this transfer, and nothing else."""
+        """Run a job on the disk writer. An OSError, such as a full disk, fails only this transfer."""
 
         def guarded() -> None:
             if self._error is None and not self._is_aborted:
@@ -202,7 +212,7 @@ class FileSink:
 
 @immutable
 class _Copy:
-    """The stored snapshot in a file of its own, so that a newer one may take its place meanwhile."""
+    """A temporary copy of the stored snapshot, so that a newer snapshot can be stored during a transfer."""
 
     meta: SnapshotMeta
     source: FileSource
@@ -210,7 +220,7 @@ class _Copy:
 
 @unbroken
 class Snapshots:
-    """One member's snapshots."""
+    """Executes the core's snapshot effects for one member."""
 
     def __init__(self, context: NodeContext) -> None:
         self._loop = context.loop
@@ -219,9 +229,13 @@ class Snapshots:
         self._nursery = context.nursery
         self._failed = context.lifecycle.stop
         self._storing = trio.Lock()
-        """Held by whoever stores one: a storage takes one at a time, and beginning another abandons the first."""
+        """Held while a snapshot is being stored, because a storage abandons an unfinished snapshot when another
+        begins.
+        """
         self._received_count = 0
-        """Snapshots from a leader: one of our own that is being stored meanwhile makes way."""
+        """The number of snapshots received from a leader. An increase aborts any local snapshot that is being
+        stored.
+        """
         self.watch = PieceWatch(self._loop.clock)
         self._copying = trio.Lock()
         self._copy: _Copy | None = None
@@ -230,7 +244,7 @@ class Snapshots:
     # --- taking ---
 
     def take(self) -> None:
-        """Take one at the applied index: the view is frozen now, its pieces come while play goes on."""
+        """Start a snapshot at the applied index. The state is captured now, and serialized in the background."""
         index = self._replica.applied_index
         at, term = self._loop.engine.with_core(
             lambda core, _: (core.log.membership_at(index), core.log.term_at(index))
@@ -255,7 +269,7 @@ class Snapshots:
                 replaces_log=False,
                 makes_way=lambda: self._received_count > received_before,
             )
-        except Exception as error:  # the application's: without snapshots the log would grow for ever
+        except Exception as error:  # the state machine failed, and without snapshots the log would grow forever
             self._failed(error)
             return
         self._loop.command(lambda core, now: core.on_snapshot_stored(meta if stored else None, now))
@@ -278,12 +292,14 @@ class Snapshots:
             try:
                 self._loop.with_peers(lambda peers, now: peers.send_snapshot(member, header, source, now))
                 return
-            except ValueError as error:  # it is too large
+            except ValueError as error:  # the snapshot is too large to transfer
                 log.warning("a member that lacks the state cannot have it: %s", error)
         self._loop.command(lambda core, now: core.on_snapshot_sent(member, now, arrived=False))
 
     async def _copied(self) -> _Copy | None:
-        """The stored snapshot in a file; one file serves all who need it."""
+        """Return a temporary copy of the stored snapshot, or None on failure. Concurrent transfers share one
+        copy.
+        """
         for _ in range(COPY_TRIES):
             meta = await self._on_disk(self._storage.snapshot_meta)
             if meta is None:
@@ -295,7 +311,7 @@ class Snapshots:
             copy_more = partial(_copy_some, pieces, file, digest)
             while (size := await self._on_disk(copy_more)) == COPIED_AT_ONCE:
                 pass
-            # One that was stored before the first piece was read raises nothing, and is of another index.
+            # Check the metadata again: a snapshot that was replaced before the first read raises no error.
             if size is not None and await self._on_disk(self._storage.snapshot_meta) == meta:
                 self._copy = _Copy(meta, FileSource(file, file.tell(), digest.digest()))
                 self._nursery.start_soon(self._forget, self._copy)
@@ -310,19 +326,21 @@ class Snapshots:
     # --- receiving ---
 
     def open_sink(self, member: MemberId, header: object, size: int) -> FileSink | None:
-        """Take what announces itself as a snapshot, nothing else."""
+        """Return a sink for an incoming transfer, or None if its header is not an `InstallSnapshot`."""
         return (
             FileSink(self._loop.engine.run_on_disk, self._storage) if isinstance(header, InstallSnapshot) else None
         )
 
     def install(self, meta: SnapshotMeta, received: object, restored: Callable[[], None]) -> None:
-        """Store what a leader sent, then restore the machine from it; `restored` is called after that."""
+        """Store a snapshot from the leader, restore the state machine from it, and then call `restored`."""
         self._received_count += 1
         log.debug("takes over a snapshot at entry %d", meta.last_index)
         self._nursery.start_soon(self._install, meta, cast(IO[bytes], received), restored)
 
     async def _install(self, meta: SnapshotMeta, file: IO[bytes], restored: Callable[[], None]) -> None:
-        """It takes the place of the log when all of it is read: what was stored stays, if this is of no use."""
+        """Replace the log with the snapshot only after a successful restore, so that a bad snapshot destroys
+        nothing.
+        """
 
         def restore() -> None:
             file.seek(0)
@@ -336,7 +354,7 @@ class Snapshots:
             self._loop.engine.counters["message: snapshot that cannot be read"] += 1
             self._loop.command(partial(Core.on_snapshot_installed, succeeded=False))
             return
-        except Exception as error:  # half of a state is none; or it is of rules that this program does not know
+        except Exception as error:  # the state may be half restored, or the snapshot may need a newer version
             self._failed(error)
             return
         file.close()
@@ -344,7 +362,7 @@ class Snapshots:
         self._loop.command(Core.on_snapshot_installed)
 
     def keep(self, meta: SnapshotMeta, received: object) -> None:
-        """Store what a leader sent, as it is; the log behind it stays."""
+        """Store a snapshot from the leader without restoring it, and keep the log entries that follow it."""
         self._received_count += 1
         self._nursery.start_soon(self._keep, meta, cast(IO[bytes], received))
 
@@ -353,7 +371,7 @@ class Snapshots:
         file.close()
         self._loop.command(lambda core, now: core.on_snapshot_stored(meta, now))
 
-    # --- what the above is made of ---
+    # --- helpers ---
 
     async def _store(
         self,
@@ -364,9 +382,10 @@ class Snapshots:
         makes_way: Callable[[], bool] = lambda: False,
         before_it_counts: Callable[[], None] = lambda: None,
     ) -> bool:
-        """Store a snapshot step by step; None among the steps lets play go on. False if it made way.
+        """Store a snapshot one step at a time, and return False if it was aborted for a newer snapshot.
 
-        What `before_it_counts` raises is raised here, and the snapshot that was stored before stays.
+        A step of None yields to the main loop. If `before_commit` raises, the exception propagates and the
+        previously stored snapshot is kept.
         """
         async with self._storing:
             writer = await self._on_disk(self._storage.snapshot_writer)
@@ -387,7 +406,7 @@ class Snapshots:
             return True
 
     async def _on_disk(self, job: Callable[[], _T]) -> _T:
-        """Have the writer do it between two writes of the log. Never returns if the disk is damaged."""
+        """Run a job on the disk writer and return its result. This never returns if the storage has failed."""
         done, results = trio.Event(), list[_T]()
 
         def take(result: object) -> None:
@@ -400,7 +419,9 @@ class Snapshots:
 
 
 def _blocks(pieces: Iterator[bytes], clock: Callable[[], float]) -> Iterator[_Step | None]:
-    """The machine's pieces, cut to `PIECE` bytes; after a few of them play goes on."""
+    """Yield a write step for every `CHUNK_SIZE` bytes of a snapshot, and None whenever the main loop should
+    run.
+    """
     held, count, began = bytearray(), 0, clock()
     for piece in pieces:
         held += piece
@@ -420,7 +441,9 @@ def _add(block: bytes, writer: SnapshotWriter) -> None:
 
 
 def _steps(file: IO[bytes]) -> Iterator[_Step]:
-    """A file's content. Each step says where it reads: a full disk makes the writer repeat it."""
+    """Yield the steps that store a file. Each seeks to its own offset, since a full disk makes the writer retry
+    it.
+    """
     for offset in range(0, file.seek(0, io.SEEK_END), PIECE):
         yield partial(_add_from, file, offset)
 
@@ -431,11 +454,11 @@ def _add_from(file: IO[bytes], offset: int, writer: SnapshotWriter) -> None:
 
 
 def _copy_some(pieces: Iterator[bytes], file: IO[bytes], digest: hashlib._Hash) -> int | None:
-    """Copy and hash some.
+    """Copy and hash the next batch of the stored snapshot.
 
     Returns:
-        `COPIED_AT_ONCE` if there may be more, less if not, None if a newer snapshot took its place, or if there is
-        no room for a copy.
+        `COPY_BATCH_SIZE` if more data may follow, or a smaller number at the end. None if a newer snapshot has
+        replaced this one, or if the copy cannot be written.
     """
     copied = 0
     try:
