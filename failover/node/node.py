@@ -181,7 +181,7 @@ class Node:
             if lifecycle.error is not None:
                 raise lifecycle.error
             if lifecycle.was_removed:
-                raise NotAdmitted("removed again before its first state had come; ask for a new ticket")
+                raise NotAdmitted("this member was removed before it received the state; ask for a new ticket")
             lifecycle.check_open()
             with trio.move_on_after(FIRST_STATE_POLL_S):
                 await lifecycle.changed.park()
@@ -189,8 +189,8 @@ class Node:
                 until, applied = trio.current_time() + FIRST_STATE_S, replica.applied_index
             elif trio.current_time() > until:
                 raise Unreachable(
-                    f"admitted, but nothing of the state came for {FIRST_STATE_S:g} s; "
-                    "open this storage again to go on"
+                    "this member was admitted, but the state transfer made no progress for "
+                    f"{FIRST_STATE_S:g} s; open this storage again to resume"
                 )
 
     # --- sleep ---

@@ -169,7 +169,9 @@ class Host(Generic[View]):
             raise Overloaded(_OVERLOADED)
         await done.wait()
         if replies[0] is None or not self._session.is_running():
-            raise OutcomeUnknown("the tenure ended before the command was known to be applied")
+            raise OutcomeUnknown(
+                "this member lost the host role while waiting; the command may or may not be applied"
+            )
         return replies[0]
 
 
@@ -215,5 +217,5 @@ class _UnreliableReader:
             await waiting.wait()
             session.check()
         if item.epoch != session.epoch:
-            raise NotHost("the tenure is over")
+            raise NotHost("this member is no longer the host")
         return item

@@ -125,7 +125,7 @@ class ServerRunner:
             with scope:
                 running = self._serve(Host(session, self._context.me))
                 if not isinstance(running, Awaitable):
-                    raise UsageError("the server function is not async: write `async def serve(host)`")
+                    raise UsageError("the server function must be async; write `async def serve(host)`")
                 await running
                 await trio.lowlevel.checkpoint()
                 error = ServeReturned("the server function returned; it must run until it is cancelled")
@@ -149,7 +149,7 @@ class ServerRunner:
 
     def _on_failure(self, error: Exception) -> None:
         self._failure = error
-        log.error("the server function failed; another member hosts next, or this one later", exc_info=error)
+        log.error("the server function failed; giving up the host role until the backoff ends", exc_info=error)
         self._backoff_s = min(2 * self._backoff_s or self._context.settings.serve_back_off_s, BACKOFF_MAX_S)
         self._abdicate()
 
@@ -181,15 +181,19 @@ class ServerRunner:
         if self._failure is not None:
             self._abdicate()  # retry, because a leadership transfer to an unresponsive target is abandoned
         elif now - session.taken_at > settings.serve_hang_s:
-            problem = f"it took none of the waiting requests for {settings.serve_hang_s:g} s (host.requests())"
+            problem = (
+                f"the server function took no waiting request from host.requests() for {settings.serve_hang_s:g} s"
+            )
             self._on_failure(ServeHung(problem))
         elif session.alive_at is not None and now - session.alive_at > settings.alive_s:
-            self._on_failure(ServeHung(f"it did not call host.alive() for {settings.alive_s:g} s"))
+            self._on_failure(
+                ServeHung(f"the server function did not call host.alive() for {settings.alive_s:g} s")
+            )
         elif session.held and now - session.held[1] > settings.serve_hang_s and not session.held[0].is_answered:
             if not self._has_warned_of_held:  # only once, since some requests are meant to take long
                 log.warning(
-                    "the server function took a request %g s ago and has neither proposed nor refused it: its "
-                    "sender waits. `await request.propose()` carries it out",
+                    "the server function took a request %g s ago and has neither proposed nor refused it, "
+                    "so its sender is still waiting; call `await request.propose()` or `request.refuse()`",
                     settings.serve_hang_s,
                 )
             self._has_warned_of_held = True

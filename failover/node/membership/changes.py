@@ -116,7 +116,7 @@ class MembershipChanges:
         try:
             action = self._replica.kinds.asked.decode_untrusted(body)
         except MalformedBytes:
-            self._session.refuse(caller, "this host does not know the action")
+            self._session.refuse(caller, "the host does not support this action")
             return
         if isinstance(action, OpenInviteFor):
             action = action.from_now(self._surroundings.unix_time())
@@ -227,13 +227,16 @@ class MembershipChanges:
         cluster_info = self._replica.cluster_info
         assert cluster_info is not None
         if not is_usable(action.info.member):
-            self._session.refuse(caller, "its id is no key that others could talk to")
+            self._session.refuse(caller, "the member id is not a usable public key")
         elif action.info.member in cluster_info.departed:
-            self._session.refuse(caller, "its membership was ended, for good; join with a new storage")
+            self._session.refuse(caller, "this member has been permanently removed; join with a new storage")
         elif action.info.member in cluster_info.members:
             self._session.answer(caller, ADMITTED)
         elif isinstance(action, AdmitWitness) and self._has_witness_beside(action.info.member):
-            self._session.refuse(caller, "there is a witness already, and two are of no more use: remove that one")
+            self._session.refuse(
+                caller,
+                "the cluster already has a witness, and a second would not help; remove the existing one first",
+            )
         elif action.invite in self._closing or not cluster_info.admits(action, self._surroundings.unix_time()):
             self._session.refuse(caller, "the invite is used up, expired or closed; ask for a new ticket")
         elif (reason := why_not(action.info.versions, cluster_info.version, cluster_info.level)) is not None:
@@ -285,13 +288,13 @@ class MembershipChanges:
             return self._change_learners(self._membership.learners | {member})
         if (is_full := self._make_room()) and member not in self._kept_out:
             self._kept_out.add(member)
-            log.warning("a member is back, and waits: %s", is_full)
+            log.warning("cannot reactivate a returning member yet: %s", is_full)
         return bool(is_full)
 
     def _make_room(self) -> str:
         """Try to make a disconnected learner inactive. Returns an error message if all are connected, else ""."""
         if self._absent.are_all_here():
-            return f"there are {MEMBERS_MAX} members, and all of them are here: one has to leave first"
+            return f"the cluster is full: all {MEMBERS_MAX} members are connected, so one must leave first"
         if (member := self._absent.next_inactive()) is not None:
             self._looked_at = None
             self._change_learners(self._membership.learners - {member})
@@ -301,7 +304,7 @@ class MembershipChanges:
         membership = self._membership
         if member not in membership.members and member not in self._context.inactive_members():
             if member != caller.member:  # a member that asked to leave gets a removal notice instead
-                self._session.refuse(caller, "that is not a member")
+                self._session.refuse(caller, "cannot remove a member that is not in the cluster")
             return True
         if membership.voters == {member}:
             self._session.refuse(caller, "the only voter cannot leave; close it instead")
@@ -338,7 +341,7 @@ class MembershipChanges:
         return why_not_yet(type(action), cluster_info)
 
     def _record(self, caller: Caller | None, action: SystemAction) -> bytes:
-        assert self._why_not_yet(action) is None, "it would stop the members that do not know it"
+        assert self._why_not_yet(action) is None, "this action would stop members that do not support it"
         return RECORDS.encode(
             SystemCommand(self._session.time_us(self._loop.clock()), caller, ACTIONS.encode(action))
         )
@@ -348,13 +351,13 @@ def _why_not(action: SystemAction, caller: Caller) -> str | None:
     """Return the reason why the caller may not request this action, or None if it may."""
     match action:
         case Moved() if action.info.member != caller.member:
-            return "a member says itself where it is"
+            return "a member may update only its own addresses"
         case NewSecrets():
-            return "the host draws the secrets"
+            return "only the host may generate new secrets"
         case Raise():
-            return "the host says what is played"
+            return "only the host may raise the cluster version"
         case OpenInvite() if not (
             len(action.invite) == INVITE_ID_SIZE and len(action.secret) == 32 and 1 <= action.uses <= USES_MAX
         ):
-            return f"an invite lets in 1 to {USES_MAX} members"
+            return f"an invite must have a well-formed id and secret, and 1 to {USES_MAX} uses"
     return None

@@ -51,7 +51,7 @@ class Invites:
         with trio.move_on_after(self._context.settings.request_timeout_s) as in_time:
             await self._reads.barrier()  # a member that has just resumed may not know all the others yet
         if in_time.cancelled_caught:
-            raise OutcomeUnknown("no host in time; ask again")
+            raise OutcomeUnknown("timed out waiting for a host; try again")
         cluster_info = self._context.replica.cluster_info
         if cluster_info is not None:  # prefer the replicated invite, which has the expiry time that the host set
             invite = cluster_info.invites.get(invite.invite, invite)

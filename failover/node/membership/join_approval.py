@@ -83,7 +83,7 @@ class JoinApproval:
         question.heard_at = now
         if now - question.asked_at > self._settings.confirm_within_s:
             seconds = f"{self._settings.confirm_within_s:g}"
-            question.answer(Verdict.NO, now, f"nobody confirmed it within {seconds} s; try again")
+            question.answer(Verdict.NO, now, f"the request was not approved within {seconds} s; try again")
         return question.verdict, question.reason
 
     def answer(self, member: MemberId, *, is_yes: bool, reason: str = "") -> None:
@@ -91,7 +91,7 @@ class JoinApproval:
         question = self._questions.get(member)
         if question is not None:
             verdict = Verdict.YES if is_yes else Verdict.NO
-            question.answer(verdict, self._clock(), (reason or "the host said no")[:REASON_SIZE_MAX])
+            question.answer(verdict, self._clock(), (reason or "the host refused the request")[:REASON_SIZE_MAX])
 
     @property
     def waiting(self) -> tuple[JoinRequested, ...]:

@@ -289,8 +289,8 @@ class PeerDirectory:
         """
         if self.members and all(self._engine.last_heard(member) is None for member in self.members):
             log.info(
-                "no other member has answered since the start; if they are playing, this one was away while more "
-                "than %d members went: open its storage with a new ticket",
+                "no other member has responded since startup; if they are running, more than %d members "
+                "may have left while this one was offline, so open its storage with a new ticket",
                 SECRETS_MAX - 1,
             )
 

@@ -70,8 +70,9 @@ class DivergenceCheck:
         if not self._has_told:
             self._has_told = True
             log.warning(
-                "the states of two members differ at entry %d: `apply` is not deterministic, or somebody changed "
-                "what `view` returned; `failover.testing.Checked` finds the command",
+                "the states of two members differ at entry %d: `apply` is not deterministic, or the "
+                "object returned by `view` was modified; use `failover.testing.Checked` to find the "
+                "command",
                 index,
             )
         if sender == loop.engine.view.leader:

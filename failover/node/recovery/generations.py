@@ -85,8 +85,8 @@ class Loss:
 
     def __str__(self) -> str:
         if not self.entries:
-            return f"nothing is known to be lost; {len(self.left_behind)} members stay behind"
-        return f"{self.entries} accepted commands would be lost; {len(self.left_behind)} members stay behind"
+            return f"no commands are known to be lost; {len(self.left_behind)} members are left behind"
+        return f"{self.entries} committed commands would be lost; {len(self.left_behind)} members are left behind"
 
 
 @immutable
@@ -144,19 +144,21 @@ class Generations:
         loss = self._loop.command(partial(self._begin, accept_loss=accept_loss))
         self._divergence.clear()
         self._directory.sync()
-        log.warning("this member goes on alone, as generation %s: %s", self._engine.generation.hex()[:6], loss)
+        log.warning(
+            "this member is continuing alone as generation %s: %s", self._engine.generation.hex()[:6], loss
+        )
         return loss
 
     def _begin(self, core: Core, now: float, *, accept_loss: bool) -> Loss:
         """Switch the core and the network in one step, so that no message crosses between the generations."""
         reason = core.recovery_blocker(now)
         if self._begun is not None or self._is_leaving:
-            reason = "it does so already, or joins another generation"
+            reason = "it is already starting or joining another generation"
         if reason:
-            raise Refused(f"this member cannot go on alone: {reason}")
+            raise Refused(f"this member cannot continue alone: {reason}")
         loss = self._loss(core, now)
         if loss.entries and not accept_loss:
-            raise LossNotAccepted(f"{loss}; give accept_loss=True to go on all the same")
+            raise LossNotAccepted(f"{loss}; pass accept_loss=True to continue anyway")
         generation = self._begun = Generation(self._context.surroundings.entropy(GENERATION_SIZE))
         core.begin_generation(RECORDS.encode(NewGeneration(generation, self._context.me, self._own_line())), now)
         self._engine.discard_messages()
@@ -221,19 +223,19 @@ class Generations:
         """Store a plan to abandon this generation for `generation`, then stop the member with `Superseded`."""
         met = {member: each for member, each in self._met.items() if each.generation == generation}
         if not met:
-            raise UsageError("no member of that generation was met; wait for GenerationMet")
+            raise UsageError("no member of that generation has been seen; wait for GenerationMet")
         line = tuple(each.generation for each in self._line())
         if generation in {*line, *self._been}:
             raise Refused(
-                "this member was in that generation, and counts there still: it cannot come back with another "
-                "past; join it with a new storage and a ticket"
+                "this member has already belonged to that generation, and cannot return to it with a "
+                "different log; join it with a new storage and a ticket"
             )
         self._is_leaving = True
         contacts = tuple(map(self._directory.info, met))[:MET_MAX]
         been = tuple({*line, *self._been})[:BEEN_MAX]
         shared = next(iter(met.values())).shared
         noted = NOTES.encode(Rejoin(generation, self._engine.generation, shared, been, contacts))
-        error = Superseded(f"rejoining generation {generation.hex()[:6]}: open this storage again")
+        error = Superseded(f"rejoining generation {generation.hex()[:6]}; open this storage again")
         note = partial(self._context.storage.set_note, NOTE_REJOIN, noted)
         self._engine.writer.run(note, lambda _: self._context.lifecycle.stop(error))
 

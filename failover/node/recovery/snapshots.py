@@ -149,7 +149,7 @@ class FileSink:
             data = self._file.read(HASHED_AT_ONCE)
             self._hash(data)
             if not data and self._hashed < self._size:
-                raise OSError("the temporary file was cut short")
+                raise OSError("the temporary file is truncated")
             self._file.flush()  # a full disk may not report buffered writes as failed until now
 
         def done(_: object) -> None:
@@ -257,7 +257,7 @@ class Snapshots:
         except Exception as error:
             self._failed(error)
         else:
-            log.debug("takes a snapshot at entry %d", index)
+            log.debug("taking a snapshot at entry %d", index)
             self._nursery.start_soon(self._collect, meta, self.watch.timed(pieces))
 
     async def _collect(self, meta: SnapshotMeta, pieces: Iterator[bytes]) -> None:
@@ -278,7 +278,7 @@ class Snapshots:
 
     def send(self, member: MemberId, term: Term) -> None:
         """Send the stored snapshot as the leader of `term`, which may be over by the time it has been read."""
-        log.debug("sends its snapshot to %s", short(member))
+        log.debug("sending a snapshot to %s", short(member))
         self._nursery.start_soon(self._send, member, term)
 
     async def _send(self, member: MemberId, term: Term) -> None:
@@ -293,7 +293,7 @@ class Snapshots:
                 self._loop.with_peers(lambda peers, now: peers.send_snapshot(member, header, source, now))
                 return
             except ValueError as error:  # the snapshot is too large to transfer
-                log.warning("a member that lacks the state cannot have it: %s", error)
+                log.warning("cannot send the snapshot to a member that needs it: %s", error)
         self._loop.command(lambda core, now: core.on_snapshot_sent(member, now, arrived=False))
 
     async def _copied(self) -> _Copy | None:
@@ -334,7 +334,7 @@ class Snapshots:
     def install(self, meta: SnapshotMeta, received: object, restored: Callable[[], None]) -> None:
         """Store a snapshot from the leader, restore the state machine from it, and then call `restored`."""
         self._received_count += 1
-        log.debug("takes over a snapshot at entry %d", meta.last_index)
+        log.debug("installing a snapshot at entry %d", meta.last_index)
         self._nursery.start_soon(self._install, meta, cast(IO[bytes], received), restored)
 
     async def _install(self, meta: SnapshotMeta, file: IO[bytes], restored: Callable[[], None]) -> None:
@@ -350,7 +350,7 @@ class Snapshots:
         try:
             await self._store(meta, _steps(file), replaces_log=True, before_it_counts=restore)
         except MalformedBytes as error:
-            log.warning("the leader's snapshot cannot be read, and is not taken: %s", error)
+            log.warning("ignoring an unreadable snapshot from the leader: %s", error)
             self._loop.engine.counters["message: snapshot that cannot be read"] += 1
             self._loop.command(partial(Core.on_snapshot_installed, succeeded=False))
             return
@@ -469,6 +469,6 @@ def _copy_some(pieces: Iterator[bytes], file: IO[bytes], digest: hashlib._Hash) 
     except StorageFailed:
         return None
     except OSError as error:
-        log.warning("a snapshot cannot be sent now: %s", error.strerror or error)
+        log.warning("cannot copy the snapshot for sending: %s", error.strerror or error)
         return None
     return min(copied, COPIED_AT_ONCE)
