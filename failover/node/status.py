@@ -1,4 +1,4 @@
-"""What `Member.status()` shows: a frozen picture, for people and for tests."""
+"""The immutable report that `Member.status()` returns, for diagnostics and tests."""
 
 from __future__ import annotations
 
@@ -17,97 +17,114 @@ from failover.state.log_records import Versions
 
 @dataclass(frozen=True, slots=True)
 class MemberStatus:
-    """One member, as seen from here."""
+    """The status of one member, as the local member sees it."""
 
     member: MemberId
-    """Its id."""
+    """The member's id."""
     name: str
-    """As it calls itself."""
+    """The display name that the member chose."""
     kind: str
-    """`voter`, `learner` (a warm member) or `witness` (it votes where that is of use, and never hosts)."""
+    """`voter`, `learner` (receives the log but does not vote) or `witness` (may vote, but never hosts)."""
     votes: bool
-    """Whether its vote counts: of a witness, whether it is of use now. Not while its vote is coming or going."""
+    """Whether the member currently votes. A witness votes only when needed. False during a promotion or
+    demotion.
+    """
     is_host: bool
-    """Whether it hosts, as far as this member knows."""
+    """Whether the member is the host, as far as the local member knows."""
     is_connected: bool
-    """Whether something valid was heard of it in the last two seconds (always True for this member itself)."""
+    """Whether a valid datagram from the member arrived in the last two seconds. Always True for the local
+    member.
+    """
     round_trip_ms: float | None
-    """None until measured."""
+    """The round-trip time to the member in milliseconds, or None until it has been measured."""
     hint: int
-    """How fit it is to host, 1 to 255, larger is fitter; 0 = not known. Of the others, as the host counts it."""
+    """The member's fitness to host, from 1 to 255 (higher is better), or 0 if unknown. For other members, this is
+    the value that the host uses.
+    """
     versions: Versions
-    """What its program understands, by its own word: the newest and the oldest version of the rules, and the level
-    of its library. Of a member that is away, as it was when it was last here."""
+    """The newest and oldest application versions that the member supports, and its library's feature level. For a
+    disconnected member, these are the last values that it reported.
+    """
     link: LinkStatus | None
-    """The network to it; None for this member itself, and for one that the network does not know yet."""
+    """Network statistics for the link to the member. None for the local member, and for a member that the network
+    layer does not know yet.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class Status:
-    """One member's view of everything. Reading it costs little; each call makes a new one."""
+    """A point-in-time report on a member and its cluster. Each call to `Member.status` cheaply creates a new
+    one.
+    """
 
     member: MemberId
-    """This member."""
+    """This member's id."""
     name: str
-    """Of this member."""
+    """This member's display name."""
     generation: Generation
-    """The line of history that this member is in; a `continue_alone` begins another."""
+    """The generation (branch of the cluster's history) that this member is in. `continue_alone` starts a new
+    one.
+    """
     role: str
-    """Raft's role: `follower`, `pre-candidate`, `candidate` or `leader`."""
+    """This member's Raft role: `follower`, `pre-candidate`, `candidate` or `leader`."""
     term: Term
-    """Raft's term: it rises with every election."""
+    """This member's Raft term, which increases with every election."""
     epoch: Epoch | None
-    """The tenure that runs here, None if this member is not host."""
+    """The epoch in which this member is the host, or None if it is not the host."""
     host: MemberId | None
-    """Who hosts, as far as this member knows."""
+    """The current host as far as this member knows, or None if it knows of none."""
     last_log_index: LogIndex
-    """The end of this member's log."""
+    """The index of the last entry in this member's log."""
     commit_index: LogIndex
-    """Up to here everything is accepted, as far as this member knows."""
+    """The highest log index that this member knows to be committed."""
     applied_index: LogIndex
-    """Up to here the state machine has applied it."""
+    """The index of the last entry that this member's state machine has applied."""
     durable_index: LogIndex
-    """Up to here the log is on this member's disk."""
+    """The index of the last entry that is durable in this member's storage."""
     snapshot_index: LogIndex
-    """What the stored snapshot covers."""
+    """The index of the last entry that the stored snapshot includes."""
     digest: bytes
-    """Of the application's state at `applied_index`."""
+    """The digest of the application's state at `applied_index`."""
     members: tuple[MemberStatus, ...]
-    """All members but the inactive ones, this one included."""
+    """The status of all active members, including this one."""
     left_behind: tuple[MemberId, ...]
-    """Members of the generation that this one came from, which did not come along; each may rejoin."""
+    """Members of earlier generations that have not joined this generation. Each may rejoin."""
     failures_survived: int | None
-    """How many of the voters in reach may be lost at once, and the others still have a host; below 0: there is no
-    quorum already. While votes change hands, for some milliseconds, it may be lower: old and new voters count.
-    None on all but the leader, which alone hears everybody."""
+    """How many reachable voters can fail at once without the cluster losing its quorum. A negative value means
+    that the quorum is already lost. The value may dip for a few milliseconds during joint consensus, when both the
+    old and the new voters count. None except on the leader, which is the only member in contact with all others.
+    """
     next_hosts: tuple[MemberId, ...]
-    """The voters in the order in which they would stand if the host fell silent now, as the host says. Those in
-    reach and up to date come first, the fittest first; those about to close, or whose server function failed,
-    last."""
+    """The voters in the order in which they would campaign if the host failed now, as ranked by the host.
+    Reachable, up-to-date voters come first, in order of fitness. Voters that are closing, or whose server function
+    has failed, come last.
+    """
     promise_ms: float
-    """The longest promise that the leader currently requests from a voter; 0 on the other members."""
+    """The longest promise that the leader currently requests from a voter, in milliseconds; 0 on other members."""
     timeline: tuple[Change, ...]
-    """The last changes of host, oldest first."""
+    """The most recent host migrations, oldest first."""
     dropped: Mapping[str, int]
-    """Every datagram, frame and message that was dropped, by reason; docs/reference/counters.md explains each."""
+    """The counts of dropped datagrams, frames and messages, by reason. See docs/reference/counters.md."""
     version: int
-    """Of the game's rules, that the cluster plays; 0 until this member knows."""
+    """The application version that the cluster runs, or 0 until this member knows it."""
     level: int
-    """Of the library, at which the cluster is: the lowest that all members know. 0 until this member knows."""
+    """The cluster's protocol feature level, which all of its members support, or 0 until this member knows it."""
     trouble: str
-    """What the disk complains of at present; empty if all is well."""
+    """The storage's current write error, or "" if there is none. `storage_error` is the preferred name."""
     slow_snapshot_ms: float
-    """The longest that the machine took for a piece of a snapshot, if that is too long: five in a row over 5 ms,
-    or one over 50. Heartbeats wait for it. 0 if all is well."""
+    """The longest time that the state machine took to produce one snapshot chunk, in milliseconds, or 0 if it was
+    fast enough. Slow chunks delay heartbeats. The threshold is five chunks in a row over 5 ms, or one over 50 ms.
+    """
     is_compiled: bool = False
     """Always false: the library is pure Python. Kept for programs that read it."""
     inactive: tuple[MemberId, ...] = ()
-    """Members that made room for others while they were away. Each may come back with its storage, unless it is
-    removed."""
+    """Members that were evicted while disconnected to make room for others. Each can return with its storage
+    unless it is removed.
+    """
 
 
 HEARD_S = 2.0
-"""A member of which nothing came for longer does not count as connected."""
+"""A member counts as connected for this many seconds after its last valid datagram."""
 
 
 def status_of(parts: Components, epoch: Epoch | None) -> Status:

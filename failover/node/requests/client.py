@@ -46,9 +46,9 @@ class _Pending:
     key: bytes | None
     done: trio.Event = field(default_factory=trio.Event)
     asked: set[MemberId] = field(default_factory=set)
-    """The hosts that it was sent to. An answer from any other member is ignored."""
+    """The hosts that this request was sent to. An answer from any other member is ignored."""
     asked_term: Term = Term(0)
-    """The term of the last of those hosts, or 0 if it was never sent."""
+    """The term of the host that this request was last sent to, or 0 if it was never sent."""
     reply: bytes | None = None
     error: Exception | None = None
 
@@ -61,7 +61,7 @@ class _Pending:
 
 
 class RequestClient:
-    """The requests of one process. `session` distinguishes them from those of its earlier runs."""
+    """Sends this member's requests and matches the replies. `session` distinguishes this run from earlier ones."""
 
     def __init__(self, context: NodeContext, session: int) -> None:
         self._me = context.me
@@ -81,7 +81,7 @@ class RequestClient:
         self._keys = itertools.count(1)
 
     def new_key(self) -> bytes:
-        """Return a key above all that this member has made, in any run. Any thread may call this."""
+        """Return an idempotency key that sorts after all earlier keys of this member. Any thread may call this."""
         return self._session.to_bytes(8, "big") + next(self._keys).to_bytes(8, "big")
 
     async def request(
@@ -103,7 +103,8 @@ class RequestClient:
                 await self._until_answered(pending)
         if pending is not None and pending.done.is_set():  # it may have completed just as the timeout expired
             return pending.outcome()
-        # System actions may be repeated whatever their outcome, so their callers need not tell the cases apart.
+        # System actions are safe to repeat, so their callers need not distinguish "not sent" from "outcome
+        # unknown".
         if is_system or (pending is not None and pending.asked_term):
             raise OutcomeUnknown(f"no answer within {timeout_s:g} s; it may have happened, look at the state")
         if pending is None and self._host is not None:
@@ -140,7 +141,7 @@ class RequestClient:
             return
         self._host, self._term = host, term
         for pending in list(self._pending.values()):
-            if not pending.done.is_set():  # one that was just refused must not be applied now
+            if not pending.done.is_set():  # a request that was just refused must not be applied by the new host
                 self._ask(pending)
 
     def on_answer(self, sender: MemberId, answer: Answer) -> None:

@@ -51,11 +51,11 @@ class Request:
     def __init__(self, tenure: HostSession, caller: Caller, body: bytes, mark: Mark | None = None) -> None:
         self._session = tenure
         self.is_answered = False
-        """Whether it has been proposed or refused."""
+        """Whether the request has been proposed or refused."""
         self.caller = caller
         self.mark = mark
         self.body = body
-        """What the member sent."""
+        """The bytes that the member sent."""
 
     @property
     def sender(self) -> MemberId:
@@ -121,7 +121,7 @@ class HostSession:
         """The requests that the server function has not taken yet."""
         self.arrived = trio.lowlevel.ParkingLot()
         self.progressed = trio.lowlevel.ParkingLot()
-        """Wakes its tasks after each batch of applied entries."""
+        """Tasks park here to be woken after each batch of applied entries."""
         self.commits: dict[LogIndex, Callable[[bytes | None], None]] = {}
         """Callbacks for the replies to entries. They get None if the session ends first."""
         self.taken_at = self._began_at
@@ -136,7 +136,7 @@ class HostSession:
         self._oldest_awaited: dict[MemberId, tuple[int, int]] = {}
         """Each member's current session, and the lowest request number that it still waits for."""
         self._refused: dict[MemberId, dict[int, tuple[str, bytes | None]]] = {}
-        """The reason and key of each refusal, kept until the sender confirms that it has received it."""
+        """The reason and key of each refusal, kept until the sender acknowledges the refusal."""
 
     # --- the lease ---
 
@@ -232,7 +232,9 @@ class HostSession:
         self.arrived.unpark_all()
 
     def _is_awaited(self, sender: MemberId, ask: Ask | KeyedAsk) -> bool:
-        """Return whether the sender still waits for this. If not, it may have received a forgotten refusal."""
+        """Return whether the sender still awaits this request. If not, it may have got a refusal that is forgotten
+        here.
+        """
         oldest = self._oldest_awaited.get(sender, (0, 0))
         if (ask.session, ask.number) < oldest:
             return False

@@ -34,10 +34,12 @@ class ReadBarriers:
         self._reads: dict[int, _Read] = {}
         self._last_number = 0
         self._asked_core: dict[int, Callable[[LogIndex], None]] = {}
-        """Callbacks by the number from `Core.read`. The core limits how many wait, and completes all of them."""
+        """Callbacks for pending reads, by the number from `Core.read`. The core bounds and completes all pending
+        reads.
+        """
 
     async def barrier(self) -> None:
-        """Return when this member has applied all that was committed when it was called."""
+        """Wait until this member has applied every entry that was committed before the call."""
         lifecycle, replica = self._context.lifecycle, self._context.replica
         self._last_number += 1
         number, read = self._last_number, _Read()

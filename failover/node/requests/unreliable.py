@@ -1,14 +1,13 @@
-"""Unreliable messages: what is not worth a commit, such as positions at 60 Hz, stamped with the tenure it is of.
+"""Unreliable messages: data that does not need a commit, such as positions at 60 Hz, fenced by epoch.
 
-Theory of operation. A member *follows* the tenure of the newest term in which it heard a leader; it only goes up.
-What it sends carries this epoch, and a receiver delivers only what carries the very epoch that it follows itself.
-So once a member has heard of a new host, nothing that belongs to the old one reaches its application any more,
-however long it was on its way; and what waits for the application when the epoch changes is thrown away. What the
-server function sends is marked, and the mark counts from the leader of that term alone.
+A member's current epoch is that of the newest term in which it has seen a leader, and never decreases. Every
+message carries the sender's epoch, and is delivered only if that equals the receiver's epoch. Once a member knows
+of a new host, no message from the old epoch reaches its application, however long the message was delayed. Queued
+messages are also discarded when the epoch changes. Messages from the server function carry a flag, which is
+accepted only from the leader of that term.
 
-Everything may be lost: in the network, above the rate (`net/peer/unreliable_rate.py`), where sender and receiver
-do not follow the same tenure yet, and where the application does not take what waits (the newest are kept). All of
-it is counted.
+A message can be lost in the network, to the rate limit (`net/peer/unreliable_rate.py`), to an epoch mismatch, or
+to a full receive queue, which keeps the newest messages. Every local drop is counted.
 """
 
 from __future__ import annotations
@@ -28,29 +27,29 @@ from failover.node.runtime.context import Lifecycle, NodeContext
 from failover.node.runtime.trio_tools import unbroken
 
 WAITING_MAX = 1024
-"""Of each of the two queues: that of the member's application, and that of the server function."""
+"""The capacity of each receive queue. The application and the server function have one queue each."""
 
 To = MemberId | Literal["host", "all"]
-"""To whom a member sends."""
+"""The recipient of an unreliable message from a member."""
 HostTo = MemberId | Literal["all"]
-"""To whom a server function sends."""
+"""The recipient of an unreliable message from the server function."""
 
 
 class Unreliable(NamedTuple):
-    """An unreliable message that has arrived."""
+    """A received unreliable message."""
 
     sender: MemberId
-    """Who sent it, authenticated."""
+    """The authenticated member that sent the message."""
     epoch: Epoch
-    """The tenure that it is of: sender and receiver both follow it."""
+    """The epoch that both the sender and the receiver were in."""
     is_from_host: bool
-    """Whether the server function of that tenure sent it, and not just some member."""
+    """Whether the host's server function sent the message, rather than an ordinary member."""
     body: bytes
-    """1 to 1,024 bytes; treat them like everything that other players' machines send."""
+    """The payload of 1 to 1,024 bytes. Treat it as untrusted input."""
 
 
 class Waiting:
-    """What has arrived and was not taken yet; filled by the member's thread, emptied from any."""
+    """A bounded queue of received messages. The member's thread fills it, and any thread may empty it."""
 
     __slots__ = ("_arrived", "_counters", "_items", "_reader_waits")
 
@@ -61,7 +60,7 @@ class Waiting:
         self._reader_waits = False
 
     def put(self, item: Unreliable) -> None:
-        """One more; if nobody takes them, the oldest goes."""
+        """Append a message, dropping the oldest one if the queue is full."""
         if len(self._items) == WAITING_MAX:
             self._counters["lane: not taken in time"] += 1
         self._items.append(item)
@@ -69,39 +68,39 @@ class Waiting:
             self.wake()
 
     def void(self) -> None:
-        """They are of a tenure that is over."""
+        """Discard all queued messages, because their epoch has ended."""
         if self._items:
             self._counters["lane: older epoch"] += len(self._items)
             self._items.clear()
 
     def wake(self) -> None:
-        """Let whoever waits look again."""
+        """Wake the tasks that are blocked in `wait`."""
         self._reader_waits = False
         self._arrived.set()
 
     def take(self) -> list[Unreliable]:
-        """All, oldest first."""
+        """Remove and return all queued messages, oldest first."""
         taken, items = [], self._items
         try:
             while items:
                 taken.append(items.popleft())
-        except IndexError:  # voided meanwhile, by the member's thread
+        except IndexError:  # the member's thread discarded the messages concurrently
             pass
         return taken
 
     def take_one(self) -> Unreliable | None:
-        """The oldest, None if there is none."""
+        """Remove and return the oldest message, or None if the queue is empty."""
         return self._items.popleft() if self._items else None
 
     async def wait(self) -> None:
-        """Until there may be something."""
+        """Wait for a new message or a call to `wake`. The queue may still be empty afterward."""
         if not self._reader_waits:
             self._arrived, self._reader_waits = trio.Event(), True
         await self._arrived.wait()
 
 
 class UnreliableMessages:
-    """One member's: tells what to send and to deliver from what to drop."""
+    """Sends and receives one member's unreliable messages, and drops those from other epochs."""
 
     def __init__(self, context: NodeContext) -> None:
         self._me = context.me
@@ -111,10 +110,10 @@ class UnreliableMessages:
         self._lifecycle = context.lifecycle
         self._counters = context.loop.engine.counters
         self.hosting: Epoch | None = None
-        """The tenure that runs on this member."""
+        """The epoch in which this member is the host, or None if it is not the host."""
         self._term = Term(0)
         self._leader: MemberId | None = None
-        """Of the term that this member follows; it may be gone by now."""
+        """The leader of the current epoch, which may have failed since."""
         self.for_member = Waiting(self._counters)
         self.for_host = Waiting(self._counters)
         defer = partial(self._loop.engine.defer, "lane: not taken in time", self.received)
@@ -122,22 +121,22 @@ class UnreliableMessages:
 
     @property
     def epoch(self) -> Epoch | None:
-        """The tenure that this member follows; None before it has heard of one."""
+        """This member's current epoch, or None until it has seen a leader."""
         cluster_info = self._replica.cluster_info
         return Epoch(cluster_info.generation, self._term) if cluster_info is not None and self._term else None
 
     def set_leader(self, leader: MemberId | None, term: Term) -> None:
-        """The core follows somebody (else), or nobody at the moment."""
+        """Advance the epoch and discard the queued messages, if there is a leader in a newer term."""
         if leader is None or term <= self._term:
             return
         self._leader, self._term = leader, term
         self.for_member.void()
         self.for_host.void()
 
-    # --- out ---
+    # --- sending ---
 
     def member_sends(self, body: bytes, to: To) -> None:
-        """See `Member.send_unreliable`."""
+        """Send a message from the application. See `Member.send_unreliable`."""
         check_unreliable(body, to)
         epoch = self.epoch
         if epoch is None:
@@ -148,7 +147,7 @@ class UnreliableMessages:
             self._send(epoch, Way.MEMBER, body, self._others() if to == "all" else (to,))
 
     def host_sends(self, epoch: Epoch, body: bytes, to: HostTo) -> None:
-        """See `Host.send_unreliable`."""
+        """Send a message from the server function. See `Host.send_unreliable`."""
         check_unreliable(body, to, ("all",))
         self._send(epoch, Way.FROM_HOST, body, (*self._others(), self._me) if to == "all" else (to,))
 
@@ -172,10 +171,10 @@ class UnreliableMessages:
     def _others(self) -> tuple[MemberId, ...]:
         return tuple(member for member in self._active_members() if member != self._me)
 
-    # --- in ---
+    # --- receiving ---
 
     def received(self, sender: MemberId, item: frames.Unreliable) -> None:
-        """Somebody sent this. Deliver it, or drop and count it."""
+        """Deliver a message from a peer, or drop and count it."""
         epoch = self.epoch
         if epoch is None or item.generation != epoch.generation:
             self._counters["lane: no such epoch"] += 1
@@ -199,18 +198,18 @@ class UnreliableMessages:
     # --- readers ---
 
     def member_reader(self) -> MemberReader:
-        """See `Member.unreliable`."""
+        """Return an async iterator over the application's messages. See `Member.unreliable`."""
         return MemberReader(self.for_member, self._lifecycle)
 
     def stop(self) -> None:
-        """The member has ended: let readers see it."""
+        """Wake all readers, so that they notice that the member has stopped."""
         self.for_member.wake()
         self.for_host.wake()
 
 
 @unbroken
 class MemberReader:
-    """Takes one at a time; ends when the member has stopped."""
+    """Yields unreliable messages one at a time, until the member stops."""
 
     def __init__(self, waiting: Waiting, lifecycle: Lifecycle) -> None:
         self._waiting = waiting
@@ -229,7 +228,7 @@ class MemberReader:
 
 
 def check_unreliable(body: object, to: object, words: tuple[str, ...] = ("host", "all")) -> None:
-    """Refuse what can never be sent."""
+    """Raise UsageError if the body or the recipient of an unreliable message is invalid."""
     check_bytes("an unreliable message", body, UNRELIABLE_SIZE_MAX)
     if to not in words and not (isinstance(to, bytes) and len(to) == MEMBER_ID_SIZE):
         raise UsageError(f"{to!r:.60} is nobody to send to: a member's id, or one of {', '.join(words)}")

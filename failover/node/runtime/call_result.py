@@ -1,4 +1,4 @@
-"""What a call from another thread returns: a future that asyncio can wait for as well."""
+"""The future that a call from another thread returns. It can also be awaited in asyncio."""
 
 from __future__ import annotations
 
@@ -11,7 +11,9 @@ _T = TypeVar("_T")
 
 
 class CallResult(Future[_T]):
-    """`future.result(5)` waits in a plain thread, `await future` in an asyncio program."""
+    """The pending result of a call. Use `future.result(timeout)` in a plain thread, or `await future` in
+    asyncio.
+    """
 
     def __await__(self) -> Generator[Any, None, _T]:
         import asyncio  # noqa: PLC0415  # takes 0.2 s, and most programs with a loop of their own need none
@@ -20,7 +22,7 @@ class CallResult(Future[_T]):
 
 
 def is_in_asyncio() -> bool:
-    """Whether the caller runs in an asyncio loop, which stands still for as long as it waits."""
+    """Return whether the caller is running in an asyncio loop, which a blocking call would stall."""
     asyncio = sys.modules.get("asyncio")
     if asyncio is None:
         return False

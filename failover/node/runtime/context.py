@@ -1,4 +1,4 @@
-"""What all parts of one running member share."""
+"""The state that all components of one running member share."""
 
 from __future__ import annotations
 
@@ -25,35 +25,35 @@ log = logging.getLogger("failover")
 
 @unbroken
 class Lifecycle:
-    """Whether a member goes on, and how it ended."""
+    """Tracks whether a member is still running, and why it stopped."""
 
     def __init__(self, events: EventQueue) -> None:
         self._events = events
         self.is_over = trio.Event()
         self.error: BaseException | None = None
-        """Why it ended; None after a normal end."""
+        """The error that stopped the member, or None while it is running and after a normal shutdown."""
         self.was_removed = False
         """Whether this member's own membership has ended."""
         self.trouble = ""
-        """What the disk refuses at present, in words."""
+        """The storage's current write error, or "" if there is none."""
         self.closed_first: tuple[Callable[[], None], ...] = ()
-        """What ends with the member, in this order, before the application hears `Stopped`."""
+        """Shutdown callbacks. They run in this order, before `Stopped` is emitted."""
         self.changed = trio.lowlevel.ParkingLot()
-        """Tasks wait here until entries were applied or the host changed, and then look again."""
+        """Tasks park here to be woken when entries are applied, the host changes or the member stops."""
 
     def disk_troubled(self, trouble: str) -> None:
-        """The disk refuses something, or ("") is well again."""
+        """Record the storage's current write error, or "" once it has recovered."""
         if trouble != self.trouble:
             log.info("the storage: %s", trouble or "well again")
         self.trouble = trouble
 
     def check_open(self) -> None:
-        """Refuse if the member is closed or has stopped."""
+        """Raise `Closed` if the member is closed or has stopped."""
         if self.is_over.is_set():
             raise Closed("this member is closed or has stopped; nothing happened") from self.error
 
     def stop(self, error: BaseException | None) -> None:
-        """The member ends now, because of `error` if there is one."""
+        """Stop the member and emit `Stopped`. `error` is None for a normal shutdown. Repeated calls do nothing."""
         if self.is_over.is_set():
             return
         self.error = error
@@ -70,7 +70,9 @@ class ExitNoticeSwitch:
     def __init__(self) -> None:
         self.is_on = True
         self.watchdog: trio.Process | None = None
-        """Set this first, then check `is_on`, and only then publish the watchdog's commitment."""
+        """The watchdog process. To avoid a race with `turn_off`, set this field, then check `is_on`, and only then
+        publish the watchdog's commitment.
+        """
 
     def turn_off(self) -> None:
         """Kill the watchdog. Its secret dies with it, so no notice can be sent once this has returned."""
@@ -82,7 +84,7 @@ class ExitNoticeSwitch:
 
 @immutable
 class NodeContext:
-    """Given to each part that works above the main loop."""
+    """The shared dependencies that are passed to each component above the main loop."""
 
     me: MemberId
     loop: MainLoop
@@ -91,19 +93,21 @@ class NodeContext:
     settings: Settings
     surroundings: Surroundings
     nursery: trio.Nursery
-    """Of tasks that end with the member."""
+    """The nursery for tasks that are cancelled when the member closes."""
     events: EventQueue
-    """What the application hears."""
+    """The queue of events for the application."""
     lifecycle: Lifecycle
     exit_notice: ExitNoticeSwitch = field(default_factory=ExitNoticeSwitch)
 
     def active_members(self) -> dict[MemberId, MemberInfo]:
-        """Those of the cluster info that get the log, and this one; in the order in which they joined."""
+        """Return the members that receive the log, always including this member, in the order in which they
+        joined.
+        """
         cluster_info, active = self.replica.cluster_info, self.loop.engine.view.members
         infos = cluster_info.members.items() if cluster_info is not None else ()
         return {member: info for member, info in infos if member in active or member == self.me}
 
     def inactive_members(self) -> tuple[MemberId, ...]:
-        """The others: they made room while they were away, and may come back."""
+        """Return the members that were evicted from the Raft membership while disconnected, and may return."""
         cluster_info, active = self.replica.cluster_info, self.active_members()
         return tuple(each for each in cluster_info.members if each not in active) if cluster_info else ()

@@ -35,7 +35,7 @@ class Writer(Protocol):
     """Executes writes and other jobs on the storage, in the order in which they were submitted."""
 
     stored_number: int
-    """The last durable write. Any thread may read it, and it is set before `stored` is called."""
+    """The number of the last durable write. Any thread may read it, and it is set before `stored` is called."""
 
     def write(self, write: Write) -> None:
         """Submit a write. `stored(number)` follows, possibly before this returns."""
@@ -58,13 +58,13 @@ class InlineWriter:
         self.stored_number = 0
 
     def write(self, write: Write) -> None:
-        """See `Writer.write`."""
+        """Store the write, and call `stored` before returning."""
         self._storage.write((write,))
         self.stored_number = write.number
         self._stored(write.number)
 
     def run(self, job: Job, done: Done) -> None:
-        """See `Writer.run`."""
+        """Run the job, and call `done` before returning."""
         done(job())
 
     async def close(self) -> None:
@@ -75,13 +75,13 @@ class ThreadWriter:
     """A `Writer` for a storage on disk."""
 
     def __init__(self, storage: Storage, stored: Stored, failed: Failed, troubled: Troubled) -> None:
-        """Start the thread; must be called in the trio loop that the callbacks belong to.
+        """Start the thread. Call this from the trio loop in which the callbacks should run.
 
         Args:
-            storage: where to write.
-            stored: called in the loop with the number of the last write that is durable.
-            failed: called in the loop when the storage is damaged, or a callback raised: the member must stop.
-            troubled: called in the loop when the disk refuses for the time being, and with "" when it is well.
+            storage: the storage to write to.
+            stored: called with the number of the last durable write.
+            failed: called when the storage is corrupt or a callback has raised. The member must then stop.
+            troubled: called with a message when a write fails and will be retried, and with "" after recovery.
         """
         self._storage = storage
         self.stored_number = 0
@@ -94,11 +94,11 @@ class ThreadWriter:
         self._thread.start()
 
     def write(self, write: Write) -> None:
-        """See `Writer.write`."""
+        """Queue a write for the thread."""
         self._queue.put(write)
 
     def run(self, job: Job, done: Done) -> None:
-        """See `Writer.run`."""
+        """Queue a job for the thread."""
         self._queue.put((job, done))
 
     async def close(self) -> None:

@@ -41,7 +41,9 @@ HANDSHAKES_S = 0.003
 """Handshake initiations are expensive, so they are queued and handled after the heartbeats, for this long per
 step. Those that do not fit into the queue are dropped."""
 TERMS_AHEAD_MAX = 2**32
-"""No member misses this many elections. A message with the largest possible term would prevent all later ones."""
+"""Messages more than this many terms ahead are dropped. No member misses that many elections, and a message with
+the largest possible term would prevent all later elections.
+"""
 AWAITING_WRITE_MAX = 4096
 CALLS_MAX = 4096
 """While this many calls wait for the main loop, incoming messages that are not for the core are dropped."""
@@ -78,9 +80,13 @@ class Engine:
         self._core, self._peers, self._transport, self._clock = core, peers, transport, clock
         self.writer: Writer
         self.listener: Listener
-        """Both need the engine to be created, and are set before the first step."""
+        """The writer and the listener depend on the engine, so they are set after construction and before the
+        first step.
+        """
         self.calls: deque[Callable[[], None]] = deque()
-        """Work for the main loop, which is the only thread that removes any."""
+        """The queue of calls for the main loop. Other threads may append to it, but only the main loop removes
+        calls.
+        """
         self.view = core.view()
         self.lease: tuple[Term | None, float] = (None, -math.inf)
         """The term in which this member is the host, and the end of its lease."""
@@ -118,11 +124,11 @@ class Engine:
             return result
 
     def is_connected(self, member: MemberId) -> bool:
-        """Call `Peers.is_connected`."""
+        """Return whether there is an established channel to the member."""
         return self.with_peers(lambda peers, _: peers.is_connected(member))
 
     def last_heard(self, member: MemberId) -> float | None:
-        """Call `Peers.last_heard`."""
+        """Return when the last valid datagram from the member arrived, or None if none has."""
         return self.with_peers(lambda peers, _: peers.last_heard(member))
 
     @property
@@ -151,7 +157,7 @@ class Engine:
             return entry.index, entry.index == self._core.commit_index + 1
 
     def on_applied(self, index: LogIndex) -> bool:
-        """Call `Core.on_applied`."""
+        """Report applied entries to the core, and return whether it has new effects."""
         with self._lock:
             return self._core.on_applied(index, self._clock())
 
@@ -177,14 +183,14 @@ class Engine:
                     self.calls.remove(call)
 
     def stop(self) -> None:
-        """Send, store and apply nothing from now on."""
+        """Stop the engine, so that it no longer sends, stores or applies anything."""
         with self._lock:
             self.is_stopped, self.deadline = True, math.inf
 
     # --- stepping ---
 
     def step(self) -> None:
-        """Take one step for the main loop, which thereby also reports that the application is not busy."""
+        """Take one step on behalf of the main loop. This also marks the application as no longer busy."""
         with self._lock:
             now = self._stepped_at = self._clock()
             if self._busy_since is not None:
@@ -194,7 +200,8 @@ class Engine:
             self._step(now)
 
     def step_if_blocked(self, blocked_s: float, blocked_max_s: float) -> bool:
-        """Take one step if there is work and the main loop has not stepped for `blocked_s`, and return whether.
+        """Take one step if there is work and the main loop has not stepped for `blocked_s`. Returns True if it
+        did.
 
         This stops after `blocked_max_s`, so that the other members replace a host whose application hangs.
         """
@@ -210,7 +217,8 @@ class Engine:
                 return False
             self._busy_since = busy_since
             self._core.set_application_busy(True, now)
-            if now > busy_since and self._core.leader != self._core.me:  # one late step proves nothing
+            # A single late step does not show that the application is slow.
+            if now > busy_since and self._core.leader != self._core.me:
                 self._core.deprioritize(now + DEPRIORITIZED_S)
             self.on_stored(stored)
             self._step(self._clock())

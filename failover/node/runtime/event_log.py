@@ -1,4 +1,4 @@
-"""What happens to a member, as lines in the log `failover.events`, for whoever looks after it."""
+"""Logs a member's events to the `failover.events` logger, for operators."""
 
 from __future__ import annotations
 
@@ -21,12 +21,14 @@ from failover.events import (
 )
 
 log = logging.getLogger("failover.events")
-"""All at `info`: the application hears events anyway, and a game that handles no log would find warnings on its
-terminal. But for an error that ended the member, which whoever writes the game must see."""
+"""Events are logged at INFO, because the application receives them anyway, and warnings would appear on the
+terminal of a game that does not configure logging. An unexpected error that stops the member is logged at ERROR,
+so that the developer sees it.
+"""
 
 
 def tell(event: Event) -> None:
-    """Write the event down, if it is one for people."""
+    """Log an event: as a readable line if it matters to operators, and otherwise at DEBUG."""
     match event:
         case BecomeHost(epoch):
             log.info("this member hosts now (epoch %d)", epoch.term)
@@ -57,5 +59,5 @@ def tell(event: Event) -> None:
 
 def _how(change: HostChanged) -> str:
     if change.reason == "founded":
-        return ""  # the first host that this member meets may have hosted for days
+        return ""  # this is the first host that this member sees, which may have been hosting for days
     return f" ({change.cause}); {change.silence_ms + change.election_ms:.0f} ms without a host"

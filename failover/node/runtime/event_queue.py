@@ -1,4 +1,4 @@
-"""The queue between a member and its application: bounded, for one reader, from any thread."""
+"""The bounded, thread-safe queue that carries a member's events to a single reader in the application."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ log = logging.getLogger("failover")
 
 @unbroken
 class EventQueue:
-    """Events wait here. Role events are level: of a tenure that is over, a slow reader sees the end alone."""
+    """Buffers events. A new role event replaces any unread one, so a slow reader sees only the current role."""
 
     def __init__(self, wake: Callable[[], None] | None = None) -> None:
         self._wakes = [wake] if wake is not None else []
@@ -30,14 +30,14 @@ class EventQueue:
         self._has_ended = False
 
     def put(self, event: Event) -> None:
-        """Queue an event, then call `wake`. Nothing follows `Stopped`."""
+        """Queue an event, then call the wake callbacks. Events after `Stopped` are discarded."""
         event_log.tell(event)
         with self._lock:
             if self._has_ended:
                 return
             self._has_ended = isinstance(event, Stopped)
             if isinstance(event, BecomeHost | StopHost):
-                # Unread role events of the past give way to the present.
+                # The new role event supersedes any unread ones.
                 self._events = deque(e for e in self._events if not isinstance(e, BecomeHost | StopHost))
             elif len(self._events) >= EVENTS_MAX:
                 self._drop_oldest()
@@ -45,11 +45,11 @@ class EventQueue:
         for wake in self._wakes:
             try:
                 wake()
-            except Exception:  # a window that is closed already must not take the member with it
+            except Exception:  # a failing callback, such as one for a closed window, must not stop the member
                 log.exception("the application's wake raised")
 
     def also_wake(self, wake: Callable[[], None]) -> None:
-        """Call this too when an event was queued."""
+        """Register another callback to be called after each event is queued."""
         self._wakes.append(wake)
 
     @property
@@ -59,11 +59,11 @@ class EventQueue:
 
     @property
     def is_over(self) -> bool:
-        """Whether `Stopped` was taken."""
+        """Whether the reader has consumed the final `Stopped` event."""
         return self._has_ended and self.is_empty
 
     def take_one(self) -> Event | None:
-        """The oldest that waits, None if there is none; never blocks."""
+        """Remove and return the oldest event, or None if there is none. This never blocks."""
         with self._lock:
             if self._dropped:
                 dropped, self._dropped = self._dropped, 0
@@ -71,7 +71,7 @@ class EventQueue:
             return self._events.popleft() if self._events else None
 
     def take(self) -> list[Event]:
-        """All that waits, oldest first; never blocks."""
+        """Remove and return all queued events, oldest first. This never blocks."""
         with self._lock:
             events = list(self._events)
             self._events.clear()
@@ -88,7 +88,7 @@ class EventQueue:
 
 @unbroken
 class EventReader:
-    """Takes the events one at a time, so that a loop that is left loses none. Ends after `Stopped`."""
+    """Yields events until `Stopped`. It takes one at a time, so breaking out of the loop loses no events."""
 
     def __init__(self, events: EventQueue) -> None:
         self._events = events

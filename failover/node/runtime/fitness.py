@@ -1,7 +1,7 @@
-"""How fit this computer is to host: the hint that a member gives of itself where the game gives none.
+"""Computes the default fitness score, which rates how suitable this computer is as the host.
 
-The hint depends on the latency to the other members, the CPU load and the battery. The computer is inspected from
-another thread, because some batteries are slow to answer.
+The score depends on the latency to the other members, the CPU load and the battery. The system is sampled from
+another thread, because reading the battery can be slow.
 """
 
 from __future__ import annotations
@@ -22,35 +22,37 @@ from failover.raft.messages import HINT_MAX, UNKNOWN_HINT
 log = logging.getLogger("failover")
 
 LOOK_S = 3.0
-"""Between two looks."""
+"""The interval between updates of the fitness score."""
 FIRST_LOOK_S = 0.5
-"""The second look comes this soon after the first: load is what happened between two."""
+"""The delay between the first two samples. It is short because measuring the CPU load takes two samples."""
 SMOOTHING = 0.3
-"""How much of the last look counts in the load."""
+"""The weight of the latest sample in the moving average of the CPU load."""
 Fitness = Callable[[], int]
-"""A game's own word: 1 to 255, larger is fitter; 0 = not known. Called now and then; must return at once."""
+"""A custom fitness function. It returns 1 to 255, where higher is better, or 0 for unknown. It is called
+periodically and must not block.
+"""
 
 
 @immutable
 class Computer:
-    """What was seen of the computer."""
+    """One sample of the computer's CPU times and battery."""
 
     busy_s: float
-    """For how long its processors worked, all together, since some moment in the past."""
+    """The cumulative busy time of all CPUs, in seconds since an arbitrary origin."""
     total_s: float
-    """For how long they might have."""
+    """The cumulative busy and idle time of all CPUs, in seconds since the same origin."""
     charge: float | None = None
-    """What is left in the battery, 0 to 1, where the computer runs on it; None where it does not."""
+    """The battery charge from 0 to 1, or None if the computer is not running on battery."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Measures:
-    """What the hint is made of."""
+    """The inputs of the fitness score."""
 
     round_trips_s: tuple[float, ...] = ()
-    """To each of the others that answers."""
+    """The round-trip time to each connected member, in seconds."""
     load: float = 0.0
-    """The part of the processors that works, 0 to 1."""
+    """The CPU utilization, from 0 to 1."""
     charge: float | None = None
 
 
@@ -58,7 +60,7 @@ LookAtComputer = Callable[[], Awaitable[Computer]]
 
 
 def score(measures: Measures) -> int:
-    """Return the hint: HINT_MAX for a computer that has nothing against it, less for each thing that has.
+    """Return the fitness score: the maximum, minus penalties for latency, CPU load and running on battery.
 
     Latency costs 32 points per doubling above about 10 ms, a busy CPU up to 60, and running on battery 30 to 120.
     The load alone cannot reach the default `Timing.fitter_margin`, because hosting itself raises it. The low
@@ -74,19 +76,19 @@ def score(measures: Measures) -> int:
 
 
 def load_between(before: Computer, after: Computer) -> float:
-    """The part of the processors' time between two looks that was worked."""
+    """Return the CPU utilization between two samples, from 0 to 1."""
     passed = after.total_s - before.total_s
     return min(1.0, max(0.0, (after.busy_s - before.busy_s) / passed)) if passed > 0 else 0.0
 
 
 def look_at_this_computer() -> Computer:
-    """Look at processors and battery; works where there is none, and where the system tells nothing of it."""
+    """Sample the CPU times and the battery. Values that the system does not provide are zero or None."""
     try:
         times: Any = psutil.cpu_times()
-    except (OSError, psutil.Error):  # a sandbox may hide them
+    except (OSError, psutil.Error):  # a sandbox may hide the CPU times
         return Computer(0.0, 0.0, _charge())
     idle = times.idle + getattr(times, "iowait", 0.0)
-    # Linux counts the time of virtual machines among `user` and `nice`, too.
+    # Linux also includes guest time in `user` and `nice`, so subtract it to avoid counting it twice.
     total = sum(times) - getattr(times, "guest", 0.0) - getattr(times, "guest_nice", 0.0)
     return Computer(total - idle, total, _charge())
 
@@ -95,20 +97,20 @@ def _charge() -> float | None:
     try:
         battery = psutil.sensors_battery()
     except (AttributeError, NotImplementedError, OSError, RuntimeError, ValueError):
-        return None  # some systems have no such call, or no such file
+        return None  # some systems do not expose battery information
     if battery is None or battery.power_plugged is not False:
         return None
     return float(battery.percent) / 100.0
 
 
 async def look_from_thread() -> Computer:
-    """Look without holding up the loop."""
+    """Sample the system in a worker thread, so that the main loop is not blocked."""
     return await trio.to_thread.run_sync(look_at_this_computer, abandon_on_cancel=True)
 
 
 @unbroken
 class FitnessWatch:
-    """Gives the core this member's hint, now and then."""
+    """Periodically passes this member's fitness score to the Raft core."""
 
     def __init__(
         self,
@@ -125,7 +127,7 @@ class FitnessWatch:
         self._has_complained = False
 
     async def run(self) -> NoReturn:
-        """Look for ever."""
+        """Update the score until cancelled, using the application's fitness function if there is one."""
         if self._own is not None:
             while True:
                 self._set_hint(self._ask(self._own))
@@ -144,12 +146,14 @@ class FitnessWatch:
         return Measures(round_trips_s=tuple(self._round_trips_s()), load=load, charge=computer.charge)
 
     def _ask(self, own: Fitness) -> int:
-        """The game's own word; one that makes no sense is none, and is complained of once."""
+        """Call the application's fitness function. If it fails, report the fitness as unknown and log the first
+        error.
+        """
         try:
             hint = own()
             if not isinstance(hint, int) or not UNKNOWN_HINT <= hint <= HINT_MAX:
                 raise ValueError(f"fitness() returned {hint!r}, not a whole number from 0 to {HINT_MAX}")
-        except Exception as error:  # it is advice: a game goes on without it
+        except Exception as error:  # fitness is only advisory, so the member keeps running
             if not self._has_complained:
                 log.error("the game's own fitness is of no use: %r", error, exc_info=error)
             self._has_complained = True

@@ -14,7 +14,7 @@ from contextlib import contextmanager
 
 
 class _Freezer:
-    """Shared by all members of the process, which may run in different threads."""
+    """Reference-counts the heap freeze across all members of the process, which may run in different threads."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()

@@ -36,7 +36,8 @@ def poll_interval_s(heartbeat_s: float) -> float:
 
 
 class HeartbeatThread:
-    """Starts when it is created, which must happen in the main loop's thread.
+    """Keeps heartbeats flowing while the main loop is blocked. Create it in the main loop's thread; it starts at
+    once.
 
     Args:
         loop: the main loop. Its transport and clock must be usable from any thread.

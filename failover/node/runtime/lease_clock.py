@@ -1,8 +1,8 @@
-"""The clock by which a lease ends: it also tells that the machine was paused together with its clock.
+"""The clock that lease checks use. It also ends the lease after a virtual machine pause or a fork.
 
-A virtual machine that is paused has no clock that goes on. But its calendar is put right afterwards, by the
-hypervisor or by a time server. A calendar that runs ahead all at once may be a mere correction; then the role
-moves once for nothing.
+The monotonic clock of a paused virtual machine stops, so the lease would appear valid after it has expired. The
+hypervisor or a time server corrects the wall clock afterward, so a sudden forward jump of the wall clock is
+treated as a pause. If the jump was only a clock correction, the cost is one unnecessary host migration.
 
 A forked child has a copy of the lease, but the exit notice voids the promises behind it as soon as the parent has
 ended. So the clock also ends the lease in every process other than the one that opened the member. It compares
@@ -20,7 +20,7 @@ from failover.node.runtime.surroundings import Clock
 JUMP_S = 0.1
 """A wall clock that gains this much between two calibrations shows a pause. Gradual corrections are smaller."""
 BATCH_S = 0.0001
-"""Too short for a fork or for pausing a virtual machine."""
+"""How long `read_for_batch` reuses a check. This is too short for a fork or for pausing a virtual machine."""
 
 
 class LeaseClock:

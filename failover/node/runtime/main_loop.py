@@ -1,8 +1,35 @@
 """The main loop: steps the engine from trio, and runs the calls that the engine queues for the application.
 
-Two tasks share one synchronous iteration. One wakes when the socket is readable, and the other at the engine's
-deadline or after `wake`. Nothing is awaited per message, so whatever is proposed or received between two
-iterations is handled as one batch.
+A member has three layers. The Raft core is a state machine without I/O. The `Engine` owns the core and the network
+behind one lock, and never calls the application. The main loop decides when the engine runs, and passes its output
+to the `Dispatcher`:
+
+    datagrams, timers --> Engine.step --> datagrams to peers, writes to the disk writer
+                            ^     |
+                   commands |     | Engine.calls
+                            |     v
+                   components <-- Dispatcher --> state machine
+
+Two trio tasks share one synchronous iteration. `read` wakes when the socket is readable, and `keep_time` wakes at
+the engine's deadline or after `wake`. An iteration has four parts:
+
+1. Step the engine. Under its lock, it reads a batch of datagrams, feeds the core, runs the timers, sends messages
+   and starts disk writes.
+2. Run the queued calls in order, without the lock. They apply committed entries, handle non-Raft messages, and
+   start or stop the server function.
+3. If those calls gave the core new commands, execute their effects and repeat from part 2, up to `PASSES_MAX`
+   times.
+4. Send the queued unreliable messages, and set the timer for the next deadline.
+
+Nothing is awaited during an iteration, so other trio tasks never see it half done, and everything that is proposed
+or received between two iterations is handled as one batch. Iterations do not nest: a command that is issued during
+an iteration only sets a flag for part 3. Outside an iteration, `wake` schedules one, while `flush` executes the
+effects immediately. A proposal is flushed if it is the only uncommitted entry, which gives an idle cluster low
+latency and a busy cluster large batches.
+
+Two threads assist the loop. The disk writer makes writes durable, and the engine holds back the messages that
+depend on a write until `on_stored` reports it. The heartbeat thread performs part 1 while the application blocks
+the trio thread, and the resulting calls wait in the queue until the main loop runs again.
 """
 
 from __future__ import annotations
@@ -32,7 +59,7 @@ occasional empty iteration."""
 
 
 class MainLoop:
-    """Schedules one member's engine. Use it only from the trio thread."""
+    """Drives one member: steps its engine and runs the resulting calls. Use it only from the trio thread."""
 
     def __init__(self, me: MemberId, engine: Engine, transport: Transport, clock: Clock) -> None:
         self._me = me
@@ -48,13 +75,13 @@ class MainLoop:
     # --- tasks ---
 
     async def read(self) -> NoReturn:
-        """Iterate whenever datagrams have arrived."""
+        """Run an iteration whenever datagrams have arrived."""
         while True:
             await self._transport.wait_readable()
             self.iterate()
 
     async def keep_time(self) -> NoReturn:
-        """Iterate at each deadline, and after `wake`."""
+        """Run an iteration at each of the engine's deadlines, and after `wake`."""
         while True:
             with trio.CancelScope() as self._timer:
                 self._timer.deadline = trio.current_time() + max(0.0, self._timer_at - self.clock())
@@ -65,7 +92,7 @@ class MainLoop:
             self._iterate(self._flush_and_step)
 
     def iterate(self) -> None:
-        """Step the engine now, and run its calls."""
+        """Run one iteration now: step the engine, then run the calls that it has queued."""
         self._iterate(self.engine.step)
 
     def interleave(self, chunks: Iterable[bytes]) -> Iterator[bytes]:

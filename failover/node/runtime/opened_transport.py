@@ -1,4 +1,4 @@
-"""What stands between a member's net and its transport: nothing, or faults, a capture, a key log."""
+"""Wraps a member's transport with optional fault injection, packet capture and key logging."""
 
 from __future__ import annotations
 
@@ -23,26 +23,26 @@ CAPTURE_VARIABLE = "FAILOVER_CAPTURE"
 
 @immutable
 class OpenedTransport:
-    """What a member talks through."""
+    """A member's transport, together with its diagnostic wrappers."""
 
     transport: Transport
-    """In place of the one that was given: sends and receives, with all that was asked for."""
+    """The transport to send and receive with, including any fault injection and capture."""
     real: Transport
-    """The one that was given."""
+    """The underlying transport, without wrappers."""
     recorder: CaptureWriter | None
 
     @property
     def is_on_loopback(self) -> bool:
-        """Whether this member can be reached on its own machine only."""
+        """Whether this member is reachable only from its own computer."""
         return all(address.ip in ("127.0.0.1", "::1") for address in self.real.local_addresses)
 
     @property
     def note_key(self) -> Callable[[int, bytes], None] | None:
-        """Told the keys of all channels, where somebody wants them."""
+        """The callback that writes channel keys to the key log, or None if nothing is being recorded."""
         return self.recorder.key if self.recorder else None
 
     def dropped(self) -> dict[str, int]:
-        """What is missing in the capture."""
+        """Return the counts of records that are missing from the capture, by reason."""
         return dict(self.recorder.counters) if self.recorder else {}
 
 
@@ -50,9 +50,9 @@ class OpenedTransport:
 def held_transport(
     transport: Transport, settings: NetSettings, surroundings: Surroundings
 ) -> Iterator[OpenedTransport]:
-    """Put between what the settings, or the environment, ask for; at the end close it all, the transport too.
+    """Wrap the transport with fault injection and packet capture, if configured, and close everything on exit.
 
-    Raises BadSettings if a file cannot be made.
+    Raises BadSettings if the capture file or the key log cannot be created.
     """
     try:
         opened = _open(transport, settings, surroundings)

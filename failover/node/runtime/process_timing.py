@@ -1,6 +1,7 @@
-"""Have Python and the system run this process when its time has come, and not some milliseconds later.
+"""Reduces scheduling delays from Python and the operating system, which could cost a host its role.
 
-A host that is late loses its role. Linux needs only the first of these functions.
+Linux needs only the shorter GIL switch interval. Windows also needs a finer timer resolution, and macOS needs App
+Nap disabled.
 """
 
 from __future__ import annotations
@@ -11,32 +12,33 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 
 TIMER_MS = 1
-"""The finest that Windows promises; without a wish its timers may go in steps of 15.6 ms."""
+"""The finest timer resolution that Windows offers. By default its timers may tick only every 15.6 ms."""
 
 _POWER_THROTTLING, _IGNORE_TIMER_RESOLUTION = 4, 4
 _ALLOWING_SLEEP = 0x00FFFFFF & ~(1 << 20)
-"""NSActivityUserInitiatedAllowingIdleSystemSleep: no App Nap, but the machine may sleep as it always does."""
+"""NSActivityUserInitiatedAllowingIdleSystemSleep: disables App Nap, but still lets the computer sleep."""
 
 
 def switch_interval_s() -> float:
-    """How long a thread of Python may keep the others waiting.
+    """Return the GIL switch interval to use, in seconds.
 
-    With Python's default of 5 ms a busy thread may hold up the main loop for as long as half a heartbeat. A
-    hand-over waits for other threads three times: it took 7.3 ms with 0.5 ms, 6.2 with 0.1 (medians, one machine).
-    On Windows CPython waits in whole milliseconds (Python/condvar.h): less than one is no wait, but a busy loop.
+    With Python's default of 5 ms, a busy thread can delay the main loop by half a heartbeat. A hand-over waits for
+    the GIL three times, and its median on one computer was 7.3 ms with an interval of 0.5 ms, and 6.2 ms with 0.1
+    ms. On Windows, CPython waits in whole milliseconds (Python/condvar.h), so a shorter interval would cause a
+    busy loop.
     """
     return 0.001 if sys.platform == "win32" else 0.0001
 
 
 def switch_threads_quickly() -> None:
-    """Have Python give each thread that waits its turn soon, for as long as the process lives."""
+    """Shorten the GIL switch interval for the rest of the process's life."""
     if sys.getswitchinterval() > switch_interval_s():
         sys.setswitchinterval(switch_interval_s())
 
 
 @contextmanager
 def punctual_timers() -> Iterator[None]:
-    """Have the system's timers go off on time during the block. A system that refuses is left as it is."""
+    """Request precise timers from the operating system during the block. A failed request is ignored."""
     with ExitStack() as stack:
         with suppress(OSError, AttributeError):
             if sys.platform == "win32":
@@ -48,11 +50,12 @@ def punctual_timers() -> Iterator[None]:
 
 @contextmanager
 def _fine_timers() -> Iterator[None]:
-    """Ask Windows for steps of a millisecond; each wish is to be ended (Microsoft: "timeBeginPeriod")."""
+    """Request a timer resolution of 1 ms from Windows during the block (Microsoft: "timeBeginPeriod")."""
     library = getattr(ctypes, "WinDLL")  # noqa: B009 - mypy looks for it on Linux, too
     winmm, kernel32 = library("winmm"), library("kernel32")
-    # Windows 11 ignores the wish while the window is hidden, unless it is told not to; older ones refuse that.
-    state = (ctypes.c_uint32 * 3)(1, _IGNORE_TIMER_RESOLUTION, 0)  # version, what is set, to what
+    # Windows 11 ignores the request while the window is hidden, unless the process opts out of that throttling. On
+    # older versions the opt-out fails harmlessly.
+    state = (ctypes.c_uint32 * 3)(1, _IGNORE_TIMER_RESOLUTION, 0)  # Version, ControlMask, StateMask
     kernel32.GetCurrentProcess.restype = ctypes.c_void_p
     process = ctypes.c_void_p(kernel32.GetCurrentProcess())
     kernel32.SetProcessInformation(process, _POWER_THROTTLING, ctypes.byref(state), ctypes.sizeof(state))
@@ -65,16 +68,16 @@ def _fine_timers() -> Iterator[None]:
 
 @contextmanager
 def _no_app_nap() -> Iterator[None]:
-    """Tell macOS that somebody waits for this process, though its window may be hidden.
+    """Disable App Nap during the block, so that macOS does not throttle the process while its window is hidden.
 
-    Else App Nap slows it down (Apple: "NSProcessInfo", beginActivityWithOptions:reason:).
+    See Apple's documentation of NSProcessInfo, beginActivityWithOptions:reason:.
     """
     ctypes.CDLL("/System/Library/Frameworks/Foundation.framework/Foundation")
     objc = ctypes.CDLL("/usr/lib/libobjc.dylib")
     objc.objc_getClass.restype = objc.sel_registerName.restype = ctypes.c_void_p
 
     def send(receiver: int, selector: bytes, *values: ctypes.c_uint64 | ctypes.c_void_p | ctypes.c_char_p) -> int:
-        # On Apple's processors a function must be called with the very types that it has.
+        # On Apple silicon, objc_msgSend must be called with the method's exact argument types.
         kinds = [ctypes.c_void_p, ctypes.c_void_p, *map(type, values)]
         method = ctypes.CFUNCTYPE(ctypes.c_void_p, *kinds)(("objc_msgSend", objc))
         return int(method(receiver, objc.sel_registerName(selector), *values) or 0)
@@ -83,7 +86,7 @@ def _no_app_nap() -> Iterator[None]:
     system = send(objc.objc_getClass(b"NSProcessInfo"), b"processInfo")
     begin = b"beginActivityWithOptions:reason:"
     activity = send(system, begin, ctypes.c_uint64(_ALLOWING_SLEEP), ctypes.c_void_p(text))
-    send(activity, b"retain")  # it would end with whatever pool of objects is around
+    send(activity, b"retain")  # otherwise the enclosing autorelease pool would end the activity
     try:
         yield
     finally:

@@ -1,7 +1,7 @@
-"""What one member takes from the world outside: time, chance, and how its disk writes are carried out.
+"""The injectable environment of a member: its clocks, random numbers, disk writer and discovery services.
 
-The defaults are the real system. A simulation gives others, and then everything that a member does follows from
-them: nothing else in this library looks at a clock or draws a random number.
+The defaults use the real system. A simulation replaces them to make a member deterministic, which works because no
+other code in the library reads a clock or generates random numbers on its own.
 """
 
 from __future__ import annotations
@@ -24,88 +24,96 @@ from failover.node.runtime.fitness import LookAtComputer, look_from_thread
 from failover.state.log_records import FEATURE_LEVEL
 
 Entropy = Callable[[int], bytes]
-"""As many random bytes as asked for, for keys: nobody else can guess them."""
+"""Returns the requested number of cryptographically secure random bytes."""
 
 
 Resolve = Callable[[str], Awaitable[Sequence[str]]]
-"""The IP addresses of a machine's name. OSError: there is no such name, or nobody to ask."""
+"""Resolves a DNS name to IP addresses. Raises OSError if the lookup fails."""
 
 
 async def resolve_by_system(host: str) -> Sequence[str]:
-    """Ask as all programs on this machine do; off the loop."""
+    """Resolve a DNS name with the system resolver, without blocking the main loop."""
     found = await trio.socket.getaddrinfo(host, None, type=socket.SOCK_DGRAM)
     return [str(sockaddr[0]) for *_, sockaddr in found]
 
 
 OpenBoard = Callable[[str, Entropy], Board]
-"""`bind`: one of this machine's addresses, or "0.0.0.0"."""
+"""Starts mDNS, given a local address to bind (or "0.0.0.0" for all interfaces) and a source of random bytes."""
 
 
 class OpenLanSockets(Protocol):
-    """Opens the sockets of a short code on the LAN."""
+    """A factory for the LAN sockets that the short code protocol uses."""
 
     def __call__(self, bind: str, *, hears_calls: bool) -> LanSockets:
-        """`bind`: one of this machine's addresses, or "0.0.0.0"; `hears_calls`: for the giver of the code."""
+        """Open the sockets on a local address, or "0.0.0.0". A server sets the flag to receive discovery
+        queries.
+        """
 
 
 Clock = Callable[[], float]
-"""Seconds from an arbitrary origin, that never go back and that count suspend: a promise or a lease must run out
-while a laptop sleeps, so a clock that stands still meanwhile will not do."""
+"""Returns monotonic seconds from an arbitrary origin. It must include time spent suspended, because promises and
+leases have to expire while a laptop sleeps.
+"""
 
 if sys.platform == "linux":
-    # CLOCK_MONOTONIC, which `time.monotonic` reads, stands still during suspend on Linux.
+    # On Linux, `time.monotonic` reads CLOCK_MONOTONIC, which stops during suspend.
     def system_clock() -> float:
-        """Seconds since boot, suspend included."""
+        """Return the seconds since boot, including time spent suspended."""
         return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 elif sys.platform == "darwin":
-    # `time.monotonic` is mach_absolute_time, which stands still during sleep; this one is mach_continuous_time.
+    # `time.monotonic` uses mach_absolute_time, which stops during sleep. This clock uses mach_continuous_time.
     def system_clock() -> float:
-        """Seconds since boot, sleep included."""
+        """Return the seconds since boot, including time spent asleep."""
         return time.clock_gettime(time.CLOCK_MONOTONIC_RAW)
 
 elif sys.platform == "win32":
     # QueryPerformanceCounter counts sleep and hibernation (Microsoft: "Acquiring high-resolution time stamps");
     # `time.monotonic` does too, but in steps of 15.6 ms before Python 3.13.
     def system_clock() -> float:
-        """Seconds since boot, sleep included."""
+        """Return the seconds since boot, including time spent asleep."""
         return time.perf_counter()
 
 else:
 
     def system_clock() -> float:
-        """Seconds from an arbitrary origin; whether this system counts suspend is not known."""
+        """Return monotonic seconds. On this platform, they may or may not include time spent suspended."""
         return time.monotonic()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Surroundings:
-    """For `open_member(surroundings=...)`; of use to tests and simulations."""
+    """The environment that a member runs in. Tests and simulations replace it with
+    `open_member(surroundings=...)`.
+    """
 
     clock: Clock = system_clock
-    """Seconds on the one clock of the member, which counts suspend."""
+    """The member's monotonic clock, in seconds. It must keep counting while the computer is suspended."""
     unix_time: Callable[[], float] = time.time
-    """Seconds since 1970, for what people and other runs of the program compare."""
+    """The wall clock, in seconds since 1970. It is used for times that are compared across runs or computers."""
     dice: Callable[[], float] = random.random
-    """Draws from [0, 1) for random waits."""
+    """The RNG for randomized timeouts. It returns a float in [0, 1)."""
     entropy: Entropy = os.urandom
-    """Draws keys and ids."""
+    """The source of secure random bytes for keys and ids."""
     open_writer: OpenWriter = writer_for
-    """Makes what carries out the writes; `failover.node.runtime.disk_writer.Writer` says what that must do."""
+    """The factory for the disk writer. The result must implement `failover.node.runtime.disk_writer.Writer`."""
     look_at_computer: LookAtComputer = look_from_thread
-    """Says how busy the computer is, and how long its battery will last, for the hint of fitness."""
+    """Samples the CPU times and the battery charge for the default fitness score."""
     resolve: Resolve = resolve_by_system
-    """Says what addresses a machine's name has."""
+    """Resolves a DNS name to IP addresses."""
     open_board: OpenBoard | None = None
-    """Goes to the LAN's notice board, where members that moved find each other again; None = by zeroconf, if the
-    member has UDP sockets of its own."""
+    """Starts mDNS, which members use to find each other after their addresses change. None uses zeroconf if the
+    member has a UDP transport.
+    """
     open_rendezvous: OpenLanSockets = UdpLanSockets
-    """Opens the sockets by which a short code becomes a ticket."""
+    """Opens the LAN sockets over which a short code is exchanged for a ticket."""
     look_on: Callable[[Any], None] | None = None
-    """Called with the parts of the member before their first round. What it does to them is its own affair."""
+    """A test hook that is called with the member's internal components before the first main loop iteration."""
     environ: Mapping[str, str] = field(default_factory=lambda: os.environ)
-    """The environment's variables."""
+    """The environment variables."""
     level: int = FEATURE_LEVEL
-    """What the library understands; less, and the member behaves as one with an older library does."""
+    """The protocol feature level that the member supports. A lower value simulates an older version of the
+    library.
+    """
     tends_garbage: bool = True
-    """Whether the member tells Python's garbage collector which objects it need not look at."""
+    """Whether to exclude long-lived objects from garbage collection with `gc.freeze` while the member is open."""

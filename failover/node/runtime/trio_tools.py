@@ -1,8 +1,9 @@
-"""Ctrl+C ends the block around a member. It is never raised in the middle of what the library does.
+"""Helpers for trio: KeyboardInterrupt protection, and a nursery that unwraps single exceptions.
 
-Python raises KeyboardInterrupt wherever the main thread happens to be, so also between an entry's place in the log
-and its way to the disk. trio puts it off, until its main task waits for something, where the code is marked; what
-is called from marked code is, too. So it is enough to mark what games call, and what runs as a task of its own.
+Python raises KeyboardInterrupt wherever the main thread happens to be, for example after an entry is appended but
+before its write is submitted. In protected code, trio defers the interrupt to a checkpoint in the main task, so
+Ctrl+C ends the block around a member cleanly. Protection extends to callees, so only public entry points and the
+top-level functions of tasks need to be marked.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ _T = TypeVar("_T")
 
 
 def unbroken(marked: _T) -> _T:
-    """Mark a function, or all methods and properties of a class. Costs nothing when they are called."""
+    """Protect a function, or all methods and properties of a class, from KeyboardInterrupt at no cost per call."""
     members = list(vars(marked).values()) if inspect.isclass(marked) else [marked]
     for member in members:
         for function in _functions_of(member):
@@ -27,7 +28,7 @@ def unbroken(marked: _T) -> _T:
 
 
 def _functions_of(member: Any) -> list[Any]:
-    """The functions behind a method, a property, a class method; none behind anything else."""
+    """Return the plain functions that implement a method or property, or an empty list for any other attribute."""
     if isinstance(member, property):
         return [each for each in (member.fget, member.fset) if each is not None]
     if isinstance(member, staticmethod | classmethod):
@@ -38,7 +39,7 @@ def _functions_of(member: Any) -> list[Any]:
 @unbroken
 @asynccontextmanager
 async def open_hidden_nursery() -> AsyncIterator[trio.Nursery]:
-    """`trio.open_nursery`, for code whose callers write `except Unreachable:` or `except KeyboardInterrupt:`."""
+    """Open a nursery that raises a single exception without an ExceptionGroup, so that a plain `except` works."""
     error: BaseException | None = None
     try:
         async with trio.open_nursery() as nursery:
@@ -46,4 +47,4 @@ async def open_hidden_nursery() -> AsyncIterator[trio.Nursery]:
     except BaseExceptionGroup as group:
         error = group.exceptions[0] if len(group.exceptions) == 1 else group
     if error is not None:
-        raise error  # out here, so that its own cause and context stay as they were
+        raise error  # raised outside the `except` block to preserve its cause and context
