@@ -97,7 +97,7 @@ class RequestClient:
                 while self._next_number >= self._answered_below() + WINDOW:
                     await self._moved.wait()  # the host keeps only this many replies behind the oldest request
                 if self._closed:
-                    raise Closed("this member is closed; nothing happened")
+                    raise Closed("this member is closed; the request was not sent")
                 pending = _Pending(self._next_number, body, is_system, key)
                 self._next_number += 1
                 await self._until_answered(pending)
@@ -106,12 +106,14 @@ class RequestClient:
         # System actions are safe to repeat, so their callers need not distinguish "not sent" from "outcome
         # unknown".
         if is_system or (pending is not None and pending.asked_term):
-            raise OutcomeUnknown(f"no answer within {timeout_s:g} s; it may have happened, look at the state")
+            raise OutcomeUnknown(
+                f"no response within {timeout_s:g} s; the request may have been applied, so check the state"
+            )
         if pending is None and self._host is not None:
             raise NotHost(
-                f"others of this member's requests were under way all of {timeout_s:g} s; nothing happened"
+                f"request not sent: the limit on concurrent requests was reached for the whole {timeout_s:g} s"
             )
-        raise NotHost(f"there was no host to ask within {timeout_s:g} s; nothing happened")
+        raise NotHost(f"request not sent: there was no host within {timeout_s:g} s")
 
     async def act(self, action: SystemAction | OpenInviteFor) -> bytes:
         """Have the current host apply a system action once.
@@ -157,12 +159,18 @@ class RequestClient:
         elif answer.verdict == Verdict.REFUSED:
             self._resolve(pending, None, Refused(displayed_reason(answer.body.decode("utf-8", "replace"))))
         elif answer.verdict == Verdict.WAITING and pending.is_system:
-            self._resolve(pending, None, Undecided("not decided yet"))
+            self._resolve(pending, None, Undecided("the host has not decided yet"))
         elif answer.verdict == Verdict.MISUSED:
-            self._resolve(pending, None, UsageError("this key stands for a request with another body"))
+            self._resolve(
+                pending, None, UsageError("this key was already used for a request with a different body")
+            )
         else:
             self._resolve(
-                pending, None, OutcomeUnknown("nobody knows any more whether this was done; look at the state")
+                pending,
+                None,
+                OutcomeUnknown(
+                    "the request is too old for the host to know whether it was applied; check the state"
+                ),
             )
 
     def on_applied(self, caller: Caller, reply: bytes) -> None:
@@ -179,8 +187,8 @@ class RequestClient:
         """Fail all pending requests, and refuse new ones."""
         self._closed = True
         for pending in list(self._pending.values()):
-            error = OutcomeUnknown("this member was closed; the request may have happened")
-            never = Closed("this member was closed before it could ask; nothing happened")
+            error = OutcomeUnknown("this member was closed while waiting; the request may have been applied")
+            never = Closed("this member was closed before the request could be sent")
             self._resolve(pending, None, error if pending.asked_term else never)
 
     def _resolve(self, pending: _Pending, reply: bytes | None, error: Exception | None = None) -> None:

@@ -98,7 +98,7 @@ class Request:
     def check_unanswered(self) -> None:
         """Raise `UsageError` if the request has already been proposed or refused."""
         if self.is_answered:
-            raise UsageError("this request was proposed or refused before; one request, one command")
+            raise UsageError("this request has already been proposed or refused")
 
     def answered(self) -> None:
         """Mark the request as proposed or refused."""
@@ -153,7 +153,7 @@ class HostSession:
     def check(self) -> None:
         """Raise `NotHost` unless the lease holds."""
         if not self.is_running():
-            raise NotHost("the tenure is over; nothing happened")
+            raise NotHost("this member is no longer the host; the call had no effect")
 
     def end(self) -> None:
         """End the session for good, and wake everything that waits for it."""
@@ -185,7 +185,7 @@ class HostSession:
             request.check_unanswered()
         now = self.clock.read_for_batch()
         if now >= self.lease_until:
-            raise NotHost("the tenure is over; nothing happened")
+            raise NotHost("this member is no longer the host; nothing was appended")
         if request is None:
             record = encode_host_command(self.time_us(now), command)
         elif request.mark is None:

@@ -231,4 +231,4 @@ def check_unreliable(body: object, to: object, words: tuple[str, ...] = ("host",
     """Raise UsageError if the body or the recipient of an unreliable message is invalid."""
     check_bytes("an unreliable message", body, UNRELIABLE_SIZE_MAX)
     if to not in words and not (isinstance(to, bytes) and len(to) == MEMBER_ID_SIZE):
-        raise UsageError(f"{to!r:.60} is nobody to send to: a member's id, or one of {', '.join(words)}")
+        raise UsageError(f"to must be a member id or one of: {', '.join(words)}; got {to!r:.60}")

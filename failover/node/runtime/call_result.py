@@ -16,7 +16,7 @@ class CallResult(Future[_T]):
     """
 
     def __await__(self) -> Generator[Any, None, _T]:
-        import asyncio  # noqa: PLC0415  # takes 0.2 s, and most programs with a loop of their own need none
+        import asyncio  # noqa: PLC0415  # the import takes 0.2 s, and most programs do not need it
 
         return asyncio.wrap_future(self).__await__()
 

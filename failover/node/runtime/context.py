@@ -44,13 +44,13 @@ class Lifecycle:
     def disk_troubled(self, trouble: str) -> None:
         """Record the storage's current write error, or "" once it has recovered."""
         if trouble != self.trouble:
-            log.info("the storage: %s", trouble or "well again")
+            log.info("storage: %s", trouble or "recovered")
         self.trouble = trouble
 
     def check_open(self) -> None:
         """Raise `Closed` if the member is closed or has stopped."""
         if self.is_over.is_set():
-            raise Closed("this member is closed or has stopped; nothing happened") from self.error
+            raise Closed("this member is closed or has stopped; the call had no effect") from self.error
 
     def stop(self, error: BaseException | None) -> None:
         """Stop the member and emit `Stopped`. `error` is None for a normal shutdown. Repeated calls do nothing."""

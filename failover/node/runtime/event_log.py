@@ -31,25 +31,27 @@ def tell(event: Event) -> None:
     """Log an event: as a readable line if it matters to operators, and otherwise at DEBUG."""
     match event:
         case BecomeHost(epoch):
-            log.info("this member hosts now (epoch %d)", epoch.term)
+            log.info("this member is now the host (epoch %d)", epoch.term)
         case StopHost(epoch, reason, error):
-            log.info("this member hosts no more (%s)%s", reason, f": {error}" if error is not None else "")
+            log.info("this member is no longer the host (%s)%s", reason, f": {error}" if error is not None else "")
         case HostChanged():
-            log.info("%s hosts%s", event.name or "somebody", _how(event))
+            log.info("%s is the host%s", event.name or "an unnamed member", _how(event))
         case QuorumLost(reachable, voters, missing):
-            log.info("no host: %d of %d voters are here; missing: %s", reachable, voters, ", ".join(missing))
+            log.info(
+                "quorum lost: %d of %d voters are reachable; missing: %s", reachable, voters, ", ".join(missing)
+            )
         case QuorumRegained():
-            log.info("enough voters are here again")
+            log.info("quorum regained")
         case MemberJoined(name=name):
             log.info("%s joined", name)
         case MemberLeft(name=name, was_removed=was_removed):
-            log.info("%s %s", name, "was removed" if was_removed else "left for good")
+            log.info("%s %s", name, "was removed" if was_removed else "left the cluster")
         case JoinRequested(name=name):
-            log.info("%s asks to join", name)
+            log.info("%s requested to join", name)
         case StateDiverged(index):
             log.info("two members have different states at entry %d: `apply` is not deterministic", index)
         case GenerationMet():
-            log.info("others of this cluster went on as another generation")
+            log.info("found members of this cluster that are in a different generation")
         case Stopped(error) if error is not None:
             is_expected = isinstance(error, Superseded | FoundedElsewhere)
             log.log(logging.INFO if is_expected else logging.ERROR, "this member has stopped: %s", error)

@@ -46,7 +46,7 @@ class EventQueue:
             try:
                 wake()
             except Exception:  # a failing callback, such as one for a closed window, must not stop the member
-                log.exception("the application's wake raised")
+                log.exception("the application's wake callback raised an exception")
 
     def also_wake(self, wake: Callable[[], None]) -> None:
         """Register another callback to be called after each event is queued."""

@@ -152,10 +152,10 @@ class FitnessWatch:
         try:
             hint = own()
             if not isinstance(hint, int) or not UNKNOWN_HINT <= hint <= HINT_MAX:
-                raise ValueError(f"fitness() returned {hint!r}, not a whole number from 0 to {HINT_MAX}")
+                raise ValueError(f"fitness() must return an integer from 0 to {HINT_MAX}, got {hint!r}")
         except Exception as error:  # fitness is only advisory, so the member keeps running
             if not self._has_complained:
-                log.error("the game's own fitness is of no use: %r", error, exc_info=error)
+                log.error("the application's fitness function failed: %r", error, exc_info=error)
             self._has_complained = True
             return UNKNOWN_HINT
         return hint

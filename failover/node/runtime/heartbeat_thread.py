@@ -87,7 +87,7 @@ class HeartbeatThread:
         elif not self._is_ping_answered and waited_s > self._blocked_max_s and not self._has_warned:
             self._has_warned = True
             log.warning(
-                "this member can neither host nor answer, since its thread has been busy for more than %g s: %s",
+                "this member cannot host or respond, because its thread has been blocked for more than %g s: %s",
                 self._blocked_max_s,
                 _current_line(self._loop_thread),
             )
@@ -100,7 +100,7 @@ def _current_line(thread: int) -> str:
     """Describe the line that a thread is executing, preferring the application's code to that of libraries."""
     lines = traceback.extract_stack(sys._current_frames().get(thread))
     if not lines:
-        return "it has ended"
+        return "the thread has ended"
     libraries = (PACKAGE, sysconfig.get_path("stdlib"))
     own = [
         line for line in lines if not line.filename.startswith(libraries) and "site-packages" not in line.filename

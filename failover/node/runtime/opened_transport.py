@@ -97,7 +97,7 @@ def _say_faults(faults: FaultSettings) -> None:
     if faults.stall_s:
         link += f"stalls of {faults.stall_s * 1000:g} ms about every {faults.stall_every_s:g} s; "
     log.warning(
-        "THIS MEMBER'S NETWORK IS MADE WORSE ON DEMAND (settings.net.faults): %ssent: %s; received: %s; seed %d",
+        "NETWORK FAULT INJECTION IS ON (settings.net.faults): %ssent: %s; received: %s; seed %d",
         link,
         _words(faults.sent),
         _words(faults.received),
@@ -108,10 +108,10 @@ def _say_faults(faults: FaultSettings) -> None:
 def _words(faults: Faults) -> str:
     said = [
         (faults.loss, f"{faults.loss:.1%} lost"),
-        (faults.duplication, f"{faults.duplication:.1%} doubled"),
-        (faults.reordering, f"{faults.reordering:.1%} held back {faults.reordering_s * 1000:g} ms"),
-        (faults.delay_s, f"{faults.delay_s * 1000:g} ms later"),
+        (faults.duplication, f"{faults.duplication:.1%} duplicated"),
+        (faults.reordering, f"{faults.reordering:.1%} reordered by {faults.reordering_s * 1000:g} ms"),
+        (faults.delay_s, f"{faults.delay_s * 1000:g} ms of delay"),
         (faults.jitter_s, f"up to {faults.jitter_s * 1000:g} ms of jitter"),
         (faults.rate_bytes_per_s, f"at most {faults.rate_bytes_per_s:,.0f} bytes/s"),
     ]
-    return ", ".join(words for value, words in said if value) or "nothing"
+    return ", ".join(words for value, words in said if value) or "no faults"

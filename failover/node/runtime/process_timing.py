@@ -51,7 +51,7 @@ def punctual_timers() -> Iterator[None]:
 @contextmanager
 def _fine_timers() -> Iterator[None]:
     """Request a timer resolution of 1 ms from Windows during the block (Microsoft: "timeBeginPeriod")."""
-    library = getattr(ctypes, "WinDLL")  # noqa: B009 - mypy looks for it on Linux, too
+    library = getattr(ctypes, "WinDLL")  # noqa: B009 - mypy would report the attribute as missing on Linux
     winmm, kernel32 = library("winmm"), library("kernel32")
     # Windows 11 ignores the request while the window is hidden, unless the process opts out of that throttling. On
     # older versions the opt-out fails harmlessly.
