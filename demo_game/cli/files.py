@@ -86,8 +86,8 @@ def _print(path: Path, replay: Replay, finding: Finding) -> None:
 def replay(file: Path, headless: bool, speed: float) -> None:
     """Watch the game in a replay FILE.
 
-    The replay opens in a window, or plays in the terminal if there is no display. If the output is redirected, a
-    transcript is printed instead.
+    The replay opens in a window, or plays in the terminal if no display is available. If the output is
+    redirected, a transcript is printed instead.
     """
     try:
         game = load_untrusted(file)

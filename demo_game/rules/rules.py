@@ -266,7 +266,7 @@ def _end_turn(position: Position) -> Position:
 def reinforced(position: Position) -> tuple[bytes, bytes]:
     """Return the dice and reserves after the current seat has placed its reinforcements.
 
-    The dice go one at a time to random territories of that seat that have fewer than 8.
+    Each die is placed on one of the seat's territories, chosen at random from those with fewer than 8 dice.
     """
     seat = position.seat
     dice, stock = bytearray(position.dice), bytearray(position.stock)

@@ -1,7 +1,7 @@
 """The table: the lobby and game state as one immutable value, replicated on every member.
 
 Every change creates a new table, so the same object serves as the state, the view for the interface and the source
-of a snapshot. All times are whole milliseconds of cluster time, which pauses while there is no host. Nothing here
+of a snapshot. All times are whole milliseconds of cluster time, which pauses between hosts. Nothing here
 reads a clock, generates random numbers or depends on set ordering.
 """
 
@@ -227,7 +227,7 @@ class Table:
 
     @property
     def limit_ms(self) -> int | None:
-        """The time limit of the current turn or reveal phase in milliseconds, or None if there is no limit."""
+        """The time limit of the current turn or reveal phase in milliseconds, or None if unlimited."""
         if self.phase is Phase.REVEAL:
             return REVEAL_MS
         return self.options.turn_s * 1_000 or None if self.phase is Phase.PLAY else None

@@ -1,6 +1,6 @@
 """Handlers for the commands of a running game: moves, the turn timer, disconnects and host migration.
 
-The turn timer pauses while there is no host. Attacks and the host's 5-second ticks commit the time used, so the
+The turn timer pauses between hosts. Attacks and the host's 5-second ticks commit the time used, so the
 committed timer is at most 5 seconds behind, and the player gets the uncommitted time back after a migration. A new
 host's first command leaves the current player at least 10 seconds, at most three times per turn. It also
 increments the timer's epoch, so that a late timeout from the old host is refused.

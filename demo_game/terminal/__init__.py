@@ -1,1 +1,1 @@
-"""The terminal interface: a text rendering of the board, typed commands and replay playback."""
+"""The terminal interface: board rendering, typed commands and replay playback."""

@@ -137,7 +137,7 @@ def _put(line: Text, scene: Scene, position: Position, shades: tuple[int, ...], 
 def _named_here(land: Land, cell: int) -> str:
     """Return the territory's name if it belongs in this cell, otherwise "".
 
-    The name goes to the right of the dice count, or to the left if there is no room.
+    The name goes to the right of the dice count, or to the left if it does not fit.
     """
     territory, width = land.cells[cell], land.size.width
     centre = land.centres[territory]
