@@ -189,8 +189,7 @@ class HostChanges:
             more = f" and {len(missing) - 1} more" if len(missing) > 1 else ""
             if self._waits_alone:
                 return Banner("alone", f"Waiting for {{}}{more}…", names, (alone,))
-            absent = f"{more} to reconnect"
-            return Banner("alone", f"Waiting for {{}}{absent}", names, (("wait", "Wait (W)"), alone))
+            return Banner("alone", f"Waiting for {{}}{more} to reconnect", names, (("wait", "Wait (W)"), alone))
         if self._silent_since is not None and now - self._silent_since >= SILENT_FROM_S:
             paused = ", clock paused" if table.phase is Phase.PLAY else ""
             return Banner("silent", f"Host not responding ({now - self._silent_since:.1f} s){paused}")
