@@ -1,7 +1,7 @@
-"""Typed values to bytes and back, strictly.
+"""Strict serialization of typed values.
 
-codec.py              messages as CBOR
-compiler.py           makes the encoder and the decoder of a class from its type hints
-bounds.py             marks for type hints: how large a value may be
-displayed_text.py     texts of others without characters that could confuse a screen
+codec.py              encodes and decodes messages as CBOR
+compiler.py           generates a class's encoder and decoder from its type hints
+bounds.py             type annotations that limit the size or range of a field
+displayed_text.py     sanitizes untrusted strings for display
 """

@@ -12,31 +12,33 @@ from failover.ids import immutable
 
 @immutable
 class MaxSize:
-    """At most this many bytes, characters or items."""
+    """Limits a field to `size` bytes, characters or items."""
 
     size: int
 
 
 @immutable
 class Range:
-    """From `low` to `high`, both included, for whole numbers and for seconds alike."""
+    """Limits an integer or float field to the inclusive range from `low` to `high`."""
 
     low: float
     high: float
 
 
 INT_MAX = 2**63 - 1
-"""Largest whole number of a field without a `Range`: what SQLite and every other language can hold."""
+"""The limit for an integer field without a `Range`. It fits the signed 64-bit integers of SQLite and most
+languages.
+"""
 BYTES_SIZE_MAX = 1 << 20
-"""Bytes or characters of a field without a `MaxSize`: one batch."""
+"""The limit for a bytes or string field without a `MaxSize`, which is the size of one batch."""
 TUPLE_ITEMS_MAX = 65_536
 FROZENSET_ITEMS_MAX = 64
 DEPTH_MAX = 16
-"""Nesting of arrays in one message; ours reach 5."""
+"""The limit on array nesting in a message. The library's own messages are at most 5 levels deep."""
 
 
 def check_bytes(what: str, given: object, size_max: int) -> None:
-    """Raise UsageError if a game gives something else than 1 to so many bytes."""
+    """Raise UsageError unless `given` is a bytes object of 1 to `size_max` bytes. `what` names it in the error."""
     if not isinstance(given, bytes):
         hint = "; encode it: text.encode()" if isinstance(given, str) else ""
         raise UsageError(f"{what} is bytes, not {type(given).__name__}{hint}")

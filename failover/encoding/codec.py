@@ -1,8 +1,8 @@
-"""Messages to bytes and back: CBOR behind one strict wrapper.
+"""Encodes and decodes messages using a strict subset of CBOR.
 
-A message is the array `[kind, field...]`, the fields in the order of the class. What CBOR offers beyond that is
-refused: tags, maps, indefinite lengths, trailing bytes, floats that are not finite. Attacks on other decoders
-came through exactly these (CVE-2025-68131: shared references; CVE-2026-26209: depth; colliding keys of maps).
+A message is the array `[kind, field...]`, with the fields in declaration order. The decoder rejects tags, maps,
+indefinite lengths, trailing bytes and non-finite floats, because attacks on other decoders have exploited such
+features (CVE-2025-68131: shared references; CVE-2026-26209: nesting depth; hash collisions in map keys).
 """
 
 from __future__ import annotations
@@ -22,14 +22,14 @@ KIND_MAX = 65_535
 
 
 class UnknownKind(MalformedBytes):
-    """A message as it should be, of a kind that this version does not know."""
+    """The message is valid CBOR, but this version of the library does not know its kind."""
 
 
 def _refuse(*_: object) -> NoReturn:
     raise ValueError("tags and maps are not part of the format")
 
 
-# Every tag that cbor2 acts upon by itself; all others reach `tag_hook`.
+# The tags that cbor2 decodes natively. All other tags go to `tag_hook`.
 _KNOWN_TAGS = (*range(6), 25, 28, 29, 30, 35, 36, 37, 52, 54, 100, 256, 258, 260, 261, 1004, 43000, 55799)
 _REFUSED_TAGS: dict[int, Callable[..., Any]] = dict.fromkeys(_KNOWN_TAGS, _refuse)
 _decoder = partial(
@@ -45,29 +45,29 @@ _decoder = partial(
 _DECODE_ERRORS = (cbor2.CBORError, ValueError, TypeError, OverflowError, RecursionError, MemoryError)
 _decoder(
     io.BytesIO(b"\0")
-).decode()  # a cbor2 that is too old is refused here, and is no damage in what is read later
+).decode()  # fail at import if cbor2 is too old, instead of reporting valid data as corrupt later
 
 
 def load_untrusted(data: bytes) -> Any:
-    """One CBOR item that fills `data` exactly, made of whole numbers, floats, bytes, text, lists, bools and None.
+    """Decode `data` as exactly one CBOR item made of integers, floats, bytes, strings, lists, booleans and None.
 
-    Raises MalformedBytes for everything else, but for CBOR's other simple values ("undefined" among them): those
-    are left to the decoders of messages, none of which takes one, since it would cost as much again to look here.
+    Raises MalformedBytes for anything else, except CBOR's other simple values, such as "undefined". Checking for
+    those here would double the cost, and every message decoder rejects them anyway.
     """
     stream = io.BytesIO(data)
     try:
         value = _decoder(stream, read_size=len(data) or 1).decode()
     except _DECODE_ERRORS as error:
         raise MalformedBytes(f"not our CBOR: {error}") from None
-    if stream.tell() != len(data):  # cbor2 itself ignores what follows
+    if stream.tell() != len(data):  # cbor2 itself ignores trailing bytes
         raise MalformedBytes("bytes after the message")
     return value
 
 
 class Codec:
-    """Encodes and decodes the frozen dataclasses of one set of kinds.
+    """Encodes and decodes a set of message classes, each identified by a kind number.
 
-    Every class is compiled once, from its type hints (`failover.encoding.compiler` says which are understood).
+    Each class is compiled once from its type hints; `failover.encoding.compiler` lists the supported types.
     """
 
     __slots__ = ("_decoders", "_encoders", "kinds")
@@ -85,14 +85,16 @@ class Codec:
         self._decoders = compiler.lazy_table(decoders)
 
     def encode(self, value: object) -> bytes:
-        """The bytes of `value`. Trusts its fields: bounds are the reader's work. KeyError: it has no kind."""
+        """Encode `value` without checking its bounds, which the decoder does. Raises KeyError for an unknown
+        class.
+        """
         return cbor2.dumps(self._encoders[type(value)](value))
 
     def decode_untrusted(self, data: bytes) -> object:
-        """The message in `data`, of a known kind, every field of its type and within its bounds.
+        """Decode a message, checking the type and the bounds of every field.
 
-        Raises MalformedBytes for anything else (UnknownKind where no class has the kind), also where the class
-        itself refuses the values.
+        Raises MalformedBytes if a check fails or the class's constructor rejects the values, and its subclass
+        UnknownKind if no class has the message's kind.
         """
         return self._from_array(load_untrusted(data))
 
@@ -122,5 +124,5 @@ class Codec:
             raise MalformedBytes(f"kind {array[0]}: {error}") from None
 
     def knows(self, value: object) -> bool:
-        """Whether `value` can be encoded here."""
+        """Return whether this codec can encode the class of `value`."""
         return type(value) in self._encoders

@@ -1,10 +1,10 @@
-"""Turns the type hints of a message class into two small functions, once per class: to plain lists and back.
+"""Compiles a message class's type hints into two functions that convert instances to and from plain lists.
 
-The functions are generated as source text, as `dataclasses` itself does: a message of ten entries has fifty
-fields, and a call per field would cost more than the encryption. Only names that we choose and numbers enter the
-text; field names come from our own classes, never from the wire.
+The functions are generated as source code, as `dataclasses` does. A message with ten entries has fifty fields, and
+one function call per field would cost more than encrypting it. The generated source contains only numbers and
+names from the library's own classes, never data from the network.
 
-Understood: int, bool, float, bytes, str, NewTypes of them, `X | None`, `tuple[X, ...]`, `tuple[X, Y]`,
+Supported types: int, bool, float, bytes, str, NewTypes of them, `X | None`, `tuple[X, ...]`, `tuple[X, Y]`,
 `frozenset[X]`, dataclasses and NamedTuples, and `Annotated[..., MaxSize(n)]` or `Annotated[..., Range(a, b)]`.
 """
 
@@ -36,7 +36,7 @@ _FLOAT_MAX = sys.float_info.max
 
 @immutable
 class _Shape:
-    """A hint taken apart: what it is, what it holds, how large it may be."""
+    """A parsed type hint: its kind, the shapes of its elements, and the bounds on its value or length."""
 
     kind: str
     inner: tuple[_Shape, ...] = ()
@@ -95,7 +95,7 @@ def _shape(hint: Any, marks: tuple[object, ...] = ()) -> _Shape:
 
 @cache
 def fields_of(cls: type) -> dict[str, _Shape]:
-    """Name and shape of each field of a dataclass or NamedTuple, in order."""
+    """Return the name and shape of each field of a dataclass or NamedTuple, in declaration order."""
     if dataclasses.is_dataclass(cls):
         names = [field.name for field in dataclasses.fields(cls)]
     else:
@@ -138,13 +138,16 @@ class Compiler:
         self._counter = 0
 
     def encoder(self, cls: type, kind: int) -> Callable[[Any], list[Any]]:
-        """A function from a `cls` to the list that CBOR carries."""
+        """Compile a function that converts an instance of `cls` to a list for CBOR encoding."""
         items = [str(kind)]
         items += [self._encoding(shape, f"v.{name}") for name, shape in fields_of(cls).items()]
         return self._define("encode", f"def encode(v):\n return [{', '.join(items)}]\n")
 
     def decoder(self, cls: type, *, tagged: bool = False) -> Callable[[list[Any]], Any]:
-        """A function from the list (whose first item is the kind, if `tagged`) to a `cls`, or MalformedBytes."""
+        """Compile a function that converts a list to an instance of `cls`, or raises MalformedBytes.
+
+        If `tagged` is true, the list's first item is the kind number and is skipped.
+        """
         fields = fields_of(cls)
         variables = [f"f{number}" for number in range(len(fields))]
         skipped = 1 if tagged else 0
@@ -172,7 +175,7 @@ class Compiler:
         return name
 
     def _encoding(self, shape: _Shape, source: str) -> str:
-        """An expression for what CBOR shall carry in place of the expression `source`."""
+        """Return a Python expression that converts the value of the expression `source` for CBOR encoding."""
         if shape.kind == "optional":
             inner = self._encoding(shape.inner[0], source)
             return source if inner == source else f"(None if {source} is None else {inner})"
@@ -191,7 +194,7 @@ class Compiler:
         return source
 
     def _checks(self, shape: _Shape, name: str, what: str, depth: int) -> list[str]:
-        """Statements that leave the decoded value in the variable `name`, or raise."""
+        """Return source lines that validate the variable `name` and replace it with its decoded value."""
         pad, fail = " " * depth, f"raise Malformed('{what}')"
         match shape.kind:
             case "bool":

@@ -1,1 +1,1 @@
-"""The replicated state: log records, members, versions, answered requests, and the application's own machine."""
+"""The replicated state: everything that members derive from the log. See `replica` for an overview."""

@@ -1,9 +1,11 @@
-"""Exactly once: which requests were carried out, and with what reply. Part of the replicated state.
+"""Deduplication tables that make requests apply exactly once. Both are part of the replicated state.
 
-A caller numbers its requests and says up to where it has the answers. A number that was carried out is answered
-from here; one that the caller has long had the answer of, or of a process that has since restarted, is not
-carried out at all. (The dissertation's 6.3, with acknowledgements in place of a guessed expiry.) What outlives a
-process is in `AnsweredKeys`.
+`ClientSessions` deduplicates retries within one run of a process. Each member numbers its requests and
+acknowledges the replies that it has received. A duplicate of an applied request gets the cached reply. A request
+that is already acknowledged, or that comes from an earlier run of the process, is ignored. This follows section
+6.3 of the Raft dissertation, but discards replies on acknowledgment instead of expiring sessions.
+
+`IdempotencyTable` deduplicates requests that carry a key, even across restarts.
 """
 
 from __future__ import annotations
@@ -17,11 +19,12 @@ from failover.ids import MemberId, immutable, mutable
 from failover.state.log_records import Caller, Mark
 
 OUTSTANDING_MAX = 64
-"""A caller has at most this many requests unanswered."""
+"""The most requests that one member may have in flight."""
 WINDOW = 2 * OUTSTANDING_MAX
-"""Its numbers stay within so many of the oldest unanswered one; the table keeps at most so many replies of it.
+"""The deduplication window: request numbers must be within this distance of the oldest unacknowledged one.
 
-With replies of the full 64 KiB that is 8 MiB for each member; all that the table may ever hold."""
+It also bounds the cached replies per member, to 8 MiB if every reply has the maximum size of 64 KiB.
+"""
 
 
 @mutable
@@ -32,31 +35,31 @@ class _Session:
 
 
 class AnsweredRequests:
-    """The answered requests of every member."""
+    """The latest session of each member, with the cached replies that the member has not acknowledged."""
 
     def __init__(self) -> None:
         self._sessions: dict[MemberId, _Session] = {}
 
     def is_new(self, caller: Caller) -> bool:
-        """Whether the request is to be carried out now."""
+        """Return whether the request should be applied: it is not a duplicate and is within the window."""
         session = self._sessions.get(caller.member)
         if session is None or caller.session > session.session:
             return True
         if caller.session < session.session or caller.number < session.answered_below:
             return False
-        # What was refused or given up left no trace here: only the caller knows how far it has come.
+        # Refused and abandoned requests never reach the log, so the caller's acknowledgment may be ahead of ours.
         below = max(session.answered_below, caller.answered_below)
         return caller.number not in session.replies and caller.number < below + WINDOW
 
     def reply(self, caller: Caller) -> bytes | None:
-        """The reply that the request got; None if it was not carried out, or is past its horizon."""
+        """Return the request's cached reply, or None if it was not applied or its reply has been discarded."""
         session = self._sessions.get(caller.member)
         if session is None or session.session != caller.session:
             return None
         return session.replies.get(caller.number)
 
     def add(self, caller: Caller, reply: bytes) -> None:
-        """Note that the request was carried out, and forget what the caller has the answer of."""
+        """Cache the reply to an applied request, and discard the replies that the caller has acknowledged."""
         session = self._sessions.get(caller.member)
         if session is None or session.session < caller.session:
             session = self._sessions[caller.member] = _Session(caller.session)
@@ -67,16 +70,16 @@ class AnsweredRequests:
                 del session.replies[number]
 
     def newest_session(self, member: MemberId) -> int:
-        """Of those in which it asked for something; a later one has a higher number. 0: it never did."""
+        """Return the highest session number in which `member` had a request applied, or 0 if there is none."""
         session = self._sessions.get(member)
         return session.session if session is not None else 0
 
     def forget(self, member: MemberId) -> None:
-        """The member is gone for good: ids are never reused."""
+        """Discard the session of a member that has left. This is safe because member ids are never reused."""
         self._sessions.pop(member, None)
 
     def dump(self) -> list[object]:
-        """The table as plain values, in a fixed order, for the snapshot."""
+        """Return the table as plain values in a deterministic order, for a snapshot."""
         return [
             [member, s.session, s.answered_below, [[n, s.replies[n]] for n in sorted(s.replies)]]
             for member, s in sorted(self._sessions.items())
@@ -85,7 +88,7 @@ class AnsweredRequests:
     def load(
         self, rows: Iterable[tuple[MemberId, int, int, Iterable[tuple[int, bytes]]]], *, with_replies: bool = True
     ) -> None:
-        """Replace the table by what `dump` gave. A witness answers nobody: the numbers are all that it needs."""
+        """Replace the table with the output of `dump`. A witness never replies, so it loads only the numbers."""
         self._sessions = {
             member: _Session(session, below, {n: reply if with_replies else b"" for n, reply in replies})
             for member, session, below, replies in rows
@@ -93,49 +96,52 @@ class AnsweredRequests:
 
 
 KEYS_MAX = 256
-"""Of one member: four times what it may have under way, so a restart finds them all."""
+"""Idempotency keys kept per member. It is four times `OUTSTANDING_MAX`, so a restarted member finds all its
+keys.
+"""
 KEPT_BYTES_MAX = 4 * 1024 * 1024
-"""Of all members together, replies, keys and what surrounds them."""
+"""The size limit of the idempotency table for all members together, including keys, replies and overhead."""
 _AROUND = 200
-"""Bytes that Python needs for an entry beside its content."""
+"""The approximate memory overhead of one table entry, in bytes."""
 
 
 class Fate(Enum):
-    """What the table knows of a key."""
+    """The result of looking up an idempotency key."""
 
     NEW = "new"
-    """Never carried out: it may be now."""
+    """The key has not been used, so the request may be applied."""
     DONE = "done"
-    """Carried out; the reply is here."""
+    """The request was applied, and its reply is cached."""
     MISUSED = "misused"
-    """Carried out for a request with another body."""
+    """The key was already used for a request with a different body."""
     UNKNOWN = "unknown"
-    """Not above what was forgotten: it may have been carried out."""
+    """The key is not greater than the greatest evicted key, so the request may have been applied."""
 
 
 @immutable
 class _Kept:
     asked: bytes
+    """The digest of the request's body."""
     reply: bytes
 
 
 @mutable
 class _Keys:
-    """Of one member."""
+    """One member's idempotency keys and cached replies."""
 
     forgotten: bytes = b""
-    """The largest that was forgotten; below all that are kept."""
+    """The greatest key that has been evicted. Every key in `kept` is greater."""
     kept: dict[bytes, _Kept] = field(default_factory=dict)
     size: int = 0
 
     def add(self, key: bytes, kept: _Kept) -> int:
-        """Keep a reply; returns the bytes that it takes."""
+        """Cache a reply and return its size in bytes, including overhead."""
         self.kept[key] = kept
         self.size += (size := _size(key, kept))
         return size
 
     def drop(self) -> int:
-        """Forget the smallest key; returns the bytes that it took."""
+        """Evict the smallest key and return the number of bytes freed."""
         self.forgotten = min(self.kept)
         size = _size(self.forgotten, self.kept.pop(self.forgotten))
         self.size -= size
@@ -143,17 +149,18 @@ class _Keys:
 
 
 def digest_of(body: bytes) -> bytes:
-    """What is kept of a request's body, to tell it from another with the same key."""
+    """Return the hash of a request body that is used to detect reuse of a key for a different request."""
     return hashlib.blake2s(body, digest_size=16).digest()
 
 
 class AnsweredKeys:
-    """What became of requests that carry a key, also for a requester that has restarted; within its bounds.
+    """A bounded cache of the replies to requests with idempotency keys. It outlives restarts of the requester.
 
-    The keys of a member rise (`Member.new_key` makes them so), and the largest are kept with their replies. Of all
-    that were forgotten one thing is known: the largest. A key that is not here is new if it is above that one, and
-    else nobody can say, so it is never carried out. (RIFL, SOSP 2015, numbers a client's requests for the same
-    reason; tables that expire by the clock, as those of payment APIs, run an old key a second time.)
+    Each member's keys increase (see `Member.new_key`). The table keeps the greatest keys with their replies, and
+    remembers the greatest key that it has evicted. An unknown key above that mark is certainly new. An unknown key
+    at or below it may have been applied, so it is never applied again. RIFL (SOSP 2015) orders a client's requests
+    for the same reason. In contrast, tables that expire keys by time, as payment APIs do, would run an old request
+    twice.
     """
 
     def __init__(self) -> None:
@@ -162,11 +169,11 @@ class AnsweredKeys:
 
     @property
     def size(self) -> int:
-        """Bytes in all, about."""
+        """The approximate size of the table, in bytes."""
         return self._size
 
     def fate(self, member: MemberId, mark: Mark) -> Fate:
-        """What became of the request of `member` that carries this mark."""
+        """Look up an idempotency key of `member`, and check that the request body matches."""
         keys = self._members.get(member)
         if keys is None:
             return Fate.NEW
@@ -176,14 +183,14 @@ class AnsweredKeys:
         return Fate.NEW if mark.key > keys.forgotten else Fate.UNKNOWN
 
     def reply(self, member: MemberId, key: bytes) -> bytes:
-        """The reply to a request that is done."""
+        """Return the cached reply for a key whose status is `DONE`."""
         return self._members[member].kept[key].reply
 
     def add(self, member: MemberId, mark: Mark, reply: bytes) -> None:
-        """Note that a new one was carried out, and forget what is too much.
+        """Cache the reply to a newly applied request, and evict old keys if a limit is exceeded.
 
-        Where all replies together are too large, whoever has the most bytes loses its smallest key: a member that
-        fills the table pushes out nothing but its own.
+        When the table as a whole is too large, the member that uses the most space loses its smallest key. A
+        member that floods the table therefore evicts only its own keys.
         """
         keys = self._members.setdefault(member, _Keys())
         self._size += keys.add(mark.key, _Kept(mark.asked, reply))
@@ -194,20 +201,20 @@ class AnsweredKeys:
             self._size -= largest.drop()
 
     def forget(self, member: MemberId) -> None:
-        """The member is gone for good: ids are never reused."""
+        """Discard the keys of a member that has left. This is safe because member ids are never reused."""
         keys = self._members.pop(member, None)
         if keys is not None:
             self._size -= keys.size
 
     def dump(self) -> list[object]:
-        """The table as plain values, in a fixed order, for the snapshot."""
+        """Return the table as plain values in a deterministic order, for a snapshot."""
         return [
             [member, keys.forgotten, [[key, kept.asked, kept.reply] for key, kept in sorted(keys.kept.items())]]
             for member, keys in sorted(self._members.items())
         ]
 
     def load(self, rows: Iterable[tuple[MemberId, bytes, Iterable[tuple[bytes, bytes, bytes]]]]) -> None:
-        """Replace the table by what `dump` gave."""
+        """Replace the table with the output of `dump`."""
         self._members, self._size = {}, 0
         for member, forgotten, entries in rows:
             keys = self._members[member] = _Keys(forgotten)

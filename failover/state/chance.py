@@ -1,7 +1,7 @@
-"""Chance that is the same on every member: drawn from a command's place in the log and the time the host gave it.
+"""Deterministic random numbers, seeded from a command's epoch, log index and timestamp.
 
-For games among friends. Whoever hosts with a changed program can choose the time, and so the numbers; dice that
-nobody can choose need something of every player (Hexhold: docs/explanation/hexhold.md).
+They are meant for games among friends: a host running modified code can choose the timestamp, and therefore the
+numbers. Tamper-proof randomness needs a seed from every player; see docs/explanation/hexhold.md for an example.
 """
 
 from __future__ import annotations
@@ -14,7 +14,12 @@ _T = TypeVar("_T")
 
 
 class Chance:
-    """Has the names of Python's `random`; its numbers depend on no version of Python."""
+    """The deterministic random number generator that `Context.random` returns.
+
+    It offers a subset of the methods of Python's `random` module. For a given command, it produces the same
+    numbers on every member and under every Python version. It is not tamper-proof: a host running modified code
+    can influence the numbers.
+    """
 
     __slots__ = ("_drawn", "_seed")
 
@@ -23,40 +28,46 @@ class Chance:
         self._drawn = 0
 
     def _bits(self) -> int:
-        """The next 64 bits."""
+        """Return the next 64 random bits."""
         self._drawn += 1
         return int.from_bytes(blake2b(repr((self._seed, self._drawn)).encode(), digest_size=8).digest(), "big")
 
     def random(self) -> float:
-        """A number from 0 to below 1."""
+        """Return a random float that is at least 0 and less than 1."""
         return (self._bits() >> 11) / 2**53
 
     def randint(self, low: int, high: int) -> int:
-        """A whole number, `low` and `high` among them."""
+        """Return a random integer from `low` to `high`, inclusive.
+
+        Raises:
+            ValueError: The range is empty or has more than 2**64 values.
+        """
         if high < low:
             raise ValueError(f"there is no whole number from {low} to {high}")
         count = high - low + 1
         if count > 2**64:
             raise ValueError("at most 2**64 numbers")
         usable = 2**64 - 2**64 % count
-        while (bits := self._bits()) >= usable:  # else some numbers would come more often
+        while (bits := self._bits()) >= usable:  # rejection sampling avoids modulo bias
             pass
         return low + bits % count
 
     def choice(self, items: Sequence[_T]) -> _T:
-        """One of the items."""
+        """Return a random element of `items`. Raises IndexError if it is empty."""
         if not items:
             raise IndexError("there is nothing to choose from")
         return items[self.randint(0, len(items) - 1)]
 
     def shuffle(self, items: MutableSequence[_T]) -> None:
-        """Put the items into any order, in place."""
+        """Shuffle `items` in place."""
         for last in range(len(items) - 1, 0, -1):
             other = self.randint(0, last)
             items[last], items[other] = items[other], items[last]
 
     def sample(self, items: Sequence[_T], count: int) -> list[_T]:
-        """So many of the items, none twice."""
+        """Return `count` elements of `items`, chosen without replacement. Raises ValueError if there are too
+        few.
+        """
         if not 0 <= count <= len(items):
             raise ValueError(f"{count} of {len(items)} items cannot be drawn")
         left = list(items)

@@ -1,6 +1,6 @@
-"""What the cluster knows of itself beside the log's memberships: names, addresses, secrets, open invites.
+"""Replicated cluster metadata that Raft's membership does not cover: names, addresses, secrets and invites.
 
-Replicated: it changes only by records, and is part of every snapshot.
+It changes only when a log record is applied, and every snapshot includes it.
 """
 
 from __future__ import annotations
@@ -29,16 +29,16 @@ from failover.state.log_records import (
 )
 
 MEMBERS_MAX = 28
-"""So many fit into the one datagram that announces a snapshot."""
+"""The most members in the Raft membership, which must fit in the single datagram that announces a snapshot."""
 DEPARTED_MAX = 64
-"""Former members kept: one that has departed never comes back under the same identity."""
+"""How many departed members are remembered. A departed member can never rejoin under the same id."""
 INVITES_MAX = 64
-"""Invites kept; one that is used up gives way to a new one, else the oldest."""
+"""How many invites are stored. A new invite evicts a used-up one if there is any, and otherwise the oldest."""
 
 ANCESTORS_MAX = 8
-"""Generations that this one came from, the newest ones."""
+"""How many ancestor generations are remembered, starting with the newest."""
 FORMER_MAX = 16
-"""Members left behind that may still come along."""
+"""How many members of ancestor generations are remembered so that they can rejoin."""
 
 ADMITTED, DONE = b"admitted", b"done"
 
@@ -48,30 +48,30 @@ _V = TypeVar("_V")
 
 @immutable
 class ClusterInfo:
-    """An immutable picture; every change makes a new one."""
+    """The cluster's metadata at one log index. It is immutable: each change returns a new instance."""
 
     cluster: ClusterId
     generation: Generation
     secrets: tuple[Secrets, ...]
-    """The last versions, newest first."""
+    """The most recent versions of the shared secrets, newest first."""
     members: dict[MemberId, MemberInfo]
     invites: dict[bytes, OpenInvite]
     departed: tuple[MemberId, ...] = ()
-    """The last members whose membership has ended, oldest first."""
+    """The most recent members to leave or be removed, oldest first."""
     are_new_secrets_due: bool = False
-    """A departed member knows the newest secrets, and there are no newer ones yet."""
+    """Whether the secrets need rotating because a departed member knows the newest version."""
     ancestors: tuple[Ancestor, ...] = ()
-    """The generations that this one came from, newest first."""
+    """The generations from which this one descends, newest first."""
     former: Mapping[MemberId, MemberInfo] = field(default_factory=dict)
-    """Members of those that did not come along; each may ask to be one again."""
+    """Members of ancestor generations that are not in this one. They may rejoin without an invite."""
     version: int = 1
-    """Of the game's rules, that is played."""
+    """The version of the game rules that is in effect."""
     level: int = FEATURE_LEVEL
-    """Of the library: what a higher one brings stands in no entry."""
+    """The library feature level that is in effect. The log contains no record that needs a higher level."""
 
     @classmethod
     def founded(cls, record: Founding) -> ClusterInfo:
-        """The cluster info after the first record."""
+        """Return the initial metadata of a cluster, given its first log record."""
         founder, versions = {record.founder.member: record.founder.shown()}, record.founder.versions
         return cls(
             record.cluster,
@@ -84,22 +84,22 @@ class ClusterInfo:
         )
 
     def admits(self, action: Admit, unix_now: float) -> bool:
-        """Whether the invite is open: the host's judgement before it appends. An old member is simply back."""
+        """Return whether the host may propose this admission. Current and former members need no open invite."""
         if action.info.member in self.members or action.info.member in self.former:
             return True
         invite = self.invites.get(action.invite)
         return invite is not None and invite.is_open(unix_now)
 
     def name_of(self, member: MemberId) -> str:
-        """What a member is called; empty if it is none."""
+        """Return a member's display name, or "" if it is not a member."""
         info = self.members.get(member)
         return info.name if info is not None else ""
 
     def after(self, action: SystemAction) -> tuple[ClusterInfo, bytes]:
-        """The cluster info after a committed action, and the reply to whoever asked for it."""
+        """Apply a committed system action, and return the new metadata and the reply for the requester."""
         match action:
             case OpenInvite():
-                if action.invite in self.invites:  # else one that was used up would be open again
+                if action.invite in self.invites:  # a duplicate must not reset the remaining uses
                     return self, DONE
                 return replace(self, invites=self._with_room() | {action.invite: action}), DONE
             case CloseInvite():
@@ -116,13 +116,13 @@ class ClusterInfo:
                 return replace(self, members=self.members | {action.info.member: action.info.shown()}), DONE
 
             case Raise():
-                # Whoever was opened with an older program since the host appended this does not know it any more.
+                # A member may have restarted with an older program since the host proposed this upgrade.
                 known = self.known_to_all()
                 version = max(self.version, min(action.version, known.version))
                 return replace(self, version=version, level=max(self.level, min(action.level, known.level))), DONE
 
     def known_to_all(self) -> Raise:
-        """What all members say that they know, those that are away too; never less than what is played."""
+        """Return the highest version and level that all members, even offline ones, support. Never a downgrade."""
         versions = [info.versions for info in self.members.values()]
         version = min((each.newest for each in versions), default=self.version)
         if any(each.oldest > version for each in versions):
@@ -131,7 +131,7 @@ class ClusterInfo:
         return Raise(max(self.version, version), max(self.level, level))
 
     def after_parting(self, record: NewGeneration) -> ClusterInfo:
-        """One member went on alone; all others stay behind in the generation that was."""
+        """Return the metadata of a new generation, whose only member is the one that called `continue_alone`."""
         stayed = {member: info for member, info in self.members.items() if member != record.founder}
         former = {**_without(self.former, record.founder), **stayed}
         return replace(
@@ -143,7 +143,9 @@ class ClusterInfo:
         )
 
     def _after_departing(self, action: Depart) -> ClusterInfo:
-        """Whoever goes keeps what it knew: new secrets are due, and a removal leaves it no way in."""
+        """Remove a member. It still knows the secrets, so mark them for rotation; a removal also closes all
+        invites.
+        """
         return replace(
             self,
             members=_without(self.members, action.member),
@@ -153,7 +155,7 @@ class ClusterInfo:
         )
 
     def _after_beginning(self, secrets: Secrets) -> ClusterInfo:
-        """Two hosts in a row may both have drawn secrets for the same departure: the first ones count."""
+        """Rotate the secrets. If two successive hosts both proposed secrets for one departure, the first wins."""
         if not self.are_new_secrets_due or secrets.version != self.secrets[0].version + 1:
             return self
         return replace(self, secrets=(secrets, *self.secrets)[:SECRETS_MAX], are_new_secrets_due=False)
@@ -168,11 +170,11 @@ class ClusterInfo:
     def _after_admitting(self, action: Admit) -> tuple[ClusterInfo, bytes]:
         if action.info.member in self.members:
             return self, ADMITTED
-        # The host found the invite open; the entry has changed the membership already, so there is no way back.
+        # The host checked the invite, and this entry has already changed the Raft membership, so it cannot fail.
         members, invites = self.members | {action.info.member: action.info.shown()}, self.invites
         former = _without(self.former, action.info.member)
         if (invite := invites.get(action.invite)) is not None:
-            # One that is used up stays: with it, a newcomer whose answer was lost can ask again.
+            # Keep a used-up invite, so that a joiner whose response was lost can retry with it.
             invites = invites | {action.invite: replace(invite, uses=max(0, invite.uses - 1))}
         return replace(self, members=members, invites=invites, former=former), ADMITTED
 
@@ -183,20 +185,20 @@ def _without(table: Mapping[_K, _V], gone: _K) -> dict[_K, _V]:
 
 @dataclass(frozen=True, slots=True)
 class Invite:
-    """An open invite; `Member.close_invite` takes its id."""
+    """An open invite, as returned by `Member.invites`."""
 
     id: bytes
-    """16 bytes; with them alone nobody comes in."""
+    """The invite's 16-byte id, for `Member.close_invite`. It is not secret: joining needs the whole ticket."""
     fingerprint: str
-    """8 hex digits, as `failover ticket` shows them of the ticket."""
+    """8 hex digits that identify the invite. `failover ticket` prints the same digits for its ticket."""
     uses: int
-    """How many it still lets in."""
+    """How many more members can join with this invite."""
     expires_at: int
-    """Unix seconds, by the clock of the member that hosts then; 0 = never."""
+    """When the invite expires, as Unix time on the host's clock; 0 means never."""
 
 
 def open_invites(cluster_info: ClusterInfo | None, unix_now: float) -> tuple[Invite, ...]:
-    """Those that still let somebody in, oldest first."""
+    """Return the invites that are neither used up nor expired, oldest first."""
     if cluster_info is None:
         return ()
     return tuple(

@@ -1,7 +1,7 @@
-"""What stands in the log: one class per kind of record, and their coding.
+"""The types of record that log entries contain, and their encoding.
 
-The core sees bytes and memberships; here the bytes get their meaning. A record is decided once, by the host that
-appends it, and carried out by every member in the same way.
+Raft treats an entry's command as opaque bytes; this module defines their meaning. The host makes every decision
+before it appends a record, so that all members apply the record identically.
 """
 
 from __future__ import annotations
@@ -24,17 +24,19 @@ COMMAND_SIZE_MAX = 65_536
 NAME_SIZE_MAX = 64
 REQUEST_KEY_SIZE_MAX = 64
 USES_MAX = 64
-"""Of an invite."""
+"""The most members that one invite can admit."""
 LIFETIME_MAX_S = 2**62
-"""Of an invite; the time of today is added to it, and the sum must be a number that readers take."""
+"""The longest lifetime of an invite. Added to the current time, it must still fit in a signed 64-bit integer."""
 TERMS_MAX = 8
-"""Kept of the log that two generations share."""
+"""How many term boundaries an `Ancestor` records from the log that two generations share."""
 FEATURE_LEVEL = 1
-"""What this library understands; the table `SINCE` says which kinds of records and actions each level brought."""
+"""This library's protocol feature level. `MIN_LEVEL` gives the level that each record and action requires."""
 VERSION_MAX = 65_535
-"""Of the game's rules, and of levels."""
+"""The upper bound for both game rules versions and feature levels."""
 ADDRESS_SIZE_MAX = names.TEXT_SIZE_MAX
-"""Characters; the longest address with a port has 53, a name may have more."""
+"""The longest address string, in characters. An IP address with a port needs up to 53; a DNS name may need
+more.
+"""
 
 Command = Annotated[bytes, MaxSize(COMMAND_SIZE_MAX)]
 Name = Annotated[str, MaxSize(NAME_SIZE_MAX)]
@@ -47,19 +49,19 @@ Addresses = Annotated[tuple[Annotated[str, MaxSize(ADDRESS_SIZE_MAX)], ...], Max
 
 @immutable
 class Versions:
-    """What a member's program understands."""
+    """The game rules versions and the library feature level that a member's program supports."""
 
     newest: Version = 1
-    """The newest rules of the game that its machine knows."""
+    """The newest rules version that the member's state machine supports."""
     oldest: Version = 1
-    """The oldest that it still plays."""
+    """The oldest rules version that the member's state machine supports."""
     level: Level = FEATURE_LEVEL
-    """Of its library."""
+    """The feature level of the member's library."""
 
 
 @immutable
 class MemberInfo:
-    """What the cluster knows of a member beside its role. Addresses are hints."""
+    """A member's replicated metadata. The addresses are only hints and may be stale."""
 
     member: MemberId
     name: Name
@@ -67,25 +69,25 @@ class MemberInfo:
     versions: Versions = Versions()
 
     def shown(self) -> MemberInfo:
-        """The same with a name that can be shown, whoever wrote it."""
+        """Return a copy whose name is sanitized for display, since names are untrusted."""
         return replace(self, name=displayed_name(self.name))
 
     def parsed_addresses(self) -> tuple[Address, ...]:
-        """The addresses as the net takes them; what is none, whoever wrote it, is left out."""
+        """Return the member's valid IP addresses, skipping DNS names and malformed strings."""
         claimed = map(names.parse_claimed, self.addresses)
         return tuple(each for each in claimed if isinstance(each, Address))
 
     def parsed_names(self) -> tuple[names.HostName, ...]:
-        """The names of machines among the addresses; others than these few are left out."""
+        """Return the DNS names among the member's addresses, up to `NAMES_MAX`."""
         claimed = map(names.parse_claimed, self.addresses)
         return tuple(each for each in claimed if isinstance(each, names.HostName))[: names.NAMES_MAX]
 
 
 @immutable
 class Founding:
-    """The first record: what all members of the generation have in common.
+    """The first record in the log, which creates the cluster.
 
-    The cluster begins with the newest version and the level that its founder knows.
+    The cluster starts at the newest rules version and feature level that its creator supports.
     """
 
     cluster: ClusterId
@@ -96,7 +98,7 @@ class Founding:
 
 @immutable
 class TermEnd:
-    """How far a term's entries go in a log."""
+    """The index of the last entry of one term in a log."""
 
     term: Term
     last_index: LogIndex
@@ -104,19 +106,20 @@ class TermEnd:
 
 @immutable
 class Ancestor:
-    """A generation that another came from."""
+    """A generation from which another was forked, and the point of the fork."""
 
     generation: Generation
     index: LogIndex
-    """Up to which entry both have the same log."""
+    """The last log index that the two generations share."""
     terms: Annotated[tuple[TermEnd, ...], MaxSize(TERMS_MAX)]
-    """The last terms of that log, newest first: two logs that have the same term at an index are equal up to there
-    (Raft, 5.3)."""
+    """The last terms of the shared log, newest first. Two logs with the same term at an index are identical up to
+    that index (Raft paper, section 5.3).
+    """
 
 
 @immutable
 class NewGeneration:
-    """One member goes on alone, as another generation; stands in the entry that makes it the only member."""
+    """Forks a new generation for `continue_alone`. Its log entry also makes `founder` the only member."""
 
     generation: Generation
     founder: MemberId
@@ -125,41 +128,41 @@ class NewGeneration:
 
 @immutable
 class Caller:
-    """Whose request a record answers: the same three numbers are never carried out twice."""
+    """Identifies the request that a record came from. Each (member, session, number) is applied at most once."""
 
     member: MemberId
     session: int
-    """The incarnation of the calling process."""
+    """The incarnation number of the requesting process, which increases with every restart."""
     number: int
-    """Counts this session's requests from 1."""
+    """The request's sequence number within the session, starting at 1."""
     answered_below: int
-    """The caller has the answers to all requests with smaller numbers: they need not be kept."""
+    """The caller needs no more replies to requests below this number, so cached ones can be discarded."""
 
 
 @immutable
 class AppCommand:
-    """A command of the application."""
+    """An application command, to be passed to `StateMachine.apply`."""
 
     time_us: int
-    """Cluster time, stamped by the host."""
+    """Cluster time in microseconds, assigned by the host."""
     caller: Caller | None
-    """None for the host's own commands."""
+    """The request that produced this command; None if the host proposed it on its own."""
     body: Command
 
 
 @immutable
 class Mark:
-    """By what a request is known again after its sender has restarted."""
+    """Identifies a request across restarts of its sender."""
 
     key: RequestKey
-    """The sender's own."""
+    """The key that the sender chose."""
     asked: Key
-    """A digest of the request's body: another body under the same key is another request."""
+    """A digest of the request's body, to detect reuse of the key for a different request."""
 
 
 @immutable
 class KeyedCommand:
-    """A command of the application, in answer to a request that carries a key."""
+    """An application command that came from a request with an idempotency key."""
 
     time_us: int
     caller: Caller
@@ -169,49 +172,50 @@ class KeyedCommand:
 
 @immutable
 class OpenInvite:
-    """Let in anybody who holds this secret."""
+    """Opens an invite, which admits any joiner that knows its secret."""
 
     invite: Key
     secret: Key = field(repr=False)
     uses: int
-    """How many it lets in; in the cluster info, how many it still lets in."""
+    """How many members the invite admits. In `ClusterInfo.invites`, this counts the remaining uses."""
     expires_at: int
-    """Unix seconds, judged by the host that admits; 0 = never."""
+    """The expiry as Unix time, checked against the admitting host's clock; 0 means never."""
 
     def is_open(self, unix_now: float) -> bool:
-        """Whether it lets somebody in now."""
+        """Return whether the invite has uses left and has not expired."""
         return self.uses > 0 and (self.expires_at == 0 or unix_now < self.expires_at)
 
 
 @immutable
 class OpenInviteFor:
-    """Ask the host for an invite that lives so long by its clock: that of the member that asks may be hours off.
+    """Asks the host to open an invite with a relative lifetime, because the requester's clock may be hours off.
 
-    Stands in no log, and so needs no level: the host appends an `OpenInvite`. Older hosts refuse it.
+    The host converts this to an `OpenInvite`, so it never appears in the log and needs no feature level. Older
+    hosts refuse it.
     """
 
     invite: Key
     secret: Key = field(repr=False)
     uses: int
     lifetime_s: Annotated[int, Range(0, LIFETIME_MAX_S)]
-    """0 = for ever."""
+    """The invite's lifetime in seconds; 0 means that it never expires."""
 
     def from_now(self, unix_now: float) -> OpenInvite:
-        """What is appended at this moment."""
+        """Return the equivalent `OpenInvite`, with the lifetime counted from `unix_now`."""
         expires_at = math.ceil(unix_now) + self.lifetime_s if self.lifetime_s else 0
         return OpenInvite(self.invite, self.secret, self.uses, expires_at)
 
 
 @immutable
 class CloseInvite:
-    """Let nobody in with this invite any more."""
+    """Closes an invite, so that its ticket can no longer be used."""
 
     invite: Key
 
 
 @immutable
 class Admit:
-    """Make somebody a member; stands in the entry that changes the membership."""
+    """Admits a new member. The same log entry changes the Raft membership."""
 
     info: MemberInfo
     invite: Key
@@ -219,38 +223,45 @@ class Admit:
 
 @immutable
 class AdmitWitness(Admit):
-    """Make somebody a member that has no application. A kind of its own: a host that does not know it refuses."""
+    """Admits a witness. It is a separate kind so that a host without witness support refuses it."""
 
 
 @immutable
 class Depart:
-    """End a membership; stands in the entry that changes it. New secrets are due from here on.
+    """Ends a membership and marks the secrets for rotation. The same log entry changes the Raft membership.
 
-    They are not in this entry: a voter that departs still receives it, since the change needs its vote.
+    The new secrets come in a later entry, because a departing voter still receives this one: the change needs its
+    vote.
     """
 
     member: MemberId
     is_removal: bool = False
-    """By another member, which closes all invites, as the one that goes knows them. The host fills this in."""
+    """True if another member requested this, which also closes all invites, because the removed member knows them.
+    The host sets this field.
+    """
 
 
 @immutable
 class Moved:
-    """A member has new addresses, or was opened with another program."""
+    """Updates a member's metadata after its addresses or its program's versions have changed."""
 
     info: MemberInfo
 
 
 @immutable
 class NewSecrets:
-    """The next version of the secrets, drawn by a host; nothing after this entry reaches members that left."""
+    """Rotates the shared secrets to a version that the host generated. Departed members cannot read later
+    traffic.
+    """
 
     secrets: Secrets
 
 
 @immutable
 class Raise:
-    """From here on this version is played, at this level; as far as all members know them here."""
+    """Upgrades the cluster's rules version and feature level, capped at what all members support when it is
+    applied.
+    """
 
     version: Version
     level: Level
@@ -261,7 +272,7 @@ SystemAction = OpenInvite | Admit | Depart | Moved | CloseInvite | NewSecrets | 
 
 @immutable
 class SystemCommand:
-    """A command of the library itself; `action` is the coded `SystemAction`."""
+    """A command for the library itself. `action` is an encoded `SystemAction`."""
 
     time_us: int
     caller: Caller | None
@@ -296,10 +307,10 @@ def decode_host_command_untrusted(record: bytes) -> AppCommand | None:
 
 
 def is_of_application(record: bytes) -> bool:
-    """Whether a coded record is an `AppCommand`, by its first two bytes: a short CBOR array that begins with 2.
+    """Return True if the first two bytes identify `record` as an `AppCommand`: a short CBOR array starting with 2.
 
-    False means only that one has to look: there are longer ways to write the same. Nearly all records of a long
-    log are of the application, and reading each costs 3 us.
+    False is inconclusive, because CBOR has longer encodings of the same value. This shortcut matters because
+    nearly all records in a long log are application commands, and decoding each takes 3 microseconds.
     """
     return record[1:2] == b"\x02" and record[0] >> 3 in (0b10000, 0b10001, 0b10010)
 
@@ -309,7 +320,9 @@ ACTIONS = Codec(
 )
 
 ASKED = Codec({**ACTIONS.kinds, 1_000: OpenInviteFor})
-"""What members ask the host for: from 1,000 on, what it appends as another action."""
+"""The actions that a member can request. The host converts kinds from 1,000 up to another action before
+appending.
+"""
 
 SINCE: Mapping[type, int] = {
     Founding: 0,
@@ -326,8 +339,8 @@ SINCE: Mapping[type, int] = {
     KeyedCommand: 1,
     AdmitWitness: 1,
 }
-"""The level that brought each kind: it stands in no log before the cluster has that level. 0: all members know it.
+"""The feature level that introduced each kind. A kind is never appended before the cluster has reached its level.
 
-Whoever adds a kind raises `FEATURE_LEVEL`, unless that is higher than in the last release already, and puts the
-kind here. No number ever changes again.
+To add a kind, increment `FEATURE_LEVEL` (unless it has been incremented since the last release) and list the kind
+here. Never change an existing number.
 """

@@ -1,7 +1,7 @@
-"""The application's machine where it may fail: who is to blame when it raises, and how long its pieces take.
+"""Guards calls into the application's state machine: wraps its exceptions and times its snapshot chunks.
 
-A machine that raises stops its own member, with an error that names the method and the place in the log; a piece
-of a snapshot that takes too long keeps the member from its heartbeats, and is told of once.
+An exception stops the member with an error that names the method and the log index. A slow snapshot chunk stalls
+the member's main loop, and causes a single warning.
 """
 
 from __future__ import annotations
@@ -17,15 +17,15 @@ from failover.ids import LogIndex
 log = logging.getLogger("failover")
 
 PIECE_S = 0.005
-"""What `StateMachine.snapshot` may take for a piece: with it a heartbeat every 20 ms is still in time."""
+"""The time budget for one chunk of `StateMachine.snapshot`, chosen so that a 20 ms heartbeat is not delayed."""
 IN_A_ROW = 5
-"""This many pieces that take longer are no accident of a busy computer."""
+"""Warn after this many consecutive chunks over budget. Fewer could just mean that the computer is busy."""
 ONCE_S = 0.05
-"""A single piece that takes this long costs most of a lease."""
+"""Warn if a single chunk takes longer than this, which is most of a short lease."""
 
 
 class blaming:  # noqa: N801  # used like a function
-    """Around each call of the machine: turns its exceptions into `MachineFailed`."""
+    """A context manager that converts exceptions from a state machine call into `MachineFailed`."""
 
     __slots__ = ("_index", "_method")
 
@@ -38,14 +38,17 @@ class blaming:  # noqa: N801  # used like a function
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        # An error of ours is not the machine's: a storage that cannot be read. But what reads its bytes is.
+        # Library errors, such as unreadable storage, are not the state machine's fault. The exception is
+        # MalformedBytes, which here comes from the state machine parsing its own data.
         is_ours = isinstance(error, FailoverError) and not isinstance(error, MalformedBytes)
         if isinstance(error, Exception) and not is_ours:
             raise MachineFailed(self._method, self._index, f"{type(error).__name__}: {error}") from error
 
 
 def blamed(pieces: Iterator[bytes], index: LogIndex) -> Iterator[bytes]:
-    """The pieces of a machine's snapshot at `index`, as long as they are some."""
+    """Yield the chunks of a state machine's snapshot, raising MachineFailed if it raises or yields a non-bytes
+    value.
+    """
     while True:
         with blaming("snapshot", index):
             piece = next(pieces, None)
@@ -57,7 +60,7 @@ def blamed(pieces: Iterator[bytes], index: LogIndex) -> Iterator[bytes]:
 
 
 class PieceWatch:
-    """Measures the pieces of one machine's snapshots."""
+    """Times the chunks of a state machine's snapshots, and warns once if they are too slow."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -67,18 +70,18 @@ class PieceWatch:
 
     @property
     def slow_ms(self) -> float:
-        """The longest that a piece took, if they take too long; else 0."""
+        """The slowest chunk's duration in milliseconds, or 0 if there has been no reason to warn."""
         return self._longest_s * 1_000 if self._is_slow else 0.0
 
     @contextmanager
     def piece(self) -> Iterator[None]:
-        """Measure what is done inside."""
+        """Time the `with` block as one chunk."""
         began = self._clock()
         yield
         self._took(self._clock() - began)
 
     def timed(self, pieces: Iterator[bytes]) -> Iterator[bytes]:
-        """The same pieces, measured one by one."""
+        """Yield the given chunks, timing how long each takes to produce."""
         while True:
             with self.piece():
                 piece = next(pieces, None)

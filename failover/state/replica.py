@@ -1,6 +1,34 @@
-"""Applies the log: to the application's machine, the answered requests and the cluster info, in one order.
+"""Applies committed log entries to one member's copy of the replicated state.
 
-Everything here follows from the log alone, so it is the same on every member at the same index.
+Raft decides the order of the entries, and the `Replica` gives them their meaning. It does no I/O and reads no
+clock. Its state depends only on the log, so all members have the same state at the same index. That state has four
+parts:
+
+- The application's state machine.
+- `ClusterInfo`: member names and addresses, invites, secrets, the rules version and the feature level.
+- The deduplication tables, `ClientSessions` and `IdempotencyTable`.
+- Cluster time: the greatest timestamp applied so far, so it never goes backward.
+
+Applying an entry. An entry holds at most one record (see `log_records`). `Founding` and `NewGeneration` set up the
+cluster metadata. An application command goes to `StateMachine.apply`, and a system command to `ClusterInfo.after`.
+When a system command raises the rules version, the state machine's `migrate` runs at that same index on every
+member.
+
+Duplicates. A member retries its requests after a host migration, so one request can be in the log twice. Raft does
+not prevent that. Instead, the replica applies the first copy, caches the reply, and returns the cached reply for
+later copies. The tables are replicated, so every member skips the same entries.
+
+Views. The member calls `refresh_view` after each batch of entries. Other threads read only the resulting immutable
+view, and never touch the state machine.
+
+Snapshots. A snapshot contains all four parts, so restoring it is equivalent to applying the log up to its index.
+Nothing here is durable by itself: a restarted member restores its latest snapshot and applies the later entries
+again.
+
+Failures. A committed entry cannot be skipped without diverging from the other members. If the state machine raises
+(`MachineFailed`), or the log needs a newer program (`WrongVersion`), the member must therefore stop. A
+deterministic failure stops every member that applies the entry. The log is intact, so a fixed program can resume
+from it.
 """
 
 from __future__ import annotations
@@ -34,28 +62,32 @@ DIGEST_SIZE_MAX = 32
 
 
 class Replica:
-    """The replicated state of one member."""
+    """One member's copy of the replicated state. See the module docstring for an overview."""
 
     def __init__(self, machine: StateMachine, level: int = FEATURE_LEVEL) -> None:
         self.machine = machine
         self.on_action: Callable[[SystemAction, ClusterInfo, ClusterInfo], None] = lambda *_: None
         """Called after each system action, with the cluster info from before and after it."""
         self.is_witness = isinstance(machine, WitnessMachine)
-        """Whether there is no application here."""
+        """Whether this member is a witness, which keeps no application state."""
         self.versions = versions.versions_of(machine, level)
-        """What this program understands."""
+        """The rules versions and the feature level that this program supports."""
         self.kinds = versions.kinds_of(level)
         self.answered_requests = AnsweredRequests()
         self.answered_keys = AnsweredKeys()
         self.cluster_info: ClusterInfo | None = None
         self.time_us = 0
-        """The newest cluster time in the log."""
+        """Cluster time in microseconds: the greatest timestamp applied so far."""
         self.only_made_room = False
-        """Whether all who went since the newest secrets only made room. Were there new ones each time, tickets
-        and friends who were away would soon know none that counts."""
+        """Whether every departure since the last secret rotation was the host evicting an absent member to free a
+        slot.
+
+        The host does not rotate the secrets for those. Otherwise, the secrets held by tickets and offline members
+        would soon all be obsolete.
+        """
         self.applied_index = LogIndex(0)
         self._epoch = Epoch(NO_GENERATION, Term(0))
-        """That of the last command, cached because it rarely changes."""
+        """The epoch of the last applied command, cached because it rarely changes."""
         self._cached_digest: tuple[LogIndex, bytes] | None = None
         with blaming("view", self.applied_index):
             self.view: object = machine.view()
@@ -90,12 +122,14 @@ class Replica:
         return None
 
     def refresh_view(self) -> None:
-        """Take a new picture of the machine; called once for a batch of entries."""
+        """Replace `view` with a new view of the state machine. Call this once after each batch of entries."""
         with blaming("view", self.applied_index):
             self.view = self.machine.view()
 
     def digest(self) -> bytes:
-        """Of the machine's state."""
+        """Return the state machine's digest. Raises MachineFailed if the call fails or returns an invalid
+        value.
+        """
         with blaming("digest", self.applied_index):
             digest = self.machine.digest()
             if not isinstance(digest, bytes) or len(digest) > DIGEST_SIZE_MAX:
@@ -109,14 +143,16 @@ class Replica:
         return self._cached_digest[1]
 
     def knows_invite(self, invite: bytes) -> bool:
-        """Whether it was not closed since it was opened."""
+        """Return whether the invite was opened and has not been closed or evicted. It may be used up or
+        expired.
+        """
         return self.cluster_info is not None and invite in self.cluster_info.invites
 
     def snapshot(self) -> Iterator[bytes]:
-        """The whole replicated state in pieces; what is applied after this call is not in it.
+        """Return a snapshot of the whole replicated state as chunks. It excludes entries applied after this call.
 
         Raises:
-            MachineFailed: the machine raised, here or while the pieces are taken; this member must stop.
+            MachineFailed: the state machine raised, either here or during iteration, so this member must stop.
         """
         assert self.cluster_info is not None, "the first record founds the cluster info"
         tables = [
@@ -127,34 +163,35 @@ class Replica:
         ]
         with blaming("snapshot", self.applied_index):
             pieces = blamed(iter(self.machine.snapshot()), self.applied_index)
-        # A generator does nothing before its first piece is asked for; what it freezes, it must freeze now.
+        # A generator runs no code until it is first advanced. Fetch the first chunk here, so that the state
+        # machine captures its state before any more entries are applied.
         return framed(tables, next(pieces, b""), pieces)
 
     def restore(self, index: LogIndex, chunks: Iterable[bytes]) -> None:
-        """Replace the whole replicated state by a snapshot that stands at `index`.
+        """Replace the whole replicated state with a snapshot taken at log index `index`.
 
         Raises:
-            MalformedBytes: the library's tables in it break a rule; nothing was changed.
-            WrongVersion: only other programs understand it; nothing was changed.
-            MachineFailed: the machine raised; this member must stop.
+            MalformedBytes: the library's tables in the snapshot are invalid. Nothing was changed.
+            WrongVersion: this program does not support the snapshot's version. Nothing was changed.
+            MachineFailed: the state machine raised, so this member must stop.
         """
         rest = iter(chunks)
         values, first = unframed_untrusted(rest)
         versions.check(self.versions, *versions_in_untrusted(values))
-        tables = read_untrusted(values)  # before anything is touched
+        tables = read_untrusted(values)  # validate before changing any state
         with blaming("restore", index):
             self.machine.restore(chained(first, rest))
         self.time_us, self.cluster_info = tables.time_us, tables.cluster_info
         self.answered_requests.load(tables.sessions, with_replies=not self.is_witness)
         self.answered_keys.load(tables.keys)
-        self.only_made_room = False  # it does not say
+        self.only_made_room = False  # snapshots do not record this, so assume the safer value
         self.applied_index, self._cached_digest = index, None
         self.refresh_view()
 
     def _apply_once(self, entry: Entry, record: AppCommand | KeyedCommand | SystemCommand) -> bytes | None:
         caller = record.caller
         is_new = caller is not None and self._is_member(caller) and self.answered_requests.is_new(caller)
-        # A membership is in force once it is appended, so the cluster info must follow even for a duplicate.
+        # Raft uses a membership as soon as it is appended, so `cluster_info` must follow it even for a duplicate.
         if caller is not None and not is_new and entry.membership is None:
             return self.answered_requests.reply(caller) if self._is_member(caller) else None
         reply: bytes | None
@@ -179,7 +216,9 @@ class Replica:
         return reply
 
     def _is_member(self, caller: Caller) -> bool:
-        """What a removed member had done is forgotten, and must not be done again."""
+        """Return whether the caller is still a member. A departed member's requests can no longer be
+        deduplicated.
+        """
         assert self.cluster_info is not None
         return caller.member in self.cluster_info.members
 
@@ -212,7 +251,7 @@ class Replica:
         return reply
 
     def _play(self, index: LogIndex, before: int, cluster_info: ClusterInfo) -> None:
-        """Go on by the version and level of this cluster info, if this program knows them."""
+        """Migrate the state machine from version `before` to the cluster's. Raises WrongVersion if unsupported."""
         versions.check(self.versions, cluster_info.version, cluster_info.level)
         migrate = getattr(self.machine, "migrate", None)
         if migrate is None:

@@ -1,6 +1,7 @@
-"""The bytes of a snapshot: the library's own tables, then the machine's pieces. Knows nothing of what they mean.
+"""Snapshot framing: a 4-byte length, the library's tables as CBOR, then the state machine's bytes.
 
-The tables may have megabytes of replies, and the loop has 5 ms for a piece. So they are coded a little at a time.
+The tables can hold megabytes of cached replies, and the main loop allows 5 ms per chunk, so they are encoded
+incrementally.
 """
 
 from __future__ import annotations
@@ -15,15 +16,15 @@ from failover.errors import MalformedBytes
 
 LENGTH_SIZE = 4
 CODED_AT_ONCE = 256 * 1024
-"""Bytes; more than that is a piece of its own."""
+"""Yield to the main loop after encoding this many bytes."""
 ITEMS_AT_ONCE = 200
-"""Values that are coded before others have a turn: about a millisecond."""
+"""Yield to the main loop after encoding this many values, which takes about a millisecond."""
 
 
 def framed(tables: list[Any], first: bytes, rest: Iterator[bytes]) -> Iterator[bytes]:
-    """The length of the coded tables, the tables, the machine's pieces.
+    """Yield a snapshot: the length of the encoded tables, the tables, then the state machine's chunks.
 
-    Pieces may be empty: between two, play goes on.
+    Empty chunks are yielded while the tables are being encoded, to let the main loop run.
     """
     blocks: list[bytes] = []
     block, items = bytearray(), 0
@@ -41,9 +42,9 @@ def framed(tables: list[Any], first: bytes, rest: Iterator[bytes]) -> Iterator[b
 
 
 def unframed_untrusted(chunks: Iterator[bytes]) -> tuple[list[Any], bytes]:
-    """The tables, and what was read beyond them; chunks may have been cut differently on the way.
+    """Read the tables from the start of a snapshot, and return them with any extra bytes that were read.
 
-    Raises MalformedBytes.
+    The chunk boundaries need not match those from `framed`. Raises MalformedBytes if the framing is invalid.
     """
     held = _read(chunks, b"", LENGTH_SIZE)
     end = LENGTH_SIZE + int.from_bytes(held[:LENGTH_SIZE], "little")
@@ -55,7 +56,7 @@ def unframed_untrusted(chunks: Iterator[bytes]) -> tuple[list[Any], bytes]:
 
 
 def _read(chunks: Iterator[bytes], held: bytes, size: int) -> bytes:
-    """What is held already and more, until it is so much at least."""
+    """Return `held` extended with further chunks to at least `size` bytes."""
     parts, found = [held], len(held)
     while found < size:
         chunk = next(chunks, None)
@@ -67,14 +68,14 @@ def _read(chunks: Iterator[bytes], held: bytes, size: int) -> bytes:
 
 
 def chained(first: bytes, rest: Iterator[bytes]) -> Iterator[bytes]:
-    """The one, if there is something in it, then the others."""
+    """Yield `first` unless it is empty, then the chunks of `rest`."""
     if first:
         yield first
     yield from rest
 
 
 def _coded(value: object) -> Iterator[bytes]:
-    """CBOR (RFC 8949), value by value."""
+    """Yield the CBOR encoding (RFC 8949) of `value` incrementally, one array header or scalar at a time."""
     if isinstance(value, list):
         yield _array_head(len(value))
         for each in value:
@@ -84,7 +85,7 @@ def _coded(value: object) -> Iterator[bytes]:
 
 
 def _array_head(length: int) -> bytes:
-    """Section 3 of the RFC: major type 4, with the length in as few bytes as it needs."""
+    """Return the shortest CBOR header for an array of this length (RFC 8949, section 3, major type 4)."""
     if length < 24:
         return bytes([0x80 + length])
     if length < 1 << 8:

@@ -1,7 +1,7 @@
-"""The library's own tables at the head of a snapshot: to plain values and back.
+"""Converts the library's tables at the start of a snapshot to and from plain values.
 
-They come from another member's disk, or from this one's. So they are read like a message: every value is of its
-type and within its bounds, or nothing of the snapshot is taken. What they mean is the business of `Replica`.
+A snapshot comes from disk or from another member, so the tables are validated like a message: if any value has the
+wrong type or is out of bounds, the whole snapshot is rejected. `Replica` interprets the tables.
 """
 
 from __future__ import annotations
@@ -30,17 +30,19 @@ from failover.state.log_records import (
 )
 
 VERSION_AT, LEVEL_AT = 9, 10
-"""Their places in the table of the cluster info, for ever: programs that understand nothing else must say so."""
+"""The positions of the version and the level in the cluster table. They must never change, so that an older
+program can report a version mismatch even if it cannot parse the rest.
+"""
 
 Sessions = tuple[tuple[MemberId, int, int, tuple[tuple[int, bytes], ...]], ...]
-"""See `AnsweredRequests.dump`."""
+"""The layout that `ClientSessions.dump` returns."""
 Keys = tuple[tuple[MemberId, RequestKey, tuple[tuple[RequestKey, Key, bytes], ...]], ...]
-"""See `AnsweredKeys.dump`."""
+"""The layout that `IdempotencyTable.dump` returns."""
 
 
 @immutable
 class _Info:
-    """A `MemberInfo` with its versions in one row."""
+    """A `MemberInfo` as stored in a snapshot, with its `Versions` flattened."""
 
     member: MemberId
     name: Name
@@ -52,7 +54,7 @@ class _Info:
 
 @immutable
 class _Cluster:
-    """The `ClusterInfo`, in the order in which it is written."""
+    """A `ClusterInfo` as stored in a snapshot. The field order is part of the format."""
 
     cluster: ClusterId
     generation: Generation
@@ -69,7 +71,7 @@ class _Cluster:
 
 @immutable
 class _Tables:
-    """All of them."""
+    """The top-level layout of the tables in a snapshot."""
 
     time_us: int
     sessions: Sessions
@@ -79,7 +81,7 @@ class _Tables:
 
 @immutable
 class Tables:
-    """What a snapshot says beside the machine's state."""
+    """The decoded contents of a snapshot, other than the state machine's data."""
 
     time_us: int
     sessions: Sessions
@@ -88,7 +90,7 @@ class Tables:
 
 
 def versions_in_untrusted(values: list[Any]) -> tuple[int, int]:
-    """Version and level, whatever the rest is. Raises MalformedBytes."""
+    """Return a snapshot's rules version and feature level without parsing the rest. May raise MalformedBytes."""
     cluster = values[2] if len(values) > 2 else None
     if type(cluster) is not list or len(cluster) <= LEVEL_AT:
         raise MalformedBytes("a snapshot without a cluster")
@@ -99,8 +101,8 @@ def versions_in_untrusted(values: list[Any]) -> tuple[int, int]:
 
 
 def read_untrusted(values: list[Any]) -> Tables:
-    """The tables from plain values. Raises MalformedBytes."""
-    with_keys = values if len(values) > 3 else [*values, []]  # older libraries write none
+    """Validate and decode a snapshot's tables. Raises MalformedBytes if they are invalid."""
+    with_keys = values if len(values) > 3 else [*values, []]  # older versions wrote no idempotency table
     found = decoder_of(_Tables, tagged=False)(with_keys)
     cluster = found.cluster
     if not cluster.secrets:
@@ -129,7 +131,7 @@ def _infos(rows: Iterable[_Info]) -> dict[MemberId, MemberInfo]:
 
 
 def dump_cluster_info(cluster_info: ClusterInfo) -> list[object]:
-    """The cluster info as plain values; `_Cluster` reads them."""
+    """Return `cluster_info` as plain values, in the layout of `_Cluster`."""
     members, former = map(_dump_infos, (cluster_info.members, cluster_info.former))
     ancestors = [
         [each.generation, each.index, [[end.term, end.last_index] for end in each.terms]]

@@ -1,6 +1,6 @@
-"""What an application brings: a deterministic state machine.
+"""The interface that an application implements: a deterministic state machine.
 
-Every member applies the same commands in the same order, so equal code gives equal states everywhere.
+Every member applies the same commands in the same order, so the same code produces the same state everywhere.
 """
 
 from __future__ import annotations
@@ -19,28 +19,32 @@ if TYPE_CHECKING:
     View = TypeVarWithDefault("View", covariant=True, default=object)  # noqa: PLC0105  # shown in help texts
 else:
     View = TypeVar("View", covariant=True)  # noqa: PLC0105
-"""What `view` returns, and so what `Member.state` is; `Member` alone means `Member[object]`."""
+"""The type that `StateMachine.view` returns and `Member.state` has. Plain `Member` means `Member[object]`."""
 
 
 @immutable
 class Context:
-    """What `apply` may know besides the command; the same on every member."""
+    """Information about the command that is being applied. It is identical on every member."""
 
     index: LogIndex
-    """The command's place in the log."""
+    """The command's position in the log."""
     epoch: Epoch
-    """The tenure in which the host appended it."""
+    """The epoch of the host that proposed the command."""
     sender: MemberId | None
-    """The authenticated member whose request this is; None for the host's own commands."""
+    """The authenticated member that sent the request; None for a command that the host proposed on its own."""
     time: float
-    """Cluster seconds: stamped by the host, never backwards, standing still while there is no host."""
+    """Cluster time in seconds, assigned by the host. It never decreases, and it pauses while there is no host."""
     version: int = 1
-    """Of the rules: by this one the command is to be applied, today and whenever the log is read again."""
+    """The version of the game rules under which to apply the command. It is the same whenever the log is
+    replayed.
+    """
     _random: Chance | None = field(default=None, init=False, repr=False, compare=False)
 
     @property
     def random(self) -> Chance:
-        """Random numbers that are the same on every member: `context.random.randint(1, 6)`."""
+        """A random number generator that gives the same results on every member: `context.random.randint(1,
+        6)`.
+        """
         if self._random is None:  # created on first use, because most commands need none
             object.__setattr__(self, "_random", Chance(self.epoch, self.index, self.time))
         assert self._random is not None
@@ -48,84 +52,99 @@ class Context:
 
 
 class StateMachine(Protocol[View]):
-    """The application's state. All methods but `view` are called from the member's thread alone.
+    """The application's replicated state and the rules that change it.
 
-    If one raises, its member stops with `MachineFailed`, which names the method and the index; the others go on.
+    Every member has its own instance, and all instances must stay identical. The constructor must therefore be
+    deterministic, just like `apply`: do not build the initial state from `random`, the clock or anything else that
+    differs between computers.
 
-    A machine whose rules have changed since players have storages says so with these, each of which may be missing
-    (docs/how-to/change-the-rules.md):
+    The library calls all methods from the member's thread. Other threads read only the value that `view` returns.
 
-    - `version: int`, 1 to 65,535: the newest rules that it knows; 1 if missing.
-    - `oldest_version: int`: the oldest that it still plays; equal to `version` if missing. Its first state is that
-      of the oldest.
-    - `migrate(version: int) -> None`: makes the state of `version - 1` that of `version`. Called at the same index
-      on every member: once for each step when the rules are raised, and when a cluster begins above the oldest. As
-      deterministic as `apply`.
+    If a method raises an exception, the member stops with `MachineFailed`, which names the method and the log
+    index. A deterministic failure stops every member that applies the command, so report an invalid command in the
+    reply instead of raising.
+
+    To change the rules while players still have storage files from an older version, define these optional
+    attributes (see docs/how-to/change-the-rules.md):
+
+    - `version: int`: the newest rules version that this class supports, from 1 to 65,535. Defaults to 1.
+    - `oldest_version: int`: the oldest version that it supports. Defaults to `version`. The constructor must
+      create the initial state of this version.
+    - `migrate(version: int) -> None`: converts the state from `version - 1` to `version`. It must be
+      deterministic. Every member calls it at the same log index, once per version, when the cluster upgrades or is
+      created at a version above `oldest_version`.
     """
 
     def apply(self, command: bytes, context: Context) -> bytes:
-        """Carry out one command and return the reply for its sender.
+        """Apply one command to the state, and return the reply for its sender.
 
-        Deterministic: nothing but the state, `command` and `context` may influence what it does. It judges
-        legality; a refusal is a reply like any other. It must accept any bytes. If it raises, the member stops
-        with `ApplyFailed`, since the others would raise too or differ.
+        The result must depend only on the state, `command` and `context`. The command can be any bytes, so
+        validate it here, and reject an illegal one with an ordinary reply. An exception stops the member with
+        `ApplyFailed`; if it is deterministic, it stops every member that applies the command.
 
         Returns:
-            0 to 65,536 bytes.
+            The reply, 0 to 65,536 bytes.
         """
         ...
 
     def view(self) -> View:
-        """Return an immutable picture of the state, for any thread. Called after each batch of commands."""
+        """Return an immutable view of the state that any thread can read. Called after each batch of commands."""
         ...
 
     def snapshot(self) -> Iterator[bytes]:
-        """Yield the whole state in pieces, each made within 5 ms; `apply` may run between two pieces.
+        """Serialize the whole state, yielding chunks of bytes that each take at most 5 ms to produce.
 
-        The iterator works on a frozen view: what `apply` does after `snapshot` was called is not in it.
+        `apply` may run between chunks, so capture the state before yielding the first one. The snapshot must not
+        reflect commands that are applied after this call.
         """
         ...
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """Replace the whole state by what `snapshot` yielded once, here or on another member.
+        """Replace the whole state with a snapshot that this member or another one took.
 
-        The chunks have 64 KiB or so each, however `snapshot` cut them. Take them one at a time: with each the
-        member gets a turn to answer heartbeats, and calls nothing of the machine meanwhile. A machine that first
-        joins all of 64 MiB and then reads it in one go keeps the member silent for as long as that takes, which
-        may cost a voter's host its lease.
+        The chunks are about 64 KiB each, regardless of how `snapshot` divided the data. Process them one at a
+        time: fetching each chunk lets the member handle network traffic, and no other method of the state machine
+        is called meanwhile.
+
+        Joining a large snapshot and parsing it in one call blocks the member's thread. With the built-in UDP
+        transport, a separate thread keeps answering heartbeats, unless that call holds the GIL. If a voter's
+        heartbeats stop, the host may lose its lease.
         """
         ...
 
     def digest(self) -> bytes:
-        """Return 4 to 32 bytes that are equal exactly when the states are equal."""
+        """Return a hash of the state, 4 to 32 bytes long. Members compare digests to detect divergence.
+
+        Equal states must have equal digests, and different states should have different ones.
+        """
         ...
 
 
 class WitnessMachine:
-    """A `StateMachine` that keeps nothing. A member that is opened with it is a witness.
+    """A `StateMachine` without state. Opening a member with it makes that member a witness.
 
-    Commands get empty replies, which nobody ever sees, since a witness never hosts; and of a snapshot the part of
-    the machine stays where it is, on the disk.
+    Its empty replies are never sent, because a witness never hosts. The application's part of a snapshot stays on
+    disk, unread.
     """
 
     version, oldest_version = VERSION_MAX, 1
-    """It plays by any rules, so that no game ever waits for a witness to be updated."""
+    """A witness supports every rules version, so that it never holds up an upgrade."""
 
     def apply(self, command: bytes, context: Context) -> bytes:
-        """Take no notice."""
+        """Ignore the command."""
         return b""
 
     def view(self) -> object:
-        """There is nothing to see."""
+        """Return None, since there is no state."""
         return None
 
     def snapshot(self) -> Iterator[bytes]:
-        """The core never asks a witness for one."""
+        """Fail, because the Raft core never asks a witness for a snapshot."""
         raise AssertionError("a witness has no state of which to take a snapshot")
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """Leave them unread."""
+        """Ignore the snapshot without reading it."""
 
     def digest(self) -> bytes:
-        """Of nothing; it is compared with nobody's."""
+        """Return an empty digest, which is never compared."""
         return b""

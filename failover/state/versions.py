@@ -1,7 +1,7 @@
-"""Who understands what: versions of the game's rules, and levels of this library.
+"""Compatibility checks for game rules versions and library feature levels.
 
-Both are part of the replicated state, and rise when all members know more (`MembershipChanges` sees to that). This
-module judges; it raises nothing and appends nothing.
+The cluster's version and level are part of the replicated state. `MembershipChanges` proposes an upgrade once all
+members support it; this module only checks compatibility.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from failover.state.state_machine import StateMachine
 
 
 def versions_of(machine: StateMachine, level: int) -> Versions:
-    """What a member with this machine, and a library of this level, understands. Raises UsageError."""
+    """Return the versions that `machine` supports, with feature level `level`. Raises UsageError if invalid."""
     newest = getattr(machine, "version", 1)
     oldest = getattr(machine, "oldest_version", newest)
     if type(newest) is not int or type(oldest) is not int or not 1 <= oldest <= newest <= VERSION_MAX:
@@ -40,7 +40,7 @@ def versions_of(machine: StateMachine, level: int) -> Versions:
 
 
 def why_not(versions: Versions, version: int, level: int) -> str | None:
-    """Why a program cannot take part in a cluster of this version and level, and what to do; None if it can."""
+    """Return why a program cannot join a cluster at this version and level, or None if it can."""
     known = f"version {versions.newest}"
     if versions.oldest < versions.newest:
         known = f"versions {versions.oldest} to {versions.newest}"
@@ -57,16 +57,16 @@ def why_not(versions: Versions, version: int, level: int) -> str | None:
 
 
 def check(versions: Versions, version: int, level: int) -> None:
-    """Raise WrongVersion if such a program cannot take part."""
+    """Raise WrongVersion unless `versions` supports this rules version and feature level."""
     reason = why_not(versions, version, level)
     if reason is not None:
         raise WrongVersion(f"{reason}; the storage stays as it is")
 
 
 def why_not_yet(kind: type, cluster_info: ClusterInfo) -> str | None:
-    """Why a record or action of this kind must not be appended yet; None if all members understand it.
+    """Return why the cluster's feature level does not allow this kind of record or action, or None if it does.
 
-    A member that finds a kind in the log that it does not know stops: whoever appends asks here before.
+    Check this before appending, because a member stops when it finds an unknown kind in the log.
     """
     needed = SINCE[kind]
     if needed <= cluster_info.level:
@@ -77,15 +77,15 @@ def why_not_yet(kind: type, cluster_info: ClusterInfo) -> str | None:
 
 
 class Kinds:
-    """The kinds of records and actions that a library of one level knows."""
+    """Codecs for the records and actions that exist at one feature level."""
 
     def __init__(self, level: int) -> None:
         self.records, self.actions = _up_to(RECORDS, level), _up_to(ACTIONS, level)
         self.asked = ASKED if level == FEATURE_LEVEL else self.actions
-        """What such a host can be asked for."""
+        """The codec for the actions that a member can request from a host at this level."""
 
     def record(self, data: bytes) -> object:
-        """The record in a log's entry. Raises WrongVersion for one that only newer libraries know."""
+        """Decode the record in a log entry. Raises WrongVersion if its kind needs a newer library."""
         return _known(self.records, data)
 
     def records_of(self, entries: Sequence[Entry]) -> Iterator[object]:
@@ -100,7 +100,7 @@ class Kinds:
             raise _too_new(error) from None
 
     def action(self, data: bytes) -> SystemAction:
-        """The action in a `SystemCommand`. Raises WrongVersion for one that only newer libraries know."""
+        """Decode the action in a `SystemCommand`. Raises WrongVersion if its kind needs a newer library."""
         action = _known(self.actions, data)
         assert isinstance(action, SystemAction)
         return action
@@ -108,7 +108,7 @@ class Kinds:
 
 @lru_cache
 def kinds_of(level: int) -> Kinds:
-    """Less than all only in tests of members with older libraries."""
+    """Return the codecs for `level`. Only tests pass less than `FEATURE_LEVEL`, to simulate older libraries."""
     return Kinds(level)
 
 
