@@ -40,7 +40,7 @@ DEPTH_MAX = 16
 def check_bytes(what: str, given: object, size_max: int) -> None:
     """Raise UsageError unless `given` is a bytes object of 1 to `size_max` bytes. `what` names it in the error."""
     if not isinstance(given, bytes):
-        hint = "; encode it: text.encode()" if isinstance(given, str) else ""
-        raise UsageError(f"{what} is bytes, not {type(given).__name__}{hint}")
+        hint = "; convert it with .encode()" if isinstance(given, str) else ""
+        raise UsageError(f"{what} must be bytes, got {type(given).__name__}{hint}")
     if not 1 <= len(given) <= size_max:
-        raise UsageError(f"{what} is 1 to {size_max} bytes, and this has {len(given)}")
+        raise UsageError(f"{what} must be 1 to {size_max} bytes long, got {len(given)} bytes")

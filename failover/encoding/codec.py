@@ -26,7 +26,7 @@ class UnknownKind(MalformedBytes):
 
 
 def _refuse(*_: object) -> NoReturn:
-    raise ValueError("tags and maps are not part of the format")
+    raise ValueError("CBOR tags and maps are not allowed")
 
 
 # The tags that cbor2 decodes natively. All other tags go to `tag_hook`.
@@ -58,9 +58,9 @@ def load_untrusted(data: bytes) -> Any:
     try:
         value = _decoder(stream, read_size=len(data) or 1).decode()
     except _DECODE_ERRORS as error:
-        raise MalformedBytes(f"not our CBOR: {error}") from None
+        raise MalformedBytes(f"invalid or unsupported CBOR: {error}") from None
     if stream.tell() != len(data):  # cbor2 itself ignores trailing bytes
-        raise MalformedBytes("bytes after the message")
+        raise MalformedBytes("trailing bytes after the message")
     return value
 
 
@@ -75,9 +75,9 @@ class Codec:
     def __init__(self, kinds: Mapping[int, type]) -> None:
         self.kinds: Mapping[int, type] = dict(kinds)
         if len(set(kinds.values())) != len(kinds):
-            raise ValueError("one class, one kind")
+            raise ValueError("each class must have exactly one kind number")
         if not all(0 < kind <= KIND_MAX for kind in kinds):
-            raise ValueError(f"kinds are 1 to {KIND_MAX}")
+            raise ValueError(f"kind numbers must be from 1 to {KIND_MAX}")
         # Compiling all classes here would take a tenth of the time from process start to an open member.
         encoders = {cls: partial(compiler.encoder_of, cls, kind) for kind, cls in kinds.items()}
         decoders = {kind: partial(compiler.decoder_of, cls) for kind, cls in kinds.items()}
@@ -107,14 +107,14 @@ class Codec:
             try:
                 array = decode() if data else None
             except _DECODE_ERRORS as error:
-                raise MalformedBytes(f"not our CBOR: {error}") from None
+                raise MalformedBytes(f"invalid or unsupported CBOR: {error}") from None
             if stream.tell() != end:
-                raise MalformedBytes("a message does not fill its bytes exactly")
+                raise MalformedBytes("message is truncated or has trailing bytes")
             yield self._from_array(array) if data else None
 
     def _from_array(self, array: Any) -> object:
         if type(array) is not list or not array or type(array[0]) is not int:
-            raise MalformedBytes("a message is an array that begins with its kind")
+            raise MalformedBytes("message must be an array that starts with its kind number")
         decode = self._decoders.get(array[0])
         if decode is None:
             raise UnknownKind(f"kind {array[0]}")

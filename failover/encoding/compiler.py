@@ -89,7 +89,7 @@ def _shape(hint: Any, marks: tuple[object, ...] = ()) -> _Shape:
         return _Shape("object", cls=hint)
     found = _scalar(hint, marks) or _collection(hint, marks)
     if found is None:
-        raise TypeError(f"a message cannot hold {hint!r}")
+        raise TypeError(f"unsupported type for a message field: {hint!r}")
     return found
 
 
@@ -165,7 +165,7 @@ class Compiler:
 
     def _define(self, name: str, source: str) -> Callable[[Any], Any]:
         namespace = self._names
-        exec(compile(source, f"<failover codec {name}>", "exec"), namespace)  # noqa: S102  # our own text, see above
+        exec(compile(source, f"<failover codec {name}>", "exec"), namespace)  # noqa: S102  # the source is trusted
         return cast(Callable[[Any], Any], namespace.pop(name))
 
     def _constant(self, value: object) -> str:

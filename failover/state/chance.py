@@ -43,10 +43,10 @@ class Chance:
             ValueError: The range is empty or has more than 2**64 values.
         """
         if high < low:
-            raise ValueError(f"there is no whole number from {low} to {high}")
+            raise ValueError(f"low must not be greater than high, got {low} and {high}")
         count = high - low + 1
         if count > 2**64:
-            raise ValueError("at most 2**64 numbers")
+            raise ValueError("the range must contain at most 2**64 integers")
         usable = 2**64 - 2**64 % count
         while (bits := self._bits()) >= usable:  # rejection sampling avoids modulo bias
             pass
@@ -55,7 +55,7 @@ class Chance:
     def choice(self, items: Sequence[_T]) -> _T:
         """Return a random element of `items`. Raises IndexError if it is empty."""
         if not items:
-            raise IndexError("there is nothing to choose from")
+            raise IndexError("cannot choose from an empty sequence")
         return items[self.randint(0, len(items) - 1)]
 
     def shuffle(self, items: MutableSequence[_T]) -> None:
@@ -69,7 +69,7 @@ class Chance:
         few.
         """
         if not 0 <= count <= len(items):
-            raise ValueError(f"{count} of {len(items)} items cannot be drawn")
+            raise ValueError(f"count must be from 0 to {len(items)}, the number of items, got {count}")
         left = list(items)
         self.shuffle(left)
         return left[:count]

@@ -53,7 +53,7 @@ def blamed(pieces: Iterator[bytes], index: LogIndex) -> Iterator[bytes]:
         with blaming("snapshot", index):
             piece = next(pieces, None)
             if piece is not None and not isinstance(piece, bytes | bytearray | memoryview):
-                raise TypeError(f"it yielded {type(piece).__name__}, not bytes")
+                raise TypeError(f"snapshot must yield bytes, got {type(piece).__name__}")
         if piece is None:
             return
         yield bytes(piece)
@@ -96,8 +96,8 @@ class PieceWatch:
             return
         self._is_slow = True
         log.warning(
-            "the machine's snapshot took %.0f ms for a piece, and may take %.0f: play stands still for that long. "
-            "Yield smaller pieces.",
+            "StateMachine.snapshot took %.0f ms to produce one chunk, but the budget is %.0f ms; the game "
+            "stalls meanwhile, so yield smaller chunks",
             seconds * 1_000,
             PIECE_S * 1_000,
         )

@@ -133,7 +133,7 @@ class Replica:
         with blaming("digest", self.applied_index):
             digest = self.machine.digest()
             if not isinstance(digest, bytes) or len(digest) > DIGEST_SIZE_MAX:
-                raise TypeError(f"it returned {digest!r:.80}, not 4 to {DIGEST_SIZE_MAX} bytes")
+                raise TypeError(f"digest must return 4 to {DIGEST_SIZE_MAX} bytes, got {digest!r:.80}")
             return digest
 
     def cached_digest(self) -> bytes:
@@ -154,7 +154,7 @@ class Replica:
         Raises:
             MachineFailed: the state machine raised, either here or during iteration, so this member must stop.
         """
-        assert self.cluster_info is not None, "the first record founds the cluster info"
+        assert self.cluster_info is not None, "cannot take a snapshot before the first record is applied"
         tables = [
             self.time_us,
             self.answered_requests.dump(),
@@ -232,7 +232,9 @@ class Replica:
         try:
             reply = self.machine.apply(record.body, context)
             if not isinstance(reply, bytes) or len(reply) > COMMAND_SIZE_MAX:
-                raise TypeError(f"apply returned {type(reply).__name__}, not 0 to {COMMAND_SIZE_MAX} bytes")
+                raise TypeError(
+                    f"apply must return bytes of length 0 to {COMMAND_SIZE_MAX}, got {type(reply).__name__}"
+                )
         except Exception as error:
             raise ApplyFailed(entry.index, f"{type(error).__name__}: {error}") from error
         return reply

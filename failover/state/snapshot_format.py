@@ -51,7 +51,7 @@ def unframed_untrusted(chunks: Iterator[bytes]) -> tuple[list[Any], bytes]:
     held = _read(chunks, held, end)
     tables = load_untrusted(held[LENGTH_SIZE:end])
     if type(tables) is not list:
-        raise MalformedBytes("a snapshot begins with its tables")
+        raise MalformedBytes("snapshot must start with an array of tables")
     return tables, held[end:]
 
 
@@ -61,7 +61,7 @@ def _read(chunks: Iterator[bytes], held: bytes, size: int) -> bytes:
     while found < size:
         chunk = next(chunks, None)
         if chunk is None:
-            raise MalformedBytes("a snapshot that ends within its tables")
+            raise MalformedBytes("snapshot is truncated within its tables")
         parts.append(chunk)
         found += len(chunk)
     return b"".join(parts)

@@ -93,10 +93,10 @@ def versions_in_untrusted(values: list[Any]) -> tuple[int, int]:
     """Return a snapshot's rules version and feature level without parsing the rest. May raise MalformedBytes."""
     cluster = values[2] if len(values) > 2 else None
     if type(cluster) is not list or len(cluster) <= LEVEL_AT:
-        raise MalformedBytes("a snapshot without a cluster")
+        raise MalformedBytes("snapshot has no valid cluster table")
     version, level = cluster[VERSION_AT], cluster[LEVEL_AT]
     if not all(type(each) is int and 0 <= each <= VERSION_MAX for each in (version, level)):
-        raise MalformedBytes("a snapshot without a version")
+        raise MalformedBytes("snapshot has no valid version and feature level")
     return version, level
 
 
@@ -106,7 +106,7 @@ def read_untrusted(values: list[Any]) -> Tables:
     found = decoder_of(_Tables, tagged=False)(with_keys)
     cluster = found.cluster
     if not cluster.secrets:
-        raise MalformedBytes("a snapshot without secrets")
+        raise MalformedBytes("snapshot contains no cluster secrets")
     cluster_info = ClusterInfo(
         cluster.cluster,
         cluster.generation,

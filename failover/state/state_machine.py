@@ -140,7 +140,7 @@ class WitnessMachine:
 
     def snapshot(self) -> Iterator[bytes]:
         """Fail, because the Raft core never asks a witness for a snapshot."""
-        raise AssertionError("a witness has no state of which to take a snapshot")
+        raise AssertionError("a witness has no state to snapshot")
 
     def restore(self, chunks: Iterable[bytes]) -> None:
         """Ignore the snapshot without reading it."""

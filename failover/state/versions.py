@@ -33,8 +33,8 @@ def versions_of(machine: StateMachine, level: int) -> Versions:
     oldest = getattr(machine, "oldest_version", newest)
     if type(newest) is not int or type(oldest) is not int or not 1 <= oldest <= newest <= VERSION_MAX:
         raise UsageError(
-            f"the oldest_version and the version of a machine are whole numbers from 1 to {VERSION_MAX}, "
-            f"the first not above the second; not {oldest!r} and {newest!r}"
+            "the state machine's oldest_version and version must be integers with 1 <= oldest_version <= "
+            f"version <= {VERSION_MAX}, got {oldest!r} and {newest!r}"
         )
     return Versions(newest, oldest, level)
 
@@ -45,13 +45,16 @@ def why_not(versions: Versions, version: int, level: int) -> str | None:
     if versions.oldest < versions.newest:
         known = f"versions {versions.oldest} to {versions.newest}"
     if level > versions.level:
-        return f"the cluster is at level {level} of the library, this program at {versions.level}: update the game"
+        return (
+            f"the cluster needs library feature level {level}, but this program has level {versions.level}; "
+            "update the game"
+        )
     if version > versions.newest:
-        return f"the cluster plays version {version} of the rules, this program knows {known}: update the game"
+        return f"the cluster uses rules version {version}, but this program supports {known}; update the game"
     if version < versions.oldest:
         return (
-            f"the cluster plays version {version} of the rules, this program knows {known}: "
-            "use an older program until all members have updated"
+            f"the cluster uses rules version {version}, but this program supports {known}; use an older "
+            "release until all members have updated"
         )
     return None
 
@@ -60,7 +63,7 @@ def check(versions: Versions, version: int, level: int) -> None:
     """Raise WrongVersion unless `versions` supports this rules version and feature level."""
     reason = why_not(versions, version, level)
     if reason is not None:
-        raise WrongVersion(f"{reason}; the storage stays as it is")
+        raise WrongVersion(f"{reason} (the storage file is unchanged)")
 
 
 def why_not_yet(kind: type, cluster_info: ClusterInfo) -> str | None:
@@ -72,8 +75,8 @@ def why_not_yet(kind: type, cluster_info: ClusterInfo) -> str | None:
     if needed <= cluster_info.level:
         return None
     behind = [info.name for info in cluster_info.members.values() if info.versions.level < needed]
-    who = f"; to be updated first: {', '.join(behind)}" if behind else ""
-    return f"this needs level {needed} of the library, and the cluster is at {cluster_info.level}{who}"
+    who = f"; these members must update first: {', '.join(behind)}" if behind else ""
+    return f"this needs library feature level {needed}, but the cluster is at level {cluster_info.level}{who}"
 
 
 class Kinds:
@@ -126,5 +129,6 @@ def _known(codec: Codec, data: bytes) -> object:
 
 def _too_new(error: UnknownKind) -> WrongVersion:
     return WrongVersion(
-        f"the log holds what this program does not know ({error}): update the game; the storage stays as it is"
+        f"the log contains a record that this program does not support ({error}); update the game (the "
+        "storage file is unchanged)"
     )
