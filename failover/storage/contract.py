@@ -1,8 +1,4 @@
-"""What every storage promises. One suite of tests (`tests/unit/storage`) runs over all of them.
-
-The verbs say when: *after `write` returned, its content is durable*; a crash before that leaves either all of
-it or nothing of it. Calls come from one thread at a time, not always the same thread.
-"""
+"""The `Storage` protocol. The tests in `tests/unit/storage` run against every implementation."""
 
 from __future__ import annotations
 
@@ -17,10 +13,10 @@ from failover.raft.messages import Entry
 
 @immutable
 class Identity:
-    """Whose storage this is. Written once, when the storage is made; kept for ever."""
+    """The member and the cluster that a `Storage` belongs to. It is written once and never changes."""
 
     member: MemberId
-    """The public key."""
+    """The member's id, which is its public key."""
     private_key: bytes = field(repr=False)
     """The 32 raw bytes of the X25519 private key."""
     cluster: ClusterId
@@ -29,117 +25,122 @@ class Identity:
 
 @immutable
 class Stored:
-    """What a storage holds when it is opened."""
+    """The Raft state that `Storage.load` returns."""
 
     hard_state: HardState
     snapshot: SnapshotMeta | None
     entries: tuple[Entry, ...]
-    """Consecutive, from the first that was kept to the last."""
+    """The stored log entries, with consecutive indexes."""
 
 
 class SnapshotWriter(Protocol):
-    """A snapshot on its way into a storage, piece by piece; other calls may come between two pieces."""
+    """Writes a snapshot chunk by chunk. Other `Storage` calls may be made between chunks."""
 
     def add(self, chunk: bytes) -> None:
-        """Take the next bytes. Chunks may be cut differently: what comes back is the same bytes in the same order.
+        """Append bytes to the snapshot. `read_snapshot` may return them with different chunk boundaries.
 
         Raises:
-            StorageFailed: the disk refused, and a chunk of at most 256 KiB may be added again when the cause is
-                gone; or the snapshot was abandoned or a newer one begun.
+            StorageFailed: The snapshot was abandoned or superseded, or the disk write failed. After a failed
+                write, a chunk of at most 256 KiB may be added again.
         """
         ...
 
     def finish(self, meta: SnapshotMeta, *, replaces_log: bool) -> None:
-        """Put this snapshot in place of the stored one (see `Storage.save_snapshot`); durable on return."""
+        """Atomically replace the stored snapshot with this one. Durable on return; see `Storage.save_snapshot`."""
         ...
 
     def abandon(self) -> None:
-        """Throw away what was added. Idempotent, and nothing after `finish`."""
+        """Discard the unfinished snapshot. Idempotent, and does nothing after `finish`."""
         ...
 
 
 class Storage(Protocol):
-    """One member's durable memory.
+    """One member's durable storage: its identity, Raft state, log and latest snapshot.
 
-    Any method may raise `StorageFailed` (the disk refused: nothing of this call is stored, everything before
-    it is, and the call may be repeated when the cause is gone) or `StorageCorrupt` (damage was found). A call
-    that breaks the rules of `log_range.py` is a mistake of the caller: an assert fails, and nothing is written.
+    Every method that changes the storage is atomic and durable: once it returns, the change survives a crash, and
+    a crash before that leaves either all of the change or none of it. Calls come from one thread at a time, but
+    not always from the same thread.
+
+    Any method may raise `StorageCorrupt` if it finds damage, or `StorageFailed` if a disk operation fails. A
+    failed call stores nothing, leaves earlier writes intact, and may be retried. A call that violates the
+    invariants in `log_range.py` is a bug in the caller; it fails an assertion and writes nothing.
     """
 
     def identity(self) -> Identity | None:
-        """Return whose storage this is, None for a new one."""
+        """Return the identity that `found` stored, or None if the storage is new."""
         ...
 
     def found(self, identity: Identity, hard_state: HardState) -> None:
-        """Make a new storage belong to `identity`; durable on return. Asserts that it is new."""
+        """Initialize a new storage with its identity and hard state. Durable on return; asserts that it is new."""
         ...
 
     def begin_incarnation(self, at_least: int) -> tuple[int, int]:
-        """Draw the number of this run: `max(stored + 1, at_least)`; durable on return.
+        """Advance the incarnation number, which counts restarts, to `max(stored + 1, at_least)`. Durable on
+        return.
 
         Returns:
-            (the previous incarnation, 0 for the first run; the new one).
+            The previous incarnation number (0 on the first run) and the new one.
         """
         ...
 
     def load(self) -> Stored:
-        """Return everything that `write` and `save_snapshot` stored."""
+        """Return the stored hard state, snapshot metadata and log entries."""
         ...
 
     def write(self, batch: tuple[Write, ...]) -> None:
-        """Carry out the writes in their order, in one transaction; durable on return."""
+        """Apply the writes in order, as one transaction. Durable on return."""
         ...
 
     def snapshot_writer(self) -> SnapshotWriter:
-        """Begin a snapshot that is stored in pieces, so that writes can go on meanwhile.
+        """Start writing a snapshot in chunks, so that log writes can continue between them.
 
-        One at a time: beginning another abandons the first. A crash before `finish` leaves the stored
-        snapshot as it was.
+        Starting a snapshot abandons any unfinished one. A crash before `finish` leaves the previous snapshot
+        intact.
         """
         ...
 
     def save_snapshot(self, meta: SnapshotMeta, chunks: Iterable[bytes], *, replaces_log: bool) -> None:
-        """Store a snapshot in place of the last one; durable on return, all or nothing.
+        """Atomically replace the stored snapshot. Durable on return.
 
         Args:
-            meta: where it stands.
-            chunks: its bytes; taken one at a time, so that a large one never has to fit in memory.
-            replaces_log: True for a snapshot from another member: all stored entries go in the same
-                transaction, unless the log holds (`last_index`, `last_term`): then only those up to it.
-                False for one's own: the log stays (`Write.compact_to` shortens it), and a snapshot older than
-                the stored one, overtaken by one from another member, is left aside.
+            meta: The snapshot's log position and membership.
+            chunks: The snapshot's data. It is consumed one chunk at a time, so it need not fit in memory.
+            replaces_log: True for a snapshot received from another member. The same transaction then deletes the
+                whole log, or only the entries up to `last_index` if the log has that entry with `last_term`. False
+                for this member's own snapshot. The log is then left for `Write.compact_to` to shorten, and the
+                snapshot is ignored if a newer one has been stored in the meantime.
         """
         ...
 
     def snapshot_meta(self) -> SnapshotMeta | None:
-        """Return where the stored snapshot stands, None if there is none."""
+        """Return the stored snapshot's log position and membership, or None if there is no snapshot."""
         ...
 
     def read_snapshot(self) -> Iterator[bytes]:
-        """Yield the bytes of the stored snapshot; nothing if there is none.
+        """Yield the stored snapshot's data in chunks, or nothing if there is no snapshot.
 
         Raises:
-            StorageFailed: between two pieces a newer snapshot took its place; read again.
+            StorageFailed: A newer snapshot replaced this one during the iteration; start reading again.
         """
         ...
 
     def get_note(self, key: str) -> bytes | None:
-        """Return what `set_note` stored last under `key`."""
+        """Return the metadata value that `set_note` stored under `key`, or None if there is none."""
         ...
 
     def set_note(self, key: str, value: bytes) -> None:
-        """Store a small value of the layers above (addresses, secrets of joining); durable on return."""
+        """Store a small metadata value, such as peer addresses or join secrets, under `key`. Durable on return."""
         ...
 
     def begin_anew(self, hard_state: HardState, notes: Mapping[str, bytes | None]) -> None:
-        """Forget the log and the snapshot, but not whose storage this is; durable on return, all or nothing.
+        """Reset the storage: atomically delete the log and the snapshot, but keep the identity. Durable on return.
 
         Args:
-            hard_state: in place of the stored one.
-            notes: set in the same transaction; None deletes one.
+            hard_state: Replaces the stored hard state.
+            notes: Metadata values to set in the same transaction. None deletes a key.
         """
         ...
 
     def close(self) -> None:
-        """Let go of the file. Idempotent."""
+        """Release the file and any other resources. Idempotent."""
         ...

@@ -1,8 +1,8 @@
-"""On a Mac, a commit may lie in the drive's own cache, where a power failure takes it back.
+"""Flushes the drive's write cache on macOS, where a power failure could otherwise undo a synced commit.
 
-`PRAGMA fullfsync` is to prevent that. But in Apple's build of SQLite it only keeps the order of writes
-(F_BARRIERFSYNC instead of F_FULLFSYNC: https://bonsaidb.io/blog/acid-on-apple/), and a vote must be on the disk
-before it is given. Python from python.org brings a build of its own, where the pragma does what it says.
+`PRAGMA fullfsync` should do this, but in Apple's build of SQLite it only orders the writes (F_BARRIERFSYNC instead
+of F_FULLFSYNC: https://bonsaidb.io/blog/acid-on-apple/). That is not enough, because a vote must be on disk before
+it is sent. Python from python.org bundles its own SQLite, in which the pragma works as documented.
 """
 
 from __future__ import annotations
@@ -15,24 +15,24 @@ if sys.platform != "win32":
     import fcntl
 
 _F_FULLFSYNC = 51
-"""Of macOS; Python has the name only there."""
+"""The value of `fcntl.F_FULLFSYNC`, which Python defines only on macOS."""
 _SYNC_NORMAL = 1
 
 
 def is_of_apple(connection: sqlite3.Connection) -> bool:
-    """Whether this is Apple's build: the id of its source ends with "aapl"."""
+    """Return whether this is Apple's build of SQLite, whose source id ends with "aapl"."""
     (source,) = connection.execute("SELECT sqlite_source_id()").fetchone()
     return str(source).endswith("aapl")
 
 
 def flush_after_commit(connection: sqlite3.Connection, descriptor: int) -> None:
-    """Have the drive write down all that it was given, unless this commit was not to be durable yet.
+    """Flush the drive's cache, unless the connection is deferring syncs (`synchronous` below FULL).
 
     Args:
-        connection: it has committed.
-        descriptor: any file on the same drive.
+        connection: the connection that has just committed.
+        descriptor: any open file on the same drive.
     """
     (level,) = connection.execute("PRAGMA synchronous").fetchone()
     if sys.platform != "win32" and level > _SYNC_NORMAL:
-        with suppress(OSError):  # a drive that cannot: SQLite, too, is content with a plain sync then
+        with suppress(OSError):  # not every drive supports this; SQLite also settles for a plain fsync then
             fcntl.fcntl(descriptor, _F_FULLFSYNC)

@@ -1,8 +1,9 @@
-"""Where a storage's file is: on which machine, and which file of it. A copy is another file with the same note.
+"""Detects copied storage files by recording the file's computer, file system and inode inside the file.
 
-Only what is certain counts. A file that was moved within its file system is still the same; one on another
-machine, on another file system, or on one whose files have no lasting numbers may have been moved there as well as
-copied: then it runs, and the peers decide by the runs that they have met.
+A file is rejected only if it is certainly a copy: it is on the same computer and file system as recorded, but has
+a different inode. Moving a file within a file system keeps its inode. On another computer, another file system, or
+one without stable inodes, a move cannot be distinguished from a copy. The member then starts, and its peers detect
+a copy from the incarnation numbers that they have seen.
 """
 
 from __future__ import annotations
@@ -27,25 +28,26 @@ _MASK = 2**64 - 1
 LASTING = frozenset({
     "ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "jfs", "zfs", "bcachefs", "apfs", "hfs", "ntfs", "refs",
 })  # fmt: skip
-"""File systems on which a file keeps its number, and no other gets it meanwhile. FAT and FUSE draw new numbers at
-each mount, overlays at times; shares do as their servers like."""
+"""File systems whose inode numbers are stable and unique. FAT and FUSE assign new numbers on each mount, overlay
+file systems sometimes do, and network shares depend on the server.
+"""
 
 
 @immutable
 class FileLocation:
-    """A file and its machine; which machine that is, nobody can tell from it."""
+    """Identifies a file and the computer that holds it, without revealing the computer's id."""
 
     salt: bytes
     machine: bytes
-    """A hash of the machine's id with the salt; zeros = it has none."""
+    """A salted hash of the computer's id; all zeros if it has none."""
     device: int
     file_system: int
-    """Two numbers of the file system, of which the system may change the first at each start."""
+    """The file system's id (`f_fsid`). Unlike it, `device` (`st_dev`) may change on reboot."""
     file: int
-    """The file's number; 0 = it has none that lasts."""
+    """The inode number; 0 if the file system has no stable inode numbers."""
 
     def is_copy_of(self, noted: FileLocation) -> bool:
-        """Whether this is for certain another file than the one in which `noted` was written."""
+        """Return whether this is certainly a different file from the one whose location `noted` recorded."""
         is_known = _UNKNOWN not in (self.machine, noted.machine) and 0 not in (self.file, noted.file)
         is_same_disk = (self.machine, self.device, self.file_system) == (
             noted.machine,
@@ -56,12 +58,12 @@ class FileLocation:
 
 
 def location_of(path: Path, machine: bytes | None, salt: bytes | None = None) -> FileLocation:
-    """Where the file at `path` is now.
+    """Return the current location of a file.
 
     Args:
-        path: the file, which is there.
-        machine: the machine's id, None if it has none.
-        salt: that of the location to compare with; None = a new one.
+        path: the file, which must exist.
+        machine: the computer's id, or None if it has none.
+        salt: the salt of the location that the result will be compared with; None generates a new salt.
     """
     salt = secrets.token_bytes(_SALT_SIZE) if salt is None else salt
     hashed = _UNKNOWN if machine is None else blake2s(machine, key=salt, digest_size=_HASH_SIZE).digest()
@@ -72,13 +74,13 @@ def location_of(path: Path, machine: bytes | None, salt: bytes | None = None) ->
 
 
 def file_system_name(path: Path) -> str:
-    """Such as "ext4"; "" if nobody says."""
+    """Return the type of the file system that contains `path`, such as "ext4", or "" if it is unknown."""
     real = Path(os.path.realpath(path))
     best, name = -1, ""
     try:
         for mounted in psutil.disk_partitions(all=sys.platform == "linux"):
             depth = len(Path(mounted.mountpoint).parts)
-            if depth >= best and real.is_relative_to(mounted.mountpoint):  # the last mount hides those before
+            if depth >= best and real.is_relative_to(mounted.mountpoint):  # a later mount hides earlier ones
                 best, name = depth, mounted.fstype.lower()
     except (OSError, psutil.Error):
         return ""
@@ -86,13 +88,12 @@ def file_system_name(path: Path) -> str:
 
 
 def pack_location(location: FileLocation) -> bytes:
-    """Salt, hash, two numbers of the file system, the number of the file in 16 bytes."""
+    """Encode a location as its salt, computer hash, device, file system id and 16-byte inode number."""
     number = location.file.to_bytes(16, "big")
     return _LOCATION.pack(location.salt, location.machine, location.device, location.file_system, number)
 
 
 def unpack_location_untrusted(data: bytes) -> FileLocation:
-    """Return the location."""
     if len(data) != _LOCATION.size:
         raise MalformedBytes("place: wrong length")
     salt, machine, device, file_system, number = _LOCATION.unpack(data)

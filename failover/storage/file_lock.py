@@ -1,7 +1,8 @@
-"""A lock beside the storage: SQLite's own one ends as soon as this process closes the file a second time.
+"""A separate lock file that keeps other processes from opening a storage file.
 
-So POSIX says (https://www.sqlite.org/howtocorrupt.html, 2.2), and a game does it when it copies or zips its
-folder. A second program could then open the storage as the same member, and the two would destroy it.
+SQLite's own lock is not enough. POSIX releases it when this process closes any descriptor for the file
+(https://www.sqlite.org/howtocorrupt.html, 2.2), which happens if a game copies or zips its own directory. A second
+process could then open the file as the same member, and the two would corrupt it.
 """
 
 from __future__ import annotations
@@ -19,11 +20,12 @@ if sys.platform != "win32":
 
 
 class FileLock:
-    """Held from when it is made until `release`, or until the process ends. Windows needs none: there SQLite's
-    lock belongs to its own handle.
+    """An exclusive lock, held from construction until `release` or process exit.
+
+    It does nothing on Windows, where SQLite's lock belongs to its own file handle.
 
     Raises:
-        StorageInUse: another program has it, or another object of this one.
+        StorageInUse: another process, or another `FileLock` in this process, holds the lock.
     """
 
     def __init__(self, path: Path) -> None:
@@ -36,7 +38,7 @@ class FileLock:
             try:
                 if not _lock(descriptor):
                     raise StorageInUse(f"{path} is open in another process; close it there, or use another file")
-                if _is_at(descriptor, self._place):  # else the last holder removed it just now
+                if _is_at(descriptor, self._place):  # otherwise the previous holder just deleted it; retry
                     self._descriptor = descriptor
                     inherited_files.keep_from_children(descriptor)
             finally:
@@ -45,11 +47,11 @@ class FileLock:
 
     @property
     def descriptor(self) -> int | None:
-        """The open file; None on Windows, and after the release."""
+        """The lock file's descriptor; None on Windows and after `release`."""
         return self._descriptor
 
     def release(self) -> None:
-        """Let others in. Idempotent."""
+        """Release the lock and delete the lock file. Idempotent."""
         descriptor, self._descriptor = self._descriptor, None
         if descriptor is not None:
             if _is_at(descriptor, self._place):
@@ -67,7 +69,7 @@ if sys.platform != "win32":
         except BlockingIOError:
             return False
         except OSError:
-            pass  # a file system without such locks: SQLite's own one is left
+            pass  # the file system does not support flock, so rely on SQLite's lock
         return True
 
 

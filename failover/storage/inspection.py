@@ -1,4 +1,4 @@
-"""Looking into a storage that nobody has open, without changing a byte of it: for people, not for members."""
+"""Read-only inspection of a storage file that is not in use, for diagnostic tools."""
 
 from __future__ import annotations
 
@@ -20,41 +20,42 @@ from failover.storage.sqlite_reader import check_records, find_log_range, load_e
 
 @dataclass(frozen=True, slots=True)
 class Inspection:
-    """What a storage holds; no secrets but in `notes`."""
+    """A summary of a storage file's contents. Only `notes` contains secrets."""
 
     member: MemberId | None
-    """Whose it is; None if it never founded or joined."""
+    """The id of the member that owns the file; None if it never created or joined a cluster."""
     cluster: ClusterId | None
-    """The cluster that it belongs to."""
+    """The id of the member's cluster; None if it has none."""
     incarnation: int
-    """How often it was opened by a member, or more."""
+    """The incarnation number, which is at least the number of times that a member has opened the file."""
     hard_state: HardState
     snapshot: SnapshotMeta | None
     snapshot_size: int
-    """Bytes."""
+    """The size of the stored snapshot, in bytes."""
     first: LogIndex
-    """The first entry; above `last` if there is none."""
+    """The index of the first stored entry; greater than `last` if the log is empty."""
     last: LogIndex
     entries_size: int
-    """Bytes of all commands."""
+    """The total size of the stored entries' commands, in bytes."""
     membership: Membership | None
-    """The newest that is stored, committed or not."""
+    """The latest stored membership, which may be uncommitted."""
     file_size: int
-    """Bytes on disk, with the write-ahead log."""
+    """The size on disk in bytes, including the write-ahead log."""
     place: str
-    """Whether it is where it was opened last: "here", "copied" from another file of this machine, "elsewhere"
-    (moved or copied from another machine or file system), or "unknown"."""
+    """The file's location compared with where it was last opened: "here", "copied" (from another file on this
+    computer), "elsewhere" (moved or copied from another computer or file system), or "unknown".
+    """
     notes: dict[str, bytes] = field(repr=False)
-    """What the layers above keep there, by name; some of it is secret, and must not be shown."""
+    """The metadata records by key. Some contain secrets and must not be displayed."""
 
 
 def inspect_storage(path: str | os.PathLike[str]) -> Inspection:
-    """Read and check everything in the storage at `path`.
+    """Validate the storage file at `path` and return a summary of its contents.
 
     Raises:
-        StorageInUse: a member has it open; ask the running program for its status instead.
-        StorageCorrupt: damaged, or not one of ours; the message says what was found.
-        StorageFailed: it is not there, or cannot be read.
+        StorageInUse: a member has the file open; query the running program's status instead.
+        StorageCorrupt: the file is damaged or was not written by this library.
+        StorageFailed: the file does not exist or cannot be read.
     """
     file = Path(path)
     with closing(open_read_only(file)) as connection, translated(file):

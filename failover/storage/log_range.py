@@ -1,10 +1,10 @@
-"""Which part of the log a storage holds, and which writes may follow: the rules that all storages share.
+"""The range of log entries that is stored, and the invariants that every `Storage` enforces on it.
 
-    0 <= snapshot_index <= last            a snapshot never reaches beyond the log that it stands in
-    1 <= first <= snapshot_index + 1       what is not in the log is in the snapshot
+    0 <= snapshot_index <= last            the snapshot never extends past the end of the log
+    1 <= first <= snapshot_index + 1       the snapshot covers every entry that is missing from the log
     first <= last + 1                      with equality when no entry is stored
 
-A broken rule is a mistake of the layers above, hence an assert; nothing has been written by then.
+A violation is a bug in the caller, so it fails an assertion before anything is written.
 """
 
 from __future__ import annotations
@@ -18,19 +18,19 @@ from failover.raft.effects import SnapshotMeta, Write
 
 @immutable
 class LogRange:
-    """From the first to the last entry that is stored."""
+    """The indexes of the first and the last stored entry, and of the last entry that the snapshot covers."""
 
     first: int = 1
     last: int = 0
     snapshot_index: int = 0
-    """How far the stored snapshot reaches; 0 without one."""
+    """The last index that the stored snapshot covers; 0 if there is no snapshot."""
 
     def __post_init__(self) -> None:
         require(0 <= self.snapshot_index <= self.last, self)
         require(1 <= self.first <= self.snapshot_index + 1, self)
 
     def after_write(self, write: Write) -> LogRange:
-        """Return what is held after `write`, in its order: truncate, append, compact."""
+        """Return the range after `write`, which truncates, appends and compacts, in that order."""
         first, last = self.first, self.last
         if write.truncate_from is not None:
             assert write.truncate_from > self.snapshot_index, "what a snapshot covers is committed: it stays"
@@ -45,12 +45,12 @@ class LogRange:
         return LogRange(first, last, self.snapshot_index)
 
     def after_snapshot(self, meta: SnapshotMeta, *, replaces_log: bool, log_matches: bool) -> LogRange:
-        """Return what is held once the snapshot of `meta` is stored.
+        """Return the range after storing a snapshot.
 
         Args:
-            meta: where it stands.
+            meta: the snapshot's log position.
             replaces_log: as in `Storage.save_snapshot`.
-            log_matches: whether the log, or the snapshot before, holds (`last_index`, `last_term`).
+            log_matches: whether the log has the snapshot's last entry, or the previous snapshot ends with it.
         """
         assert meta.last_index >= self.snapshot_index, "a snapshot never goes back"
         if not replaces_log:

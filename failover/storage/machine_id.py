@@ -1,6 +1,6 @@
-"""A name of this machine that outlives restarts, as each system keeps one; None where there is none.
+"""Reads the operating system's persistent id for this computer.
 
-It never leaves this process: only a salted hash of it is stored.
+The id never leaves this process; only a salted hash of it is stored.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _UUID_SIZE = 16
 
 
 def machine_id() -> bytes | None:
-    """The machine's id. Containers and small systems may have none."""
+    """Return this computer's id, or None if it has none, as in some containers and embedded systems."""
     with suppress(OSError, AttributeError, ValueError):
         if sys.platform == "linux":
             return _of_linux()
@@ -31,7 +31,7 @@ def machine_id() -> bytes | None:
 
 
 def _of_linux() -> bytes | None:
-    """See machine-id(5): 32 digits; "uninitialized" while an image waits for its first start."""
+    """Read machine-id(5), which has 32 hex digits, or "uninitialized" in an image that has not booted yet."""
     for file in _LINUX_FILES:
         with suppress(OSError, ValueError):
             text = file.read_text(encoding="ascii").strip()
@@ -41,15 +41,15 @@ def _of_linux() -> bytes | None:
 
 
 def _of_macos() -> bytes | None:
-    """gethostuuid(3) gives the IOPlatformUUID, without starting a program that would."""
+    """Read the IOPlatformUUID with gethostuuid(3), which avoids starting a subprocess."""
     found = (ctypes.c_ubyte * _UUID_SIZE)()
-    wait = (ctypes.c_long * 2)(1, 0)  # a `struct timespec`: it asks a daemon, for one second at most
+    wait = (ctypes.c_long * 2)(1, 0)  # a `struct timespec`: wait at most one second for the system daemon
     failed = ctypes.CDLL(None, use_errno=True).gethostuuid(found, wait)
     return None if failed or not any(found) else bytes(found)
 
 
 def _of_windows() -> bytes | None:
-    """The MachineGuid that Windows draws when it is installed."""
+    """Read the MachineGuid that Windows generates during installation."""
     if sys.platform == "win32":
         access = winreg.KEY_READ | winreg.KEY_WOW64_64KEY
         with winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, r"SOFTWARE\Microsoft\Cryptography", 0, access) as key:

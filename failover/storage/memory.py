@@ -1,8 +1,4 @@
-"""A storage that lives as long as its object: for tests, the simulator and games that nobody resumes.
-
-It keeps the contract but for one word: *durable* means "as long as somebody holds the object". `close`
-forgets nothing, so a simulated restart goes on with the same object.
-"""
+"""In-memory storage, for tests, the simulator, and games that never need to be resumed."""
 
 from __future__ import annotations
 
@@ -16,7 +12,11 @@ from failover.storage.log_range import LogRange
 
 
 class MemoryStorage:
-    """A `Storage` in memory."""
+    """A `Storage` that keeps everything in memory.
+
+    Its contents last only as long as the object does. `close` discards nothing, so a test can simulate a restart
+    by opening a member with the same object again.
+    """
 
     def __init__(self) -> None:
         self._identity: Identity | None = None
@@ -51,7 +51,7 @@ class MemoryStorage:
         """See `Storage.write`."""
         log_range = self._log_range
         for write in batch:
-            log_range = log_range.after_write(write)  # the whole batch is judged before any of it is carried out
+            log_range = log_range.after_write(write)  # validate the whole batch before applying any of it
         for write in batch:
             self._write_one(write)
         self._log_range = log_range
@@ -99,7 +99,7 @@ class MemoryStorage:
                 self._notes[key] = bytes(value)
 
     def close(self) -> None:
-        """Do nothing: whoever keeps the object keeps what it holds."""
+        """Do nothing. The contents stay available for as long as the object exists."""
 
     def _write_one(self, write: Write) -> None:
         if write.hard_state is not None:

@@ -1,8 +1,7 @@
-"""How single values become bytes in a storage, and strictly back again.
+"""Binary encodings and checksums for the values in a storage file.
 
-Everything stored has a checksum, so that a flipped bit is found when it is read and not when two members
-differ. Functions named `..._untrusted` read bytes that a failing disk may have changed; they raise
-`MalformedBytes` and nothing else.
+Every stored value has a checksum, so that corruption is detected on reading, before it can make members diverge.
+Functions named `..._untrusted` parse bytes that a failing disk may have changed, and raise only `MalformedBytes`.
 """
 
 from __future__ import annotations
@@ -29,31 +28,30 @@ _PRIVATE_KEY_SIZE = 32
 
 
 INDEX_FACTOR = 2654435761
-"""Odd, so that multiplying loses none of the lower 32 bits."""
+"""Mixes an entry's index into its checksum. It is odd, so multiplying by it is invertible modulo 2**32."""
 
 
 def term_mark(term: int) -> int:
-    """Return what `term` adds to the start value of its entries' checksums; the upper half is folded in."""
+    """Return the term's contribution to an entry's checksum seed, folding the upper 32 bits into the lower."""
     return (term ^ term >> 32) * 40503
 
 
 def entry_checksum(index: int, term: int, command: bytes, membership: bytes | None) -> int:
-    """Return a checksum over one entry.
+    """Return the CRC-32 of a log entry.
 
-    The start value mixes in place and term, so that a row which is whole but stands in the wrong place does
-    not pass.
+    The seed depends on the index and the term, so an intact row at the wrong position also fails the check.
     """
     checksum = crc32(command, (index * INDEX_FACTOR + term_mark(term)) & 0xFFFFFFFF)
     return checksum if membership is None else crc32(membership, checksum)
 
 
 def seal(record: bytes, name: str) -> bytes:
-    """Return `record` with a checksum that also covers the name under which it is kept."""
+    """Return `record` followed by a checksum that also covers the name under which it is stored."""
     return record + _CHECKSUM.pack(crc32(record, crc32(name.encode())))
 
 
 def unseal_untrusted(sealed: object, name: str) -> bytes:
-    """Return what `seal` was given."""
+    """Verify and strip the checksum that `seal` appended."""
     if not isinstance(sealed, bytes) or len(sealed) < _CHECKSUM.size:
         raise MalformedBytes(f"{name}: too short, or no bytes at all")
     record, checksum = sealed[: -_CHECKSUM.size], sealed[-_CHECKSUM.size :]
@@ -63,7 +61,9 @@ def unseal_untrusted(sealed: object, name: str) -> bytes:
 
 
 def pack_membership(membership: Membership) -> bytes:
-    """Four counts of 16 bits, then the ids of each set in ascending order; what is left are the witnesses."""
+    """Encode a membership as four 16-bit counts, then the sorted ids of those four sets, then the witnesses'
+    ids.
+    """
     sets = (membership.voters, membership.outgoing, membership.learners, membership.learners_next)
     ids = b"".join(member for members in (*sets, membership.witnesses) for member in sorted(members))
     require(len(ids) == MEMBER_ID_SIZE * (sum(map(len, sets)) + len(membership.witnesses)), "an id has 32 bytes")
@@ -71,7 +71,7 @@ def pack_membership(membership: Membership) -> bytes:
 
 
 def unpack_membership_untrusted(data: bytes) -> Membership:
-    """Return the membership, and accept exactly the bytes that `pack_membership` writes for it."""
+    """Decode a membership, accepting only the canonical encoding that `pack_membership` produces."""
     if len(data) < _COUNTS.size:
         raise MalformedBytes("membership: too short")
     counts = _COUNTS.unpack_from(data)
@@ -96,12 +96,11 @@ def unpack_membership_untrusted(data: bytes) -> Membership:
 
 
 def pack_hard_state(state: HardState) -> bytes:
-    """Term, promise ceiling, and the id voted for or nothing."""
+    """Encode the term, the promise ceiling and, if the member has voted, the id that it voted for."""
     return _HARD_STATE.pack(state.term, state.promise_ceiling_s) + (state.voted_for or b"")
 
 
 def unpack_hard_state_untrusted(data: bytes) -> HardState:
-    """Return the hard state."""
     if len(data) not in (_HARD_STATE.size, _HARD_STATE.size + MEMBER_ID_SIZE):
         raise MalformedBytes("hard state: wrong length")
     term, ceiling = _HARD_STATE.unpack_from(data)
@@ -112,13 +111,13 @@ def unpack_hard_state_untrusted(data: bytes) -> HardState:
 
 
 def pack_snapshot(meta: SnapshotMeta, first_chunk: int, chunk_count: int) -> bytes:
-    """Where the snapshot stands in the log, and which chunks are its own."""
+    """Encode a snapshot's metadata and the range of chunk numbers that hold its data."""
     numbers = (meta.last_index, meta.last_term, meta.membership_index, first_chunk, chunk_count)
     return _SNAPSHOT.pack(*numbers) + pack_membership(meta.membership)
 
 
 def unpack_snapshot_untrusted(data: bytes) -> tuple[SnapshotMeta, int, int]:
-    """Return (meta, first chunk, number of chunks)."""
+    """Decode a snapshot record into its metadata, first chunk number and chunk count."""
     if len(data) < _SNAPSHOT.size:
         raise MalformedBytes("snapshot: too short")
     numbers = _SNAPSHOT.unpack_from(data)
@@ -131,7 +130,7 @@ def unpack_snapshot_untrusted(data: bytes) -> tuple[SnapshotMeta, int, int]:
 
 
 def pack_identity(identity: Identity) -> bytes:
-    """Public key, private key, cluster."""
+    """Encode an identity as its public key, private key and cluster id."""
     packed = identity.member + identity.private_key + identity.cluster
     assert len(identity.member) == MEMBER_ID_SIZE and len(identity.cluster) == CLUSTER_ID_SIZE
     assert len(identity.private_key) == _PRIVATE_KEY_SIZE
@@ -139,7 +138,6 @@ def pack_identity(identity: Identity) -> bytes:
 
 
 def unpack_identity_untrusted(data: bytes) -> Identity:
-    """Return the identity."""
     if len(data) != MEMBER_ID_SIZE + _PRIVATE_KEY_SIZE + CLUSTER_ID_SIZE:
         raise MalformedBytes("identity: wrong length")
     key_end = MEMBER_ID_SIZE + _PRIVATE_KEY_SIZE
@@ -147,12 +145,11 @@ def unpack_identity_untrusted(data: bytes) -> Identity:
 
 
 def pack_number(number: int) -> bytes:
-    """A counter in 8 bytes."""
+    """Encode a counter as 8 big-endian bytes."""
     return _NUMBER.pack(number)
 
 
 def unpack_number_untrusted(data: bytes) -> int:
-    """Return the counter."""
     if len(data) != _NUMBER.size:
         raise MalformedBytes("counter: wrong length")
     number: int = _NUMBER.unpack(data)[0]

@@ -1,6 +1,6 @@
-"""New files on Windows: a virus scanner reads them at once, and nobody can rename or delete them meanwhile.
+"""Retries file operations on Windows, where a virus scanner briefly prevents renaming or deleting a new file.
 
-SQLite tries again for what it does itself (os_win.c, winRetryIoerr); this is for what is done around it.
+SQLite retries its own operations (os_win.c, winRetryIoerr); this module covers the library's.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ PAUSE_S = 0.02
 
 
 def when_free(action: Callable[[], _T]) -> _T:
-    """Do it; on Windows, do it again for a moment while another program has the file open."""
+    """Call `action`. On Windows, retry on PermissionError for up to `RETRY_TIMEOUT_S`."""
     until = time.monotonic() + PATIENCE_S
     while True:
         try:

@@ -1,9 +1,11 @@
-"""The storage that survives a power failure: one SQLite file.
+"""Storage in a single SQLite file that survives crashes and power failures.
 
-One call that changes something is one transaction and one sync. Tables: `entry` (the log; what lies before the
-record `log_first` was compacted away and waits to be deleted), `record` (single values, each sealed with a
-checksum), `chunk` (pieces of snapshots; the record `snapshot` says which pieces are the stored one, so a crash
-while a new one is written leaves only pieces that nobody points to).
+Each change is one transaction with one sync. The file has three tables:
+
+- `entry` holds the log. Rows before the index in the `log_first` record are compacted, and are deleted gradually.
+- `record` holds named values, each with a checksum.
+- `chunk` holds snapshot data. The `snapshot` record names the chunks of the current snapshot, so a crash while
+  writing a new one leaves only unreferenced chunks.
 """
 
 from __future__ import annotations
@@ -29,15 +31,19 @@ from failover.storage.sqlite_file import LockedConnection, corrupt, open_exclusi
 from failover.storage.sqlite_reader import check_records, find_log_range, load_entries, read_record
 
 CHUNK_SIZE = 256 * 1024
-"""Snapshots are cut into rows of this size; each is one transaction, so that writes wait for one at most."""
+"""Snapshots are stored in rows of this size, one per transaction, so a log write waits for at most one row."""
 
 CHUNKS_PER_SYNC = 4
-"""A snapshot counts only when it is finished, and that syncs all of it. A sync now and then keeps what the next
-write of the log has to sync with it below a mebibyte."""
+"""Sync after this many snapshot chunks. Only the final sync is needed for durability, but periodic syncs limit the
+snapshot data that the next log write has to flush to less than 1 MiB.
+"""
 
 FREED_BYTES, FREED_ENTRIES = 256 * 1024, 1024
-"""Of what was compacted away, this much goes with each write, and twice what it brings. All members compact at the
-same index, so what that costs delays a commit everywhere: 16 MiB at once took 72 ms."""
+"""Each write deletes up to this much of the compacted log, plus twice what it appends.
+
+Deletion is gradual because all members compact at the same index, so its cost would delay a commit on all of them
+at once. Deleting 16 MiB in one transaction takes about 72 ms.
+"""
 
 _INSERT_ENTRY = "INSERT INTO entry VALUES (?, ?, ?, ?, ?)"
 _INSERT_ENTRIES = {rows: _INSERT_ENTRY + ", (?, ?, ?, ?, ?)" * (rows - 1) for rows in (128, 16, 4, 1)}
@@ -49,27 +55,31 @@ _T = TypeVar("_T")
 
 
 class SqliteStorage:
-    """A `Storage` in the file at `path`.
+    """A `Storage` in a SQLite file.
 
-    Directories are made, and the file is readable by its owner alone. Nobody else can open it meanwhile.
+    The file and its parent directories are created if necessary. The file contains the member's private key, so
+    only its owner can read it. It is locked until `close` is called.
 
     Args:
-        path: the file.
-        machine: says the id of this machine, None if it has none: then copies are not found here.
+        path: The path of the storage file.
+        machine: Returns this computer's id, or None if it has none, which disables local detection of copied
+            files.
 
     Raises:
-        StorageCopied: another file of this machine holds the original.
-        StorageInUse, StorageCorrupt, StorageFailed: as `sqlite_file.open_exclusive` says.
+        StorageCopied: The file is a copy of another storage file on this computer.
+        StorageInUse: The file is already open, in this process or another.
+        StorageCorrupt: The file is damaged or was not written by this library.
+        StorageFailed: The file cannot be created, read or written.
     """
 
     def __init__(self, path: str | os.PathLike[str], *, machine: Callable[[], bytes | None] = machine_id) -> None:
         self.path = Path(path)
         self._open: LockedConnection | None = open_exclusive(self.path)
         self.file = self.path.absolute()
-        """The same, wherever the process goes later."""
+        """The absolute path of the storage file, which stays valid if the working directory changes."""
         self._place = self.file.stat()
         self._writer: _SqliteSnapshotWriter | None = None
-        self._garbage: list[int] = []  # chunks that nobody points to any more
+        self._garbage: list[int] = []  # numbers of unreferenced chunks that are waiting to be deleted
         try:
             with translated(self.path):
                 check_records(self._connection(), self.path)
@@ -105,7 +115,7 @@ class SqliteStorage:
         meta = self.snapshot_meta()
         entries = load_entries(self._connection(), self.path, self._log_range, meta)
         if self._writer is None and not self._garbage:
-            # What a crash left. Not before all was found good: a damaged file stays as it is.
+            # Delete chunks left by a crash, but only after validation, so that a damaged file is not modified.
             self._remove_chunks_of_nobody()
         return Stored(hard_state, meta, entries)
 
@@ -186,15 +196,15 @@ class SqliteStorage:
         self._log_range, self._oldest, self._writer, self._garbage = LogRange(), 1, None, []
 
     def close(self) -> None:
-        """See `Storage.close`. Moves the write-ahead log into the main file, so that one file is left."""
+        """Close the file, merging SQLite's write-ahead log into it so that only one file remains. Idempotent."""
         connection, self._open = self._open, None
         if connection is not None:
             connection.close()
 
-    # --- what the above is made of -----------------------------------------------------------------------
+    # --- helpers -----------------------------------------------------------------------------------------
 
     def _refuse_copy(self, machine: bytes | None) -> None:
-        """Refuse a copy; note where the file is now. A new storage has the note before it has an identity."""
+        """Raise StorageCopied if the file is a copy; otherwise record its current location, even in a new file."""
         noted = self._read("place", unpack_location_untrusted)
         now = location_of(self.path, machine, None if noted is None else noted.salt)
         if noted is not None and now.is_copy_of(noted):
@@ -205,7 +215,7 @@ class SqliteStorage:
         if now != noted:
             with self._transaction():
                 self._put("place", pack_location(now))
-            # A copy of the file alone, without its log, must have the note in it.
+            # Checkpoint, so that a copy made without the write-ahead log also contains the location.
             self._connection().execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
 
     def _connection(self) -> LockedConnection:
@@ -215,7 +225,7 @@ class SqliteStorage:
 
     @contextmanager
     def _transaction(self) -> Iterator[sqlite3.Connection]:
-        """Commit what the block does, or nothing of it; afterwards no transaction is open either way."""
+        """Run the block in a transaction: commit if it succeeds, and roll back if it raises."""
         connection = self._connection()
         self._look_at_place()
         with translated(self.path):
@@ -224,13 +234,15 @@ class SqliteStorage:
                 yield connection
                 connection.commit_durably()
             except BaseException:
-                if connection.in_transaction:  # SQLite ends it by itself after some errors
-                    with suppress(sqlite3.Error):  # the first error is the one to hear about
+                if connection.in_transaction:  # SQLite rolls back automatically after some errors
+                    with suppress(sqlite3.Error):  # do not mask the original error
                         connection.execute("ROLLBACK")
                 raise
 
     def _look_at_place(self) -> None:
-        """What is written to a deleted file is lost without a word."""
+        """Raise StorageFailed if the file is no longer at its path. Writes to a deleted file would be lost
+        silently.
+        """
         try:
             is_there = os.path.samestat(self._place, self.file.stat())
         except OSError:
@@ -243,8 +255,11 @@ class SqliteStorage:
 
     @contextmanager
     def _synced(self, at_once: bool) -> Iterator[None]:
-        """Unless at once, what the block commits becomes durable with the next commit that is: a power failure
-        before that loses it whole (https://www.sqlite.org/pragma.html#pragma_synchronous, NORMAL with a WAL)."""
+        """Defer syncing the block's commit, unless `at_once` is true.
+
+        A deferred commit becomes durable with the next synced one. A power failure before that rolls it back
+        entirely (https://www.sqlite.org/pragma.html#pragma_synchronous, NORMAL in WAL mode).
+        """
         connection = self._connection()
         (level,) = connection.execute("PRAGMA synchronous").fetchone()
         if at_once or level <= _SYNC_NORMAL:
@@ -257,13 +272,15 @@ class SqliteStorage:
             connection.execute(f"PRAGMA synchronous = {level}")
 
     def _find_oldest(self) -> int:
-        """The first row of the log, compacted or not; where the log begins if there is none."""
+        """Return the lowest index in the `entry` table, including compacted rows, or the log's start if it is
+        empty.
+        """
         with translated(self.path):
             (oldest,) = self._connection().execute("SELECT min(log_index) FROM entry").fetchone()
         return self._log_range.first if oldest is None else int(oldest)
 
     def _delete_compacted(self, batch: tuple[Write, ...]) -> int:
-        """Delete some of what was compacted away before; returns what is the oldest row then."""
+        """Delete a limited number of compacted entries, and return the index of the oldest remaining row."""
         if self._oldest >= self._log_range.first:
             return self._oldest
         brought = [entry for write in batch for entry in write.entries]
@@ -304,8 +321,8 @@ class SqliteStorage:
         with self._synced(number % CHUNKS_PER_SYNC == 0), self._transaction() as connection:
             row = (number, data, crc32(data, number & 0xFFFFFFFF))
             connection.execute("INSERT INTO chunk VALUES (?, ?, ?)", row)
-            # Two old ones go for each new one. All at once, at the end, would hold up commits: measured
-            # 50 ms for a snapshot of 16 MiB.
+            # Delete two obsolete chunks for each new one. Deleting them all at the end would delay commits, by
+            # about 50 ms for a 16 MiB snapshot.
             freed = [(old,) for old in self._garbage[-2:]]
             connection.executemany("DELETE FROM chunk WHERE number = ?", freed)
         del self._garbage[-2:]
@@ -347,7 +364,7 @@ class SqliteStorage:
             self._garbage += chunks
 
     def _remove_chunks_of_nobody(self) -> None:
-        """Free the pieces of earlier and unfinished snapshots, a few in each transaction."""
+        """Delete the chunks of obsolete and unfinished snapshots, a few per transaction."""
         snapshot = self._read("snapshot", records.unpack_snapshot_untrusted)
         first, count = snapshot[1:] if snapshot else (0, 0)
         query = "SELECT number FROM chunk WHERE number NOT BETWEEN ? AND ?"
@@ -359,7 +376,7 @@ class SqliteStorage:
 
 
 class _SqliteSnapshotWriter:
-    """Cuts what it is given into rows, and stores each as soon as it is full."""
+    """Buffers snapshot data, and stores a row whenever `CHUNK_SIZE` bytes are available."""
 
     def __init__(self, storage: SqliteStorage, first_chunk: int) -> None:
         self._storage = storage
@@ -375,7 +392,7 @@ class _SqliteSnapshotWriter:
                 while len(self._pending) >= CHUNK_SIZE:
                     self._store(CHUNK_SIZE)
             except StorageFailed:
-                del self._pending[held:]  # so that it can be added again
+                del self._pending[held:]  # undo the append, so that the caller can retry this chunk
                 if start:
                     self.abandon()
                 raise

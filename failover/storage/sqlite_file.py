@@ -1,7 +1,7 @@
-"""Opening an SQLite file so that it is ours, alone, and safe against power loss; and what its errors mean.
+"""Creates and opens SQLite storage files with exclusive access and durable commits, and translates SQLite errors.
 
-Nothing here knows what the tables are for. The file is judged before anything is written to it: what is
-damaged or belongs to another program stays as it is.
+A file is validated before anything is written to it, so a damaged file or another program's database is never
+modified.
 """
 
 from __future__ import annotations
@@ -20,14 +20,15 @@ from failover.storage.file_lock import FileLock
 from failover.storage.scanned_files import when_free
 
 APPLICATION_ID = 0x464F5652
-""""FOVR" in the file's header: tells our files from those of other programs."""
+"""The ASCII bytes "FOVR" in the SQLite header, which distinguish storage files from other programs' databases."""
 
 FORMAT_VERSION = 1
-"""The `user_version`: the arrangement of the tables below."""
+"""The version of the schema below, stored as SQLite's `user_version`."""
 
 QUICK_CHECK_SIZE_MAX = 64 * 1024 * 1024
-"""Files up to this size have their structure checked at opening (measured: 1.5 ms for each MiB, in cache).
-For larger ones that would be felt; there the checksums on all rows, which `load` reads anyhow, must do."""
+"""Files up to this size get `PRAGMA quick_check` when they are opened, which takes 1.5 ms per cached MiB. Larger
+files would open noticeably slower, so they rely on the row checksums, which are verified on reading anyway.
+"""
 
 _SCHEMA = f"""
 BEGIN IMMEDIATE;
@@ -42,35 +43,35 @@ COMMIT;
 """
 
 _PRAGMAS = (
-    # The lock of this connection lasts until it is closed, so a second process cannot get between two writes.
-    # It also keeps the index of the write-ahead log in our own memory: no -shm file, no shared mapping.
+    # Hold the lock until the connection closes, so that no other process can write between transactions. This also
+    # keeps the write-ahead log's index in private memory, with no -shm file or shared mapping.
     ("locking_mode", "EXCLUSIVE"),
-    # A commit is one append to the write-ahead log; the default journal needs three syncs for it.
+    # A commit is a single append to the write-ahead log, whereas the default journal needs three syncs.
     ("journal_mode", "WAL"),
-    # NORMAL would not sync at commit: a power failure could then take back a vote. FULL is one sync for each.
+    # Sync on every commit. With NORMAL, a power failure could undo a vote.
     ("synchronous", "FULL"),
-    # On macOS a plain fsync leaves the data in the drive's cache; elsewhere these two do nothing. With Apple's own
-    # build of SQLite they do not suffice: see `drive_cache`.
+    # On macOS, a plain fsync leaves the data in the drive's cache; elsewhere these two pragmas do nothing. They
+    # are not enough with Apple's build of SQLite; see `drive_cache`.
     ("fullfsync", "ON"),
     ("checkpoint_fullfsync", "ON"),
-    # After this many pages (4 MiB) a commit moves them into the main file and the log starts over at its
-    # beginning. There are no other readers, so that always succeeds, and the log stays bounded.
+    # Checkpoint the write-ahead log after this many pages (4 MiB). There are no other readers, so checkpoints
+    # always complete and the log stays bounded.
     ("wal_autocheckpoint", "1000"),
-    # One huge batch may stretch the log once; the next start-over cuts it back to this.
+    # If a huge batch grows the write-ahead log, truncate it to this size after the next checkpoint.
     ("journal_size_limit", str(16 * 1024 * 1024)),
-    # A damaged page is refused when it is read, instead of being believed.
+    # Detect damaged pages as they are read.
     ("cell_size_check", "ON"),
-    # A schema that somebody else wrote may not call functions with side effects.
+    # Do not let an untrusted schema call functions with side effects.
     ("trusted_schema", "OFF"),
-    # Reads through a mapping turn an I/O error into SIGBUS, which ends the process.
+    # With memory-mapped reads, an I/O error would kill the process with SIGBUS.
     ("mmap_size", "0"),
-    # Temporary tables, should SQLite want one, belong in memory: not in a directory that others can read.
+    # Keep any temporary tables in memory, not in a directory that other users can read.
     ("temp_store", "MEMORY"),
 )
 
 _MOVE_AWAY = "move it away and join again with a ticket; nothing was changed"
 
-# Low bytes of SQLite's result codes (https://www.sqlite.org/rescode.html), by what they mean to us.
+# SQLite's primary result codes (https://www.sqlite.org/rescode.html), grouped by the exception that they map to.
 _IN_USE = {sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED}
 _FAILED = {
     sqlite3.SQLITE_FULL: "there is no room left on the disk; make room, then it goes on",
@@ -82,17 +83,17 @@ _FAILED = {
     sqlite3.SQLITE_NOMEM: "there is not enough memory",
     sqlite3.SQLITE_INTERRUPT: "the call was interrupted",
 }
-_SHORT_READ = 522  # an I/O error that is none: the file ends in the middle of a page
+_SHORT_READ = 522  # SQLITE_IOERR_SHORT_READ: the file ends mid-page, which is corruption
 
 
 def corrupt(path: Path, found: str) -> StorageCorrupt:
-    """Return the error that says what was found in which file, and what to do."""
+    """Return a StorageCorrupt error that gives the path, the problem `found`, and the remedy."""
     return StorageCorrupt(f"{path}: {found}. If it held your game, {_MOVE_AWAY}")
 
 
 @contextmanager
 def translated(path: Path) -> Iterator[None]:
-    """Turn the errors of SQLite and of the system into ours, each with one line that says what to do."""
+    """Convert SQLite and OS errors in the block to StorageInUse, StorageFailed or StorageCorrupt."""
     try:
         yield
     except sqlite3.Error as error:
@@ -102,7 +103,7 @@ def translated(path: Path) -> Iterator[None]:
 
 
 def _translate(path: Path, error: sqlite3.Error) -> FailoverError:
-    code = getattr(error, "sqlite_errorcode", None)  # errors of the Python module itself have none
+    code = getattr(error, "sqlite_errorcode", None)  # absent if the error comes from Python's sqlite3 module
     primary = None if code is None else code & 0xFF
     if primary in _IN_USE:
         return StorageInUse(f"{path} is open in another process; close it there, or use another file")
@@ -112,41 +113,41 @@ def _translate(path: Path, error: sqlite3.Error) -> FailoverError:
 
 
 class LockedConnection(sqlite3.Connection):
-    """Has a lock of its own beside SQLite's."""
+    """A SQLite connection that also owns a `FileLock`."""
 
     lock: FileLock
     flushes_drive = False
-    """Whether the drive must be told after each commit to write it down."""
+    """Whether each commit must be followed by an explicit flush of the drive's cache; see `drive_cache`."""
 
     def commit_durably(self) -> None:
-        """End the transaction. If the drive has a cache that SQLite does not empty, that is done, too."""
+        """Commit the transaction, and flush the drive's cache if SQLite does not."""
         self.execute("COMMIT")
         if self.flushes_drive and self.lock.descriptor is not None:
             flush_after_commit(self, self.lock.descriptor)
 
     def close(self) -> None:
-        """The lock goes last."""
+        """Close the connection, then release the file lock."""
         super().close()
         self.lock.release()
 
 
 def open_exclusive(path: Path) -> LockedConnection:
-    """Open the storage at `path`, creating it if nothing is there, and keep everybody else out.
+    """Open and lock the storage file at `path`, creating it if it does not exist.
 
     Raises:
-        StorageInUse: another process, or another object of this one, has it open; at once, without waiting.
-        StorageCorrupt: damaged, or not one of ours.
-        StorageFailed: the system refused.
+        StorageInUse: the file is already open, in this process or another. The call does not wait.
+        StorageCorrupt: the file is damaged or was not written by this library.
+        StorageFailed: the operating system reported an error.
     """
     with translated(path):
         if not path.exists():
             _create(path)
         check_is_ours(path)
-        # SQLite would open it read-only without a word, and fail later with a vague "disk I/O error".
+        # SQLite would silently open the file read-only, and fail later with a vague "disk I/O error".
         if not (os.access(path, os.W_OK) and os.access(path.parent, os.W_OK)):
             raise StorageFailed(f"{path}: {_FAILED[sqlite3.SQLITE_READONLY]}")
-        if os.name == "posix" and path.stat().st_mode & 0o077:  # it came from elsewhere, with a private key in it
-            with suppress(OSError):  # a stick without modes, or somebody else's file
+        if os.name == "posix" and path.stat().st_mode & 0o077:  # other users could read the private key
+            with suppress(OSError):  # the file system has no permissions, or another user owns the file
                 path.chmod(0o600)
         lock = FileLock(path)
         try:
@@ -168,13 +169,13 @@ def open_exclusive(path: Path) -> LockedConnection:
 
 
 def open_read_only(path: Path) -> sqlite3.Connection:
-    """Open the storage at `path` for looking only. Raises as `open_exclusive` does, and makes no file."""
+    """Open an existing storage file read-only. Raises the same exceptions as `open_exclusive`."""
     with translated(path):
         if not path.exists():
             raise StorageFailed(f"{path}: there is no such file")
         check_is_ours(path)
-        # A write-ahead log beside it means: open elsewhere (then the first read says so), or left by a crash
-        # and to be read along. Without one nothing can change; `immutable` keeps SQLite from making files.
+        # If there is a write-ahead log, either the file is in use, which the first read reports, or a crash left
+        # the log and it must be read too. Otherwise, use `immutable` to keep SQLite from creating auxiliary files.
         left_over = path.with_name(path.name + "-wal").exists()
         connection = _connect(path, "mode=ro" if left_over else "mode=ro&immutable=1")
         try:
@@ -186,32 +187,33 @@ def open_read_only(path: Path) -> sqlite3.Connection:
 
 
 def check_is_ours(path: Path) -> None:
-    """Refuse, without touching it, what another program wrote.
+    """Raise StorageCorrupt if this library did not write the file. Never modifies it.
 
-    Read through an `immutable` connection, which takes no locks and makes no files. (A plain `open` and
-    `close` would drop this process's POSIX locks on the file: https://www.sqlite.org/howtocorrupt.html, 2.2.)
+    This reads through an `immutable` connection, which takes no locks and creates no files. A plain `open` and
+    `close` would release this process's POSIX locks on the file (https://www.sqlite.org/howtocorrupt.html, 2.2).
     """
     if path.is_dir():
         raise StorageCorrupt(f"{path} is a directory; name a file in it")
     if not path.is_file():
         raise StorageCorrupt(f"{path} is not a plain file; name another")
-    if path.stat().st_size == 0:  # `_create` never leaves one
+    if path.stat().st_size == 0:  # `_create` never leaves an empty file
         raise corrupt(path, "empty, so not written by this library, or lost by the disk")
     with closing(_connect(path, "mode=ro&immutable=1")) as connection:
         try:
             found = connection.execute("PRAGMA application_id").fetchone()[0]
         except sqlite3.DatabaseError as error:
             if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_CORRUPT:
-                return  # perhaps another process is just writing; judged again under the lock
+                return  # another process may be writing; the file is checked again under the lock
             raise
     if found != APPLICATION_ID:
         raise corrupt(path, "a database of another program")
 
 
 def uri_of(path: PurePath) -> str:
-    r"""An absolute path as SQLite takes it: without an authority (https://www.sqlite.org/uri.html, 3.1).
+    r"""Return a `file:` URI for an absolute path, with an empty authority (https://www.sqlite.org/uri.html, 3.1).
 
-    In that of a Windows share, such as \\server\homes, the server would be one; here it is part of the path.
+    For a Windows share such as \\server\homes, `as_uri` makes the server the authority, which SQLite rejects, so
+    the server is moved into the path.
     """
     uri = path.as_uri()
     return uri if uri.startswith("file:///") else "file:////" + uri.removeprefix("file://")
@@ -222,9 +224,9 @@ def _connect(path: Path, options: str, kind: type[sqlite3.Connection] = sqlite3.
         f"{uri_of(path.absolute())}?{options}",
         uri=True,
         factory=kind,
-        timeout=0,  # the second to open it is refused at once
-        isolation_level=None,  # transactions begin and end where this package says, and nowhere else
-        check_same_thread=False,  # one thread at a time, as the contract says, but not always the same
+        timeout=0,  # fail immediately if the file is locked
+        isolation_level=None,  # no implicit transactions
+        check_same_thread=False,  # `Storage` calls come from different threads, one at a time
     )
 
 
@@ -247,7 +249,8 @@ def _lock_and_check(path: Path, connection: sqlite3.Connection) -> None:
         verdict = connection.execute("PRAGMA quick_check(1)").fetchone()[0]
         if verdict != "ok":
             raise corrupt(path, f"damaged ({' '.join(verdict.split())})")
-    # Left by a reader of a storage that had crashed; with the lock in our hands nobody uses it.
+    # Inspecting a file after a crash can leave a -shm file behind. It is unused, since this connection has the
+    # lock.
     when_free(partial(path.with_name(path.name + "-shm").unlink, missing_ok=True))
 
 
@@ -265,17 +268,17 @@ def _check_version(path: Path, connection: sqlite3.Connection) -> None:
 
 
 def _create(path: Path) -> None:
-    """Make an empty storage beside `path`, whole, and then give it its name: no crash leaves half of one."""
+    """Create an empty storage file atomically: build it under a temporary name, then link it to `path`."""
     for suffix in ("-wal", "-journal"):
         left_over = path.with_name(path.name + suffix)
-        if left_over.exists():  # SQLite would take it for the log of the new file
+        if left_over.exists():  # SQLite would replay it into the new file
             raise corrupt(left_over, f"belongs to {path.name}, which is missing")
     new_directories = [parent for parent in path.parents if not parent.exists()]
     path.parent.mkdir(parents=True, exist_ok=True)
     unborn = path.with_name(f"{path.name}.{secrets.token_hex(4)}.new")
     try:
-        # For the owner alone: it holds the member's private key. SQLite gives its log the same mode. (On
-        # Windows the mode says nothing; there the rights of the user's own directory apply.)
+        # Only the owner may read the file, because it holds the private key. SQLite gives its write-ahead log the
+        # same mode. Windows ignores the mode, and the directory's permissions apply instead.
         os.close(os.open(unborn, os.O_CREAT | os.O_EXCL | os.O_RDWR, 0o600))
         with closing(_connect(unborn, "mode=rw")) as connection:
             _set_pragmas(connection)
@@ -283,7 +286,7 @@ def _create(path: Path) -> None:
         try:
             _name_it(unborn, path)
         except FileExistsError:
-            return  # another process was quicker: theirs is opened, or found in use
+            return  # another process created it first; the caller opens that file or finds it in use
     finally:
         for suffix in ("", "-wal", "-journal"):
             when_free(partial(unborn.with_name(unborn.name + suffix).unlink, missing_ok=True))
@@ -293,18 +296,20 @@ def _create(path: Path) -> None:
 
 def _name_it(unborn: Path, path: Path) -> None:
     try:
-        # Unlike a rename on POSIX it never replaces a file that came meanwhile.
+        # Unlike a POSIX rename, a hard link never replaces a file that was created in the meantime.
         when_free(partial(os.link, unborn, path))
     except FileExistsError:
         raise
-    except OSError:  # a file system without hard links
+    except OSError:  # the file system does not support hard links
         when_free(partial(unborn.rename, path))
 
 
 def sync_directory(directory: Path) -> None:
-    """Make a new name durable: a file's own sync does not cover the directory that names it."""
+    """Sync a directory, so that new files in it survive a power failure. Syncing the file alone does not do
+    that.
+    """
     if not hasattr(os, "O_DIRECTORY"):
-        return  # Windows cannot sync a directory, and NTFS journals names by itself
+        return  # Windows cannot sync a directory, and NTFS journals directory changes anyway
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(descriptor)

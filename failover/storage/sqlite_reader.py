@@ -1,4 +1,4 @@
-"""Reading back what a file holds, quickly, and believing none of it unchecked."""
+"""Reads records and log entries from a storage file, validating everything that it reads."""
 
 from __future__ import annotations
 
@@ -34,14 +34,16 @@ def _damage_named(path: Path) -> Iterator[None]:
 def read_record(
     connection: sqlite3.Connection, path: Path, name: str, unpack_untrusted: Callable[[bytes], _T]
 ) -> _T | None:
-    """Return what is kept under `name`, None if nothing is."""
+    """Verify and decode the record called `name`, or return None if it does not exist."""
     with _damage_named(path):
         row = connection.execute("SELECT sealed FROM record WHERE name = ?", (name,)).fetchone()
         return None if row is None else unpack_untrusted(records.unseal_untrusted(row[0], name))
 
 
 def check_records(connection: sqlite3.Connection, path: Path) -> None:
-    """Read every record once: one whose name was damaged would otherwise only seem never written."""
+    """Validate all records. Otherwise, a record with a corrupted name would look as if it had never been
+    written.
+    """
     with _damage_named(path):
         names = set()
         for name, sealed in connection.execute("SELECT name, sealed FROM record").fetchall():
@@ -60,7 +62,9 @@ def check_records(connection: sqlite3.Connection, path: Path) -> None:
 
 
 def find_log_range(connection: sqlite3.Connection, path: Path) -> LogRange:
-    """Return which part of the log is there, as far as its ends say. Rows before it wait to be deleted."""
+    """Return the range of the stored log, checking only its ends. Compacted rows awaiting deletion are
+    excluded.
+    """
     with _damage_named(path):
         said = read_record(connection, path, "log_first", records.unpack_number_untrusted)
         query = "SELECT min(log_index), max(log_index) FROM entry WHERE log_index >= ?"
@@ -81,10 +85,10 @@ def find_log_range(connection: sqlite3.Connection, path: Path) -> LogRange:
 def load_entries(
     connection: sqlite3.Connection, path: Path, log_range: LogRange, meta: SnapshotMeta | None
 ) -> tuple[Entry, ...]:
-    """Return all entries in their order.
+    """Return all stored log entries in order.
 
     Raises:
-        StorageCorrupt: a gap, an impossible value, a wrong checksum, or a log that does not fit the snapshot.
+        StorageCorrupt: the log has a gap, an invalid value or a wrong checksum, or does not match the snapshot.
     """
     with _damage_named(path), _without_collector():
         try:
@@ -103,10 +107,10 @@ def load_entries(
 
 
 def _entries_untrusted(connection: sqlite3.Connection, first: int) -> list[Entry]:
-    """Return the entries; a TypeError means a value of another type than its column's.
+    """Read and verify the entries from index `first` on. Raises TypeError if a column has the wrong type.
 
-    One flat loop with `records.entry_checksum` written out: for a million entries each call within it costs
-    a tenth of a second, and a member that restarts is waited for.
+    `records.entry_checksum` is inlined because this loop delays every restart, and each function call in it costs
+    0.1 s per million entries.
     """
     entries: list[Entry] = []
     expected, term_before, mark = first, Term(0), 0
@@ -133,7 +137,7 @@ def _entries_untrusted(connection: sqlite3.Connection, first: int) -> list[Entry
 
 @contextmanager
 def _without_collector() -> Iterator[None]:
-    """Make a million objects without looking for cycles among them again and again; there are none."""
+    """Pause the garbage collector, which would repeatedly scan up to a million new entries that have no cycles."""
     was_on = gc.isenabled()
     gc.disable()
     try:
