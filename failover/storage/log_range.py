@@ -33,14 +33,14 @@ class LogRange:
         """Return the range after `write`, which truncates, appends and compacts, in that order."""
         first, last = self.first, self.last
         if write.truncate_from is not None:
-            assert write.truncate_from > self.snapshot_index, "what a snapshot covers is committed: it stays"
+            assert write.truncate_from > self.snapshot_index, "cannot truncate entries that the snapshot covers"
             last = min(last, write.truncate_from - 1)
         if write.entries:
-            assert write.entries[0].index == last + 1, "entries follow directly on what is stored"
+            assert write.entries[0].index == last + 1, "new entries must directly follow the stored log"
             last += len(write.entries)
-            assert write.entries[-1].index == last, "entries are consecutive"
+            assert write.entries[-1].index == last, "entries must have consecutive indexes"
         if write.compact_to is not None:
-            assert write.compact_to <= self.snapshot_index, "only what the stored snapshot covers may go"
+            assert write.compact_to <= self.snapshot_index, "cannot compact the log beyond the stored snapshot"
             first = max(first, write.compact_to + 1)
         return LogRange(first, last, self.snapshot_index)
 
@@ -52,9 +52,9 @@ class LogRange:
             replaces_log: as in `Storage.save_snapshot`.
             log_matches: whether the log has the snapshot's last entry, or the previous snapshot ends with it.
         """
-        assert meta.last_index >= self.snapshot_index, "a snapshot never goes back"
+        assert meta.last_index >= self.snapshot_index, "a snapshot must not be older than the stored one"
         if not replaces_log:
-            assert meta.last_index <= self.last, "one's own snapshot covers only what is durable"
+            assert meta.last_index <= self.last, "a local snapshot must cover only stored entries"
             return replace(self, snapshot_index=meta.last_index)
         last = self.last if log_matches else meta.last_index
         return LogRange(LogIndex(meta.last_index + 1), last, meta.last_index)

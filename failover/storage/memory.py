@@ -34,7 +34,7 @@ class MemoryStorage:
 
     def found(self, identity: Identity, hard_state: HardState) -> None:
         """See `Storage.found`."""
-        assert self._identity is None, "a storage belongs to one identity for ever"
+        assert self._identity is None, "the storage already has an identity"
         self._identity, self._hard_state = identity, hard_state
 
     def begin_incarnation(self, at_least: int) -> tuple[int, int]:
@@ -77,7 +77,7 @@ class MemoryStorage:
         begun_with = self._snapshot
         for chunk in begun_with[1] if begun_with else ():
             if self._snapshot is not begun_with:
-                raise StorageFailed("a newer snapshot took the place of the one being read; read again")
+                raise StorageFailed("the snapshot was replaced while it was being read; read it again")
             yield chunk
 
     def get_note(self, key: str) -> bytes | None:
@@ -135,7 +135,7 @@ class MemoryStorage:
 
     def _require_newest(self, writer: _MemorySnapshotWriter) -> None:
         if self._writer is not writer:
-            raise StorageFailed("this snapshot was abandoned, or a newer one was begun")
+            raise StorageFailed("this snapshot was abandoned or superseded by a newer one")
 
     def _abandon(self, writer: _MemorySnapshotWriter) -> None:
         if self._writer is writer:

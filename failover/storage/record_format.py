@@ -53,10 +53,10 @@ def seal(record: bytes, name: str) -> bytes:
 def unseal_untrusted(sealed: object, name: str) -> bytes:
     """Verify and strip the checksum that `seal` appended."""
     if not isinstance(sealed, bytes) or len(sealed) < _CHECKSUM.size:
-        raise MalformedBytes(f"{name}: too short, or no bytes at all")
+        raise MalformedBytes(f"record {name} is too short or is not bytes")
     record, checksum = sealed[: -_CHECKSUM.size], sealed[-_CHECKSUM.size :]
     if seal(record, name) != record + checksum:
-        raise MalformedBytes(f"{name}: wrong checksum")
+        raise MalformedBytes(f"record {name} has the wrong checksum")
     return record
 
 
@@ -66,18 +66,21 @@ def pack_membership(membership: Membership) -> bytes:
     """
     sets = (membership.voters, membership.outgoing, membership.learners, membership.learners_next)
     ids = b"".join(member for members in (*sets, membership.witnesses) for member in sorted(members))
-    require(len(ids) == MEMBER_ID_SIZE * (sum(map(len, sets)) + len(membership.witnesses)), "an id has 32 bytes")
+    require(
+        len(ids) == MEMBER_ID_SIZE * (sum(map(len, sets)) + len(membership.witnesses)),
+        "member ids must be 32 bytes",
+    )
     return _COUNTS.pack(*map(len, sets)) + ids
 
 
 def unpack_membership_untrusted(data: bytes) -> Membership:
     """Decode a membership, accepting only the canonical encoding that `pack_membership` produces."""
     if len(data) < _COUNTS.size:
-        raise MalformedBytes("membership: too short")
+        raise MalformedBytes("membership is too short")
     counts = _COUNTS.unpack_from(data)
     witness_count, odd = divmod(len(data) - _COUNTS.size - MEMBER_ID_SIZE * sum(counts), MEMBER_ID_SIZE)
     if odd or witness_count < 0:
-        raise MalformedBytes("membership: the length does not fit the counts")
+        raise MalformedBytes("membership length does not match its counts")
     sets: list[frozenset[MemberId]] = []
     start = _COUNTS.size
     for count in (*counts, witness_count):
@@ -89,9 +92,9 @@ def unpack_membership_untrusted(data: bytes) -> Membership:
     try:
         membership = Membership(*sets)
     except AssertionError as error:
-        raise MalformedBytes("membership: impossible") from error
+        raise MalformedBytes("membership is inconsistent") from error
     if pack_membership(membership) != data:
-        raise MalformedBytes("membership: ids twice or out of order")
+        raise MalformedBytes("membership has duplicate or unsorted ids")
     return membership
 
 
@@ -102,10 +105,10 @@ def pack_hard_state(state: HardState) -> bytes:
 
 def unpack_hard_state_untrusted(data: bytes) -> HardState:
     if len(data) not in (_HARD_STATE.size, _HARD_STATE.size + MEMBER_ID_SIZE):
-        raise MalformedBytes("hard state: wrong length")
+        raise MalformedBytes("hard state has the wrong length")
     term, ceiling = _HARD_STATE.unpack_from(data)
     if term > INTEGER_MAX or not (math.isfinite(ceiling) and ceiling >= 0):
-        raise MalformedBytes("hard state: a number out of its range")
+        raise MalformedBytes("hard state has a value out of range")
     voted_for = data[_HARD_STATE.size :]
     return HardState(Term(term), MemberId(voted_for) if voted_for else None, ceiling)
 
@@ -119,11 +122,11 @@ def pack_snapshot(meta: SnapshotMeta, first_chunk: int, chunk_count: int) -> byt
 def unpack_snapshot_untrusted(data: bytes) -> tuple[SnapshotMeta, int, int]:
     """Decode a snapshot record into its metadata, first chunk number and chunk count."""
     if len(data) < _SNAPSHOT.size:
-        raise MalformedBytes("snapshot: too short")
+        raise MalformedBytes("snapshot record is too short")
     numbers = _SNAPSHOT.unpack_from(data)
     last_index, last_term, membership_index, first_chunk, chunk_count = numbers
     if max(numbers) > INTEGER_MAX or membership_index > last_index:
-        raise MalformedBytes("snapshot: a number out of its range")
+        raise MalformedBytes("snapshot record has a value out of range")
     membership = unpack_membership_untrusted(data[_SNAPSHOT.size :])
     meta = SnapshotMeta(LogIndex(last_index), Term(last_term), membership, LogIndex(membership_index))
     return meta, first_chunk, chunk_count
@@ -139,7 +142,7 @@ def pack_identity(identity: Identity) -> bytes:
 
 def unpack_identity_untrusted(data: bytes) -> Identity:
     if len(data) != MEMBER_ID_SIZE + _PRIVATE_KEY_SIZE + CLUSTER_ID_SIZE:
-        raise MalformedBytes("identity: wrong length")
+        raise MalformedBytes("identity has the wrong length")
     key_end = MEMBER_ID_SIZE + _PRIVATE_KEY_SIZE
     return Identity(MemberId(data[:MEMBER_ID_SIZE]), data[MEMBER_ID_SIZE:key_end], ClusterId(data[key_end:]))
 
@@ -151,6 +154,6 @@ def pack_number(number: int) -> bytes:
 
 def unpack_number_untrusted(data: bytes) -> int:
     if len(data) != _NUMBER.size:
-        raise MalformedBytes("counter: wrong length")
+        raise MalformedBytes("counter has the wrong length")
     number: int = _NUMBER.unpack(data)[0]
     return number

@@ -96,7 +96,7 @@ class SqliteStorage:
 
     def found(self, identity: Identity, hard_state: HardState) -> None:
         """See `Storage.found`."""
-        assert self.identity() is None, "a storage belongs to one identity for ever"
+        assert self.identity() is None, "the storage already has an identity"
         with self._transaction():
             self._put("identity", records.pack_identity(identity))
             self._put("hard_state", records.pack_hard_state(hard_state))
@@ -169,7 +169,7 @@ class SqliteStorage:
         _, first, count = begun_with
         for number in range(first, first + count):
             if self._read("snapshot", records.unpack_snapshot_untrusted) != begun_with:
-                raise StorageFailed("a newer snapshot took the place of the one being read; read again")
+                raise StorageFailed("the snapshot was replaced while it was being read; read it again")
             yield self._read_chunk(number)
 
     def get_note(self, key: str) -> bytes | None:
@@ -209,8 +209,8 @@ class SqliteStorage:
         now = location_of(self.path, machine, None if noted is None else noted.salt)
         if noted is not None and now.is_copy_of(noted):
             raise StorageCopied(
-                f"{self.path}: a copy of a storage in another file of this machine; "
-                "move it away and join with a ticket and a new file"
+                f"{self.path}: this is a copy of another storage file on this computer; move it away and "
+                "join again with a ticket and a new file"
             )
         if now != noted:
             with self._transaction():
@@ -249,8 +249,8 @@ class SqliteStorage:
             is_there = False
         if not is_there:
             raise StorageFailed(
-                f"{self.path}: deleted, moved or replaced while it is open; put it back, or end the game and "
-                "open the file where it is now"
+                f"{self.path}: the file was deleted, moved or replaced while open; put it back, or quit "
+                "and open it at its new location"
             )
 
     @contextmanager
@@ -289,7 +289,7 @@ class SqliteStorage:
             "SELECT log_index, length(command) AS size FROM entry WHERE log_index < ? ORDER BY log_index LIMIT ?"
         )
         bounds = (self._log_range.first, FREED_ENTRIES + 2 * len(brought))
-        totals = f"SELECT ifnull(max(log_index), 0), total(size) FROM ({rows})"  # noqa: S608  # no outside text
+        totals = f"SELECT ifnull(max(log_index), 0), total(size) FROM ({rows})"  # noqa: S608  # constant SQL
         upto, total_size = self._connection().execute(totals, bounds).fetchone()
         if total_size > room:  # reading row by row is slow, but these entries are large and therefore few
             for index, size in self._connection().execute(rows, bounds):
@@ -313,7 +313,7 @@ class SqliteStorage:
         with translated(self.path):
             row = self._connection().execute(query, (number,)).fetchone()
         if row is None or not isinstance(row[0], bytes) or row[1] != crc32(row[0], number & 0xFFFFFFFF):
-            raise corrupt(self.path, f"damaged (chunk {number} of the snapshot)")
+            raise corrupt(self.path, f"damaged (snapshot chunk {number} is missing or has the wrong checksum)")
         return row[0]
 
     def _add_chunk(self, writer: _SqliteSnapshotWriter, number: int, data: bytes) -> None:
@@ -356,7 +356,7 @@ class SqliteStorage:
 
     def _require_newest(self, writer: _SqliteSnapshotWriter) -> None:
         if self._writer is not writer:
-            raise StorageFailed("this snapshot was abandoned, or a newer one was begun")
+            raise StorageFailed("this snapshot was abandoned or superseded by a newer one")
 
     def _abandon(self, writer: _SqliteSnapshotWriter, chunks: range) -> None:
         if self._writer is writer:

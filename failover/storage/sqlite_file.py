@@ -69,18 +69,18 @@ _PRAGMAS = (
     ("temp_store", "MEMORY"),
 )
 
-_MOVE_AWAY = "move it away and join again with a ticket; nothing was changed"
+_MOVE_AWAY = "move it away and join again with a ticket (the file was not modified)"
 
 # SQLite's primary result codes (https://www.sqlite.org/rescode.html), grouped by the exception that they map to.
 _IN_USE = {sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED}
 _FAILED = {
-    sqlite3.SQLITE_FULL: "there is no room left on the disk; make room, then it goes on",
+    sqlite3.SQLITE_FULL: "the disk is full; free some space to continue",
     sqlite3.SQLITE_READONLY: "the file or its directory is read-only; make it writable",
-    sqlite3.SQLITE_IOERR: "the disk reports an error; check the disk, or move the game to another",
-    sqlite3.SQLITE_CANTOPEN: "it cannot be opened or created; check the directory and who may write there",
-    sqlite3.SQLITE_PERM: "permission denied; check who may write there",
-    sqlite3.SQLITE_AUTH: "permission denied; check who may write there",
-    sqlite3.SQLITE_NOMEM: "there is not enough memory",
+    sqlite3.SQLITE_IOERR: "disk I/O error; check the disk, or move the game to another one",
+    sqlite3.SQLITE_CANTOPEN: "cannot open or create the file; check the directory and its permissions",
+    sqlite3.SQLITE_PERM: "permission denied; check the permissions of the file and its directory",
+    sqlite3.SQLITE_AUTH: "permission denied; check the permissions of the file and its directory",
+    sqlite3.SQLITE_NOMEM: "out of memory",
     sqlite3.SQLITE_INTERRUPT: "the call was interrupted",
 }
 _SHORT_READ = 522  # SQLITE_IOERR_SHORT_READ: the file ends mid-page, which is corruption
@@ -88,7 +88,7 @@ _SHORT_READ = 522  # SQLITE_IOERR_SHORT_READ: the file ends mid-page, which is c
 
 def corrupt(path: Path, found: str) -> StorageCorrupt:
     """Return a StorageCorrupt error that gives the path, the problem `found`, and the remedy."""
-    return StorageCorrupt(f"{path}: {found}. If it held your game, {_MOVE_AWAY}")
+    return StorageCorrupt(f"{path}: {found}; if this is your game's storage file, {_MOVE_AWAY}")
 
 
 @contextmanager
@@ -193,11 +193,11 @@ def check_is_ours(path: Path) -> None:
     `close` would release this process's POSIX locks on the file (https://www.sqlite.org/howtocorrupt.html, 2.2).
     """
     if path.is_dir():
-        raise StorageCorrupt(f"{path} is a directory; name a file in it")
+        raise StorageCorrupt(f"{path} is a directory; give the path of a file inside it")
     if not path.is_file():
-        raise StorageCorrupt(f"{path} is not a plain file; name another")
+        raise StorageCorrupt(f"{path} is not a regular file; choose another path")
     if path.stat().st_size == 0:  # `_create` never leaves an empty file
-        raise corrupt(path, "empty, so not written by this library, or lost by the disk")
+        raise corrupt(path, "the file is empty, so it is not a storage file or the disk lost its contents")
     with closing(_connect(path, "mode=ro&immutable=1")) as connection:
         try:
             found = connection.execute("PRAGMA application_id").fetchone()[0]
@@ -206,7 +206,7 @@ def check_is_ours(path: Path) -> None:
                 return  # another process may be writing; the file is checked again under the lock
             raise
     if found != APPLICATION_ID:
-        raise corrupt(path, "a database of another program")
+        raise corrupt(path, "the file is another program's database")
 
 
 def uri_of(path: PurePath) -> str:
@@ -244,7 +244,10 @@ def _lock_and_check(path: Path, connection: sqlite3.Connection) -> None:
     _check_version(path, connection)
     mode = connection.execute("PRAGMA journal_mode").fetchone()[0]
     if mode != "wal":
-        raise StorageFailed(f"{path}: this file system allows no write-ahead log ({mode}); use a local disk")
+        raise StorageFailed(
+            f"{path}: this file system does not support SQLite's write-ahead log (journal mode is {mode}); use "
+            "a local disk"
+        )
     if path.stat().st_size <= QUICK_CHECK_SIZE_MAX:
         verdict = connection.execute("PRAGMA quick_check(1)").fetchone()[0]
         if verdict != "ok":
@@ -258,13 +261,13 @@ def _check_version(path: Path, connection: sqlite3.Connection) -> None:
     version = connection.execute("PRAGMA user_version").fetchone()[0]
     if version > FORMAT_VERSION:
         raise StorageCorrupt(
-            f"{path}: written by a newer version of this library (format {version}); update the game"
+            f"{path}: the file was written by a newer version of this library (format {version}); update the game"
         )
     if version != FORMAT_VERSION:
-        raise corrupt(path, f"unknown format {version}")
+        raise corrupt(path, f"unknown format version {version}")
     tables = {row[0] for row in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'")}
     if tables != {"entry", "chunk", "record"}:
-        raise corrupt(path, "its tables are not ours")
+        raise corrupt(path, "the file does not have the expected tables")
 
 
 def _create(path: Path) -> None:
@@ -272,7 +275,7 @@ def _create(path: Path) -> None:
     for suffix in ("-wal", "-journal"):
         left_over = path.with_name(path.name + suffix)
         if left_over.exists():  # SQLite would replay it into the new file
-            raise corrupt(left_over, f"belongs to {path.name}, which is missing")
+            raise corrupt(left_over, f"this journal belongs to {path.name}, which is missing")
     new_directories = [parent for parent in path.parents if not parent.exists()]
     path.parent.mkdir(parents=True, exist_ok=True)
     unborn = path.with_name(f"{path.name}.{secrets.token_hex(4)}.new")

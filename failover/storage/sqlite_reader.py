@@ -48,17 +48,17 @@ def check_records(connection: sqlite3.Connection, path: Path) -> None:
         names = set()
         for name, sealed in connection.execute("SELECT name, sealed FROM record").fetchall():
             if not isinstance(name, str) or not (name in _RECORD_NAMES or name.startswith("note/")):
-                raise MalformedBytes("a record of unknown name")
+                raise MalformedBytes("a record has an unknown name")
             records.unseal_untrusted(sealed, name)
             names.add(name)
         if "identity" in names and "hard_state" not in names:
-            raise MalformedBytes("an identity without term and vote")
+            raise MalformedBytes("the file has an identity but no term and vote")
         snapshot = read_record(connection, path, "snapshot", records.unpack_snapshot_untrusted)
         if snapshot:
             _, first, count = snapshot
             query = "SELECT count(*) FROM chunk WHERE number BETWEEN ? AND ?"
             if connection.execute(query, (first, first + count - 1)).fetchone()[0] != count:
-                raise MalformedBytes("pieces of the snapshot are missing")
+                raise MalformedBytes("snapshot chunks are missing")
 
 
 def find_log_range(connection: sqlite3.Connection, path: Path) -> LogRange:
@@ -74,11 +74,11 @@ def find_log_range(connection: sqlite3.Connection, path: Path) -> LogRange:
         if first is None:
             first, last = snapshot_index + 1, snapshot_index
         if said is not None and said != first:
-            raise MalformedBytes(f"the log begins at {first} instead of {said}")
+            raise MalformedBytes(f"the log starts at index {first}, expected {said}")
         try:
             return LogRange(first, last, snapshot_index)
         except AssertionError as error:
-            text = f"the log from {first} to {last} does not fit the snapshot at {snapshot_index}"
+            text = f"the log from {first} to {last} is inconsistent with the snapshot at {snapshot_index}"
             raise MalformedBytes(text) from error
 
 
@@ -94,15 +94,17 @@ def load_entries(
         try:
             entries = tuple(_entries_untrusted(connection, log_range.first))
         except TypeError as error:
-            raise MalformedBytes("an entry has a value of an impossible type") from error
+            raise MalformedBytes("a log entry has a value of the wrong type") from error
         if log_range.first + len(entries) != log_range.last + 1:
             raise MalformedBytes(
-                f"{len(entries)} entries instead of those from {log_range.first} to {log_range.last}"
+                f"expected entries {log_range.first} to {log_range.last}, found {len(entries)} entries"
             )
         if meta and entries and log_range.first <= meta.last_index:
             term = entries[meta.last_index - log_range.first].term
             if term != meta.last_term:
-                raise MalformedBytes(f"the snapshot ends in term {meta.last_term}, the log there in term {term}")
+                raise MalformedBytes(
+                    f"the snapshot ends in term {meta.last_term}, but the log has term {term} at that index"
+                )
     return entries
 
 
@@ -120,14 +122,14 @@ def _entries_untrusted(connection: sqlite3.Connection, first: int) -> list[Entry
     for index, term, command, packed, checksum in connection.execute(query, (first,)):
         if term != term_before:
             if term < term_before:
-                raise MalformedBytes(f"entry {index} has a lower term than the one before")
+                raise MalformedBytes(f"entry {index} has a lower term than the previous entry")
             term_before, mark = term, records.term_mark(term)
         found = crc32(command, (index * records.INDEX_FACTOR + mark) & 0xFFFFFFFF)
         membership = None
         if packed is not None:
             found = crc32(packed, found)
         if found != checksum or index != expected:
-            raise MalformedBytes(f"entry {expected} is missing or not what was written")
+            raise MalformedBytes(f"entry {expected} is missing or has the wrong checksum")
         if packed is not None:
             membership = records.unpack_membership_untrusted(packed)
         entries.append(Entry(index, term, command, membership))
