@@ -1,5 +1,4 @@
-"""The protocol that exchanges a short code for a ticket, using SPAKE2, a password-authenticated key exchange
-(PAKE).
+"""Exchanges a short code for a ticket with SPAKE2, a password-authenticated key exchange (PAKE).
 
 The *server* is the member that issued the code, and the *client* is the joiner that typed it:
 
@@ -12,7 +11,7 @@ The *server* is the member that issued the code, and the *client* is the joiner 
        | <-- TICKET --------------- |   encrypted with the shared key
 
 With a PAKE, an eavesdropper learns nothing that allows offline guessing, and each exchange tests only one guess.
-Online guessing is limited on both sides. A server accepts one wrong CONFIRM per 5 seconds from all sources
+Online guessing is limited on both sides. A server allows one wrong CONFIRM per 5 seconds from all sources
 together, and does not reply to it. A client opens at most 8 exchanges, because a fake server can test one guess in
 each. No reply is larger than its request (anti-amplification), and the sockets reach only the LAN (`lan_sockets`).
 

@@ -165,7 +165,7 @@ class Channels:
 
     @property
     def is_empty(self) -> bool:
-        """Whether there is no channel, not even a provisional one."""
+        """Whether the peer has neither confirmed nor provisional channels."""
         return not self.confirmed and not self.provisional
 
     def close(self) -> None:

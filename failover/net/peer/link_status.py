@@ -22,7 +22,7 @@ class LinkStatus:
     none.
     """
     path_s: float | None
-    """How long the current path has been in use, in seconds, or None if there is no path."""
+    """How long the current path has been in use, in seconds, or None without a path."""
     path_changes: int
     """How many times the connection has switched to another path."""
     round_trip_ms: float | None

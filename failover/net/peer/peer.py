@@ -137,7 +137,7 @@ class Peer:
             self._wake_at(self._probe_at)
 
     def send_encoded(self, encoded: bytes, now: float) -> None:
-        """Send a message in one datagram or as a batch transfer. A small message waits if there is no channel."""
+        """Send a message in one datagram or as a batch transfer. Without a channel, a small message is queued."""
         if self.is_foreign:
             self.context.counters["send: to another generation"] += 1
             return
@@ -168,7 +168,7 @@ class Peer:
                 self.context.counters["send: no channel"] += 1
 
     def send_join(self, encoded: bytes, now: float) -> None:
-        """Send a message between a guest and its contact, in either direction. It waits if there is no channel."""
+        """Send a message between a guest and its contact, in either direction. It is queued without a channel."""
         if len(encoded) > frames.MESSAGE_SIZE_MAX:
             raise ValueError(f"a join message must be at most {frames.MESSAGE_SIZE_MAX} bytes, got {len(encoded)}")
         self.initiator.wanted_at = now
