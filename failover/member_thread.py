@@ -346,8 +346,8 @@ class MemberThread(Generic[View]):
         Closing the member cancels the task, and the future then raises `OutcomeUnknown`. If the future raises
         `Closed`, the task never started. Cancelling the future has no effect once the task has started.
 
-        The function must not block, because the member handles no requests or commands meanwhile. A separate
-        thread keeps sending heartbeats, but for no longer than `Settings.serve_hang_s`.
+        The function must not block, because the member handles no requests or commands meanwhile. With the
+        built-in UDP transport, a separate thread keeps heartbeats going for up to `Settings.serve_hang_s`.
         """
         return self._call(lambda: function(self._member))
 
