@@ -110,7 +110,7 @@ class Status:
     level: int
     """The cluster's protocol feature level, which all of its members support, or 0 until this member knows it."""
     trouble: str
-    """The storage's current write error, or "" if there is none. `storage_error` is the preferred name."""
+    """The storage's current write error, or "" if there is none."""
     slow_snapshot_ms: float
     """The longest time that the state machine took to produce one snapshot chunk, in milliseconds, or 0 if it was
     fast enough. Slow chunks delay heartbeats. The threshold is five chunks in a row over 5 ms, or one over 50 ms.

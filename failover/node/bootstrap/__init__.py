@@ -14,7 +14,7 @@ start:
     no cluster      group        create a cluster together, or obtain a ticket         group_contact
     no cluster      none         raise `StorageMissing`                                startup
 
-A storage "has a cluster" once it holds the metadata record `NOTE_CLUSTER`. Creating and joining both write the
+The storage has a cluster once it holds the metadata record `NOTE_CLUSTER`. Creating and joining both write the
 identity first and that record afterward. An attempt that crashes in between can therefore be repeated with the
 same member id, and the host admits an id only once. A `Group` is the exception: an interrupted attempt needs a new
 storage.
@@ -27,5 +27,5 @@ A `Group` is a static list of computers with a shared secret. Its computers find
 (`static_bootstrap`).
 
 Two checks guard all paths: `argument_checks` rejects invalid arguments before anything is changed, and
-`storage_copies` rejects a storage that was copied or restored from a backup.
+`storage_copies` rejects any storage that was copied or restored from a backup.
 """

@@ -53,7 +53,7 @@ if TYPE_CHECKING:
 log = logging.getLogger("failover")
 
 NOTE_KIND = "kind"
-"""The metadata key that marks a storage as a `WITNESS`'s. A missing record means an ordinary member."""
+"""The metadata key that marks the storage of a witness. A missing record means an ordinary member."""
 MEMBER, WITNESS = b"member", b"witness"
 NOTE_PORT = "port"
 """The metadata key of the UDP port that the previous run used, in ASCII digits."""

@@ -1,6 +1,6 @@
-"""Persists the records that detect a storage that was copied or restored from an old backup.
+"""Persists the records that detect any storage that was copied or restored from an old backup.
 
-Such a storage has forgotten votes, promises and entries that the other members rely on, so it must not run, and no
+Such a copy has forgotten votes, promises and entries that the other members rely on, so it must not run, and no
 repair is attempted. A peer detects the copy on first contact, by comparing it with the latest incarnation that the
 peer has seen (`net.crypto.copy_detection`). This module keeps those incarnations across restarts. Each is stored
 as soon as it is seen, ahead of any data that it sent. A crash within those few milliseconds loses the record.

@@ -229,7 +229,7 @@ class Snapshots:
         self._nursery = context.nursery
         self._failed = context.lifecycle.stop
         self._storing = trio.Lock()
-        """Held while a snapshot is being stored, because a storage abandons an unfinished snapshot when another
+        """Held while storing a snapshot, because the storage abandons an unfinished snapshot when another
         begins.
         """
         self._received_count = 0

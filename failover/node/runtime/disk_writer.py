@@ -1,6 +1,6 @@
 """Writes to the storage from a separate thread, so that a slow disk never delays a heartbeat.
 
-The thread works in order, and combines all waiting writes into one transaction. A storage in memory needs no
+The thread works in order, and combines all waiting writes into one transaction. In-memory storage needs no
 thread and is written synchronously.
 """
 
@@ -51,7 +51,7 @@ OpenWriter = Callable[[Storage, Stored, Failed, Troubled], Writer]
 
 
 class InlineWriter:
-    """A `Writer` for a storage that never blocks."""
+    """A `Writer` for storage that never blocks."""
 
     def __init__(self, storage: Storage, stored: Stored) -> None:
         self._storage, self._stored = storage, stored
@@ -72,7 +72,7 @@ class InlineWriter:
 
 
 class ThreadWriter:
-    """A `Writer` for a storage on disk."""
+    """A `Writer` for storage on disk."""
 
     def __init__(self, storage: Storage, stored: Stored, failed: Failed, troubled: Troubled) -> None:
         """Start the thread. Call this from the trio loop in which the callbacks should run.
