@@ -102,20 +102,20 @@ def messages(bench: Bench) -> list[Row]:
     bench.say("the core alone: messages per second")
     rows = []
     kinds: tuple[tuple[str, Callable[[Trio], None]], ...] = (
-        ("commits of one entry", lambda trio: trio.commit(1)),
-        ("heartbeats and answers", lambda trio: trio.wait(NEVER.heartbeat_s)),
+        ("single-entry commits", lambda trio: trio.commit(1)),
+        ("heartbeats and responses", lambda trio: trio.wait(NEVER.heartbeat_s)),
     )
     for title, act in kinds:
         trio = Trio([_founding()])
         per_s = percentile([_messages_per_s(trio, act) for _ in range(SLICES)], 0.5)
         rows.append(
-            Row(name=f"core alone, {title}, median", value=per_s, unit="messages/s", goal=at_least(50_000))
+            Row(name=f"Raft core only, {title}, median", value=per_s, unit="messages/s", goal=at_least(50_000))
         )
     trio, began = Trio([_founding()]), time.process_time()
     for _ in range(1_000):
         trio.commit(64)
     per_s = 64_000 / (time.process_time() - began)
-    rows.append(Row(name="core alone, 64 entries a round, on all three", value=per_s, unit="entries/s"))
+    rows.append(Row(name="Raft core only, batches of 64, three members", value=per_s, unit="entries/s"))
     return rows
 
 
@@ -138,7 +138,7 @@ def log_length(bench: Bench) -> list[Row]:
         for name, value in _costs(length).items():
             costs.setdefault(name, []).append(value)
     return [
-        Row(name=f"core: {name}, log {LONG:,} against {SHORT:,} entries", value=max(long, 1.0) / max(short, 1.0),
+        Row(name=f"core: {name}, {LONG:,} vs. {SHORT:,} log entries", value=max(long, 1.0) / max(short, 1.0),
             unit="times", goal=at_most(GROWTH_MAX), peers={"short_us": short, "long_us": long})
         for name, (short, long) in costs.items()
     ]  # fmt: skip

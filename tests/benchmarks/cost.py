@@ -119,14 +119,14 @@ def newcomer(bench: Bench) -> list[Row]:
     size = BALLAST_COMMANDS * BALLAST_SIZE
     whole_s = statistics.median(join.whole_s for join in joins)
     rate = statistics.median(size / (join.whole_s - join.without_state_s) for join in joins)
-    name = "newcomer with 16 MiB of state"
+    name = "joiner with 16 MiB of state"
     return [
-        Row(name=f"{name}: from its first datagram to its state", value=whole_s, unit="s"),
+        Row(name=f"{name}: first datagram to restored state", value=whole_s, unit="s"),
         Row(name="joining without any state", value=min(join.without_state_s for join in joins), unit="s"),
-        Row(name=f"{name}: rate of the snapshot", value=rate / 1e6, unit="MB/s", goal=at_least(20)),
-        Row(name=f"{name}: rate, joining included", value=size / whole_s / 1e6, unit="MB/s"),
+        Row(name=f"{name}: snapshot transfer rate", value=rate / 1e6, unit="MB/s", goal=at_least(20)),
+        Row(name=f"{name}: transfer rate including the join", value=size / whole_s / 1e6, unit="MB/s"),
         Row(
-            name=f"{name}: longest commit meanwhile",
+            name=f"{name}: slowest commit during the join",
             value=max(join.longest_commit_s for join in joins) * 1e3,
             unit="ms",
             goal=at_most(50),

@@ -32,14 +32,12 @@ def full_machines(bench: Bench) -> list[Row]:
     for size in SIZES:
         keys = iter(range(1 << 40))
         rows += _measured(
-            f"dictionary of values of {size:,} bytes",
+            f"dictionary with {size:,}-byte values",
             lambda: DictionaryMachine(RAW, RAW, size_max=size_max),
             lambda size=size, keys=keys: Command((), ((b"%012d" % next(keys), bytes(size)),)).encode(),
         )
     put = encode(PUT, sized(b"jobs", 1), sized(bytes(100)))
-    return rows + _measured(
-        "queue of items of 100 bytes", lambda: QueueMachine(RAW, size_max=size_max), lambda: put
-    )
+    return rows + _measured("queue with 100-byte items", lambda: QueueMachine(RAW, size_max=size_max), lambda: put)
 
 
 def _measured(name: str, make: Callable[[], failover.StateMachine], command: Callable[[], bytes]) -> list[Row]:
@@ -58,9 +56,9 @@ def _measured(name: str, make: Callable[[], failover.StateMachine], command: Cal
         slowest = max(slowest, seconds)
     _, restored = _timed(lambda: make().restore(iter(pieces)))
     return [
-        Row(name=f"{name}: how many fit", value=count, unit=""),
+        Row(name=f"{name}: capacity in items", value=count, unit=""),
         Row(name=f"{name}: apply, p50", value=percentile(applied, 0.5) * 1e6, unit="us"),
-        Row(name=f"{name}: slowest piece of a snapshot", value=slowest * 1e3, unit="ms"),
+        Row(name=f"{name}: slowest snapshot chunk", value=slowest * 1e3, unit="ms"),
         Row(name=f"{name}: restore", value=restored, unit="s"),
     ]
 

@@ -49,7 +49,7 @@ def http(bench: Bench) -> list[Row]:
         writes, reads = _end(writing), [_end(each) for each in reading]
     return [
         Row(name="HTTP, 3 members: reads", value=sum(each[0] for each in reads), unit="1/s", goal=at_least(2_000)),
-        Row(name="HTTP, 3 members: writes at the same time", value=writes[0], unit="1/s", goal=at_least(500)),
+        Row(name="HTTP, 3 members: concurrent writes", value=writes[0], unit="1/s", goal=at_least(500)),
         Row(name="HTTP, 3 members: read, p99, slowest member", value=max(each[1] for each in reads), unit="ms"),
         Row(name="HTTP, 3 members: write, p99", value=writes[1], unit="ms"),
     ]

@@ -96,11 +96,11 @@ def lane(bench: Bench) -> list[Row]:
     others = [cpu(before[member], after[member]) for member in before if member is not host]
     name = f"{MEMBERS} members, {PACE_PER_S} positions a second each"
     return [
-        Row(name="sending a position, processor time", value=sending * 1e6, unit="us"),
-        Row(name="receiving a position that comes alone", value=receiving * 1e6, unit="us"),
+        Row(name="sending one position, CPU time", value=sending * 1e6, unit="us"),
+        Row(name="receiving one position, CPU time", value=receiving * 1e6, unit="us"),
         Row(name=f"{name}: CPU of the host", value=cpu(before[host], after[host]), unit="%"),
-        Row(name=f"{name}: of that without any positions", value=cpu(*idle), unit="%"),
+        Row(name=f"{name}: CPU of the host when idle", value=cpu(*idle), unit="%"),
         Row(name=f"{name}: CPU of the others, mean", value=sum(others) / len(others), unit="%"),
-        Row(name=f"{name}: told by the host, arrived, least", value=min(heard) / seconds, unit="1/s"),
-        Row(name=f"{name}: changes of host", value=changes, unit="", goal=at_most(0)),
+        Row(name=f"{name}: lowest receive rate from the host", value=min(heard) / seconds, unit="1/s"),
+        Row(name=f"{name}: host migrations", value=changes, unit="", goal=at_most(0)),
     ]

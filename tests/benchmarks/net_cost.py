@@ -37,7 +37,7 @@ def datagrams(bench: Bench) -> list[Row]:
     bench.say("what a datagram costs")
     return [
         *_strangers(),
-        _row("a stranger's first bytes of a channel", _unknown_channels(), goal=10),
+        _row("data datagram for an unknown channel", _unknown_channels(), goal=10),
         *_replays(),
         *_floods(),
         *_heartbeats(),
@@ -98,11 +98,11 @@ def _strangers() -> list[Row]:
         )
         assert peers.counters["initiation: wrong mac1"] == MADE // SLICES * SLICES
         rows.append(
-            _row(f"a stranger's initiation, {versions} entry key{'s' * (versions > 1)} to try", cost, goal=10)
+            _row(f"unauthenticated initiation, {versions} entry key{'s' * (versions > 1)} to try", cost, goal=10)
         )
     peers = _peers()
     cost = _each(lambda data: peers.datagram_received(data, STRANGER, 0.0), [os.urandom(200) for _ in range(MADE)])
-    return [*rows, _row("a stranger's garbage of 200 bytes", cost, goal=10)]
+    return [*rows, _row("200 random bytes", cost, goal=10)]
 
 
 def _unknown_channels() -> float:
@@ -130,8 +130,8 @@ def _replays() -> list[Row]:
         raise AssertionError("a replay was taken")
 
     return [
-        _row("a replayed initiation", seen, goal=10),
-        _row("a replayed datagram of a channel", _each(replay, [sealed] * MADE), goal=10),
+        _row("replayed initiation", seen, goal=10),
+        _row("replayed data datagram", _each(replay, [sealed] * MADE), goal=10),
     ]
 
 
@@ -150,8 +150,8 @@ def _floods() -> list[Row]:
     refused = peers.counters["initiation: too many from one source"]
     assert refused >= MADE // SLICES * SLICES - BURST_SOURCE
     return [
-        _row("a flooder's initiation with a leaked ticket, answered with a cookie", cookies),
-        _row("the same with that cookie, beyond the share of its source", too_many),
+        _row("flood initiation with a leaked ticket, answered with a cookie", cookies),
+        _row("flood initiation with a valid cookie, over its source's rate limit", too_many),
     ]
 
 
@@ -180,9 +180,9 @@ def _heartbeats() -> list[Row]:
         WIRE.decode_untrusted(body)
 
     return [
-        _row("a heartbeat: framed, sealed, opened, parsed", _each(carry, [encoded] * MADE), goal=10),
-        _row("a heartbeat: encoded and decoded", _each(code, [encoded] * MADE)),
-        _row("a handshake: both sides, all of it", _handshake()),
+        _row("heartbeat: framed, encrypted, decrypted and parsed", _each(carry, [encoded] * MADE), goal=10),
+        _row("heartbeat: encoded and decoded", _each(code, [encoded] * MADE)),
+        _row("complete handshake, both sides", _handshake()),
     ]
 
 

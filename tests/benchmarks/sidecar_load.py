@@ -39,7 +39,7 @@ def sidecar(bench: Bench) -> list[Row]:
     added = summary(through, 1e3)["p50"] - summary(direct, 1e3)["p50"]
     return [
         Row(name="request through a sidecar, p50", value=summary(through, 1e3)["p50"], unit="ms"),
-        Row(name="request through a sidecar: more than in Python, p50", value=added, unit="ms", goal=at_most(1.5)),
+        Row(name="request through a sidecar: overhead vs. Python, p50", value=added, unit="ms", goal=at_most(1.5)),
         *_positions(bench),
     ]
 
@@ -65,11 +65,14 @@ def _positions(bench: Bench) -> list[Row]:
     added = [100 * (after - before) for before, after in zip(idle, busy, strict=True)]
     name = f"{PLAYERS} players, {PACE_PER_S} positions a second each, through sidecars"
     return [
-        Row(name=f"{name}: CPU of the host's for them", value=added[0], unit="%"),
+        Row(name=f"{name}: added CPU on the host", value=added[0], unit="%"),
         Row(
-            name=f"{name}: of the others', mean", value=sum(added[1:]) / (PLAYERS - 1), unit="%", goal=at_most(10)
+            name=f"{name}: added CPU elsewhere, mean",
+            value=sum(added[1:]) / (PLAYERS - 1),
+            unit="%",
+            goal=at_most(10),
         ),
-        Row(name=f"{name}: told by the host, arrived, least", value=100 * arrived, unit="%"),
+        Row(name=f"{name}: lowest delivery rate from the host", value=100 * arrived, unit="%"),
     ]
 
 

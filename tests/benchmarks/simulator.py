@@ -23,9 +23,9 @@ def simulators(bench: Bench) -> list[Row]:
     """Simulated seconds in a minute of processor time."""
     bench.say("simulators")
     found = {
-        "whole members, nothing goes wrong": _whole(Faults.none()),
-        "whole members, a storm": _whole(STORMY),
-        "cores alone": _cores(),
+        "complete members, no faults": _whole(Faults.none()),
+        "complete members, frequent faults": _whole(STORMY),
+        "Raft cores only": _cores(),
     }
     return [
         Row(name=f"simulator, {MEMBERS} members: {title}", value=per_s * 60, unit="s/min", goal=at_least(1_000))
