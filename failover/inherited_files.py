@@ -8,12 +8,12 @@ from contextlib import suppress
 _open: set[int] = set()
 
 
-def keep_from_children(descriptor: int) -> None:
+def close_on_fork(descriptor: int) -> None:
     """Close `descriptor` in every forked child. Children started by `subprocess` do not inherit it anyway."""
     _open.add(descriptor)
 
 
-def is_closed(descriptor: int) -> None:
+def unregister(descriptor: int) -> None:
     """Stop tracking `descriptor`, which has been closed or is about to be."""
     _open.discard(descriptor)
 

@@ -23,17 +23,17 @@ from failover.net.sockets import Transport
 from failover.net.tickets import Ticket
 from failover.node.bootstrap import argument_checks as given
 from failover.node.bootstrap.startup import (
-    Start,
+    StartOptions,
+    bootstrap_group,
     check_stored,
     open_identity,
     open_storage,
     open_transport,
-    reach_group,
     read_ticket,
 )
 from failover.node.components import Components
 from failover.node.discovery import short_codes as codes
-from failover.node.discovery.short_codes import CODE_S, INVITE_LONGER_S
+from failover.node.discovery.short_codes import CODE_S, INVITE_GRACE_S
 from failover.node.hosting.host import Host
 from failover.node.hosting.server_runner import Serve
 from failover.node.node import Node
@@ -41,12 +41,12 @@ from failover.node.recovery.generations import Loss
 from failover.node.requests.unreliable import Unreliable
 from failover.node.runtime.event_queue import EventQueue, EventReader
 from failover.node.runtime.fitness import Fitness
-from failover.node.runtime.opened_transport import held_transport
+from failover.node.runtime.opened_transport import wrap_transport
 from failover.node.runtime.surroundings import Surroundings
-from failover.node.runtime.trio_tools import open_hidden_nursery, unbroken
+from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.settings import Settings
 from failover.state.cluster_info import Invite, open_invites
-from failover.state.log_records import CloseInvite, Depart
+from failover.state.log_records import CloseInvite, RemoveMember
 from failover.state.state_machine import StateMachine, View, WitnessMachine
 from failover.state.versions import versions_of
 from failover.storage.contract import Storage
@@ -58,7 +58,7 @@ if TYPE_CHECKING:
 log = logging.getLogger("failover")
 
 
-@unbroken
+@ki_protected
 class Member(Generic[View]):
     """The local member of a cluster. Create it with `open_member`, and use it from the trio loop that opened
     it.
@@ -180,7 +180,7 @@ class Member(Generic[View]):
             Closed: This member is closed.
         """
         self._parts.lifecycle.check_open()
-        self._parts.unreliable.member_sends(body, to)
+        self._parts.unreliable.send_as_member(body, to)
 
     def poll_unreliable(self) -> list[Unreliable]:
         """Return the unreliable messages received since the last call, oldest first. Thread-safe; never blocks.
@@ -245,7 +245,7 @@ class Member(Generic[View]):
         """
         title = codes.check(uses, valid_s, listed)
         await codes.preload(self._parts.context.surroundings)
-        ticket = await self.invite(uses=uses, expires_s=valid_s + INVITE_LONGER_S)
+        ticket = await self.invite(uses=uses, expires_s=valid_s + INVITE_GRACE_S)
         self._parts.lifecycle.check_open()
         invite, replica = Ticket.parse(ticket).invite_id, self._parts.replica
         return self._parts.own_short_code.open(ticket, uses, valid_s, lambda: replica.knows_invite(invite), title)
@@ -401,7 +401,7 @@ class Member(Generic[View]):
         """
         self._parts.lifecycle.check_open()
         given.check_member_id(member)
-        await self._parts.requests.act(Depart(member))
+        await self._parts.requests.act(RemoveMember(member))
 
     async def leave(self) -> None:
         """Permanently leave the cluster, handing over first if this member is the host.
@@ -417,7 +417,7 @@ class Member(Generic[View]):
         await self._node.leave()
 
 
-@unbroken
+@ki_protected
 @asynccontextmanager
 async def open_member(
     machine: StateMachine[View],
@@ -504,8 +504,8 @@ async def open_member(
         versions = versions_of(machine, surroundings.level)
         check_stored(store, versions)
         socket = transport or await open_transport(bind, port, store, group)
-        with held_transport(socket, settings.net, surroundings) as opened_transport:
-            start = Start(
+        with wrap_transport(socket, settings.net, surroundings) as opened_transport:
+            start = StartOptions(
                 ticket=await read_ticket(ticket, store, bind, surroundings),
                 found=found,
                 name=name,
@@ -516,12 +516,12 @@ async def open_member(
             )
             line = None
             if group is not None:
-                from failover.node.bootstrap.group_contact import GroupLine  # noqa: PLC0415
+                from failover.node.bootstrap.group_contact import BootstrapChannel  # noqa: PLC0415
 
-                line = GroupLine(group, socket, surroundings)
-                start = await reach_group(line, store, opened_transport, start)
+                line = BootstrapChannel(group, socket, surroundings)
+                start = await bootstrap_group(line, store, opened_transport, start)
             opened = await open_identity(store, opened_transport, surroundings, start)
-            async with open_hidden_nursery() as nursery:
+            async with open_unwrapping_nursery() as nursery:
                 parts = Components(
                     opened=opened,
                     storage=store,

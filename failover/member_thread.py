@@ -51,14 +51,14 @@ log = logging.getLogger("failover")
 
 _T = TypeVar("_T")
 
-TO_SEND_MAX = 256
+SEND_QUEUE_MAX = 256
 """The most unreliable messages that can be queued for the member's thread. On overflow, the oldest is dropped."""
 
-CLOSE_S = 10.0
+CLOSE_TIMEOUT_S = 10.0
 """How long `close` waits for the server function before it logs the delay. In an asyncio loop, it then gives
 up.
 """
-CTRL_C_S = 0.1
+CTRL_C_POLL_S = 0.1
 """On Windows, how often to check for Ctrl+C while a member is opening."""
 
 
@@ -85,7 +85,7 @@ class MemberThread(Generic[View]):
         self._is_closed = False
         self._scope = trio.CancelScope()
         self._nursery: trio.Nursery | None = None
-        self._to_send: deque[tuple[bytes, MemberId | Literal["host", "all"]]] = deque(maxlen=TO_SEND_MAX)
+        self._to_send: deque[tuple[bytes, MemberId | Literal["host", "all"]]] = deque(maxlen=SEND_QUEUE_MAX)
         self._thread = threading.Thread(target=self._run, name="failover member", daemon=True)
 
     # --- lifecycle ---
@@ -114,17 +114,19 @@ class MemberThread(Generic[View]):
         if self._token is not None:
             with suppress(trio.RunFinishedError):
                 self._token.run_sync_soon(self._scope.cancel)
-        self._thread.join(CLOSE_S)
+        self._thread.join(CLOSE_TIMEOUT_S)
         if not self._thread.is_alive():
             return
         if is_in_asyncio():
             log.error(
                 "the server function has not exited after %g s; it may be waiting for the asyncio loop that "
                 "close() is blocking",
-                CLOSE_S,
+                CLOSE_TIMEOUT_S,
             )
             return
-        log.warning("the server function has not exited after %g s; close() is still waiting for it", CLOSE_S)
+        log.warning(
+            "the server function has not exited after %g s; close() is still waiting for it", CLOSE_TIMEOUT_S
+        )
         self._thread.join()
 
     def __enter__(self) -> MemberThread[View]:
@@ -152,7 +154,7 @@ class MemberThread(Generic[View]):
         except BaseException as raised:
             if self._opened.done():
                 raise
-            error = _only(raised)
+            error = _unwrap_group(raised)
         finally:
             self._has_begun.set()
         if not self._opened.done():
@@ -354,7 +356,7 @@ class MemberThread(Generic[View]):
     def _call(self, function: Callable[[], Awaitable[_T]]) -> CallResult[_T]:
         future: CallResult[_T] = CallResult()
 
-        async def carry_out() -> None:
+        async def run_call() -> None:
             try:
                 future.set_result(await function())
             except trio.Cancelled:
@@ -372,7 +374,7 @@ class MemberThread(Generic[View]):
             if not future.set_running_or_notify_cancel():
                 return
             try:
-                self._nursery.start_soon(carry_out)
+                self._nursery.start_soon(run_call)
             except RuntimeError:  # the nursery is closed
                 future.set_exception(Closed("this member is closed; the call had no effect"))
 
@@ -391,11 +393,11 @@ def _result_or_ctrl_c(future: Future[_T]) -> _T:
     timeout.
     """
     while sys.platform == "win32" and not future.done():
-        wait((future,), CTRL_C_S)
+        wait((future,), CTRL_C_POLL_S)
     return future.result()
 
 
-def _only(error: BaseException) -> BaseException:
+def _unwrap_group(error: BaseException) -> BaseException:
     """Return the exception inside nested single-exception groups, or `error` itself if there is none."""
     while isinstance(error, BaseExceptionGroup) and len(error.exceptions) == 1:
         error = error.exceptions[0]

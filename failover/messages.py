@@ -50,7 +50,7 @@ INTRODUCED_MAX = 70
 
 It exceeds `MEMBERS_MAX` because the first release admitted up to 69 members, 64 of them learners.
 """
-LINE_MAX = 5
+LINEAGE_MAX = 5
 """The most generations that a `Lineage` may list, so that it fits in one datagram."""
 
 
@@ -205,13 +205,13 @@ class JoinRefused:
 class Lineage:
     """The ancestry of the sender's generation. It is the only message that passes between generations."""
 
-    line: Annotated[tuple[Ancestor, ...], MaxSize(LINE_MAX)]
+    line: Annotated[tuple[Ancestor, ...], MaxSize(LINEAGE_MAX)]
     """The sender's generation with the current end of its log, followed by its ancestors, newest first."""
     has_host: bool
     """Whether the sender's generation has a host."""
 
 
-GUEST_KINDS: frozenset[type] = frozenset(
+JOINER_KINDS: frozenset[type] = frozenset(
     {JoinRequest, JoinAccepted, JoinRefused, JoinPending, Lineage, JoinAsWitness}
 )
 

@@ -19,14 +19,14 @@ from failover.member import Member, open_member
 from failover.net.sockets import Transport
 from failover.node.hosting.host import Host
 from failover.node.runtime.surroundings import Surroundings
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 from failover.node.status import Status
 from failover.settings import Settings
 from failover.state.state_machine import WitnessMachine
 from failover.storage.contract import Storage
 
 
-@unbroken
+@ki_protected
 class Witness:
     """A running witness. Create it with `open_witness`, and use it from the trio loop that opened it."""
 
@@ -75,7 +75,7 @@ class Witness:
         await self._member.leave()
 
 
-@unbroken
+@ki_protected
 @asynccontextmanager
 async def open_witness(
     *,
@@ -126,7 +126,7 @@ async def open_witness(
         settings=settings,
         transport=transport,
         wake=wake,
-        fitness=_not_known,
+        fitness=_unknown_fitness,
         surroundings=surroundings,
     ) as member:
         yield Witness(member)
@@ -136,6 +136,6 @@ async def _serve(host: Host) -> None:
     raise AssertionError("a witness never hosts")
 
 
-def _not_known() -> int:
+def _unknown_fitness() -> int:
     """Report an unknown fitness. A witness never hosts, so this avoids measuring the computer."""
     return 0

@@ -70,13 +70,13 @@ class _Commands(click.Group):
         except OSError as error:
             raise click.ClickException(_one_line(error)) from None
         except Exception as error:
-            known = _known(error)
+            known = _expected_error(error)
             if known is None:
                 raise
             raise click.ClickException(_one_line(known)) from None
 
 
-def _known(error: Exception) -> Exception | None:
+def _expected_error(error: Exception) -> Exception | None:
     """Return the error to report to the user, unwrapping exception groups, or None if the error is unexpected."""
     from failover import FailoverError  # noqa: PLC0415 - a top-level import would delay the window
 
@@ -86,14 +86,14 @@ def _known(error: Exception) -> Exception | None:
     return error if isinstance(error, FailoverError) else None
 
 
-class _WrongCall(click.ClickException):
+class _OneLineUsageError(click.ClickException):
     exit_code = 2
 
 
 def _in_one_line(error: click.UsageError) -> click.ClickException:
     """Convert a usage error to a one-line error without click's usage header."""
     where = error.ctx.command_path if error.ctx is not None else "demo-game"
-    return _WrongCall(f"{error.format_message().rstrip('.')}. See {where} --help")
+    return _OneLineUsageError(f"{error.format_message().rstrip('.')}. See {where} --help")
 
 
 def _first(error: Exception) -> Exception:

@@ -9,9 +9,9 @@ from pathlib import Path
 import click
 
 from demo_game.play.home_folder import new_data_folder
-from demo_game.play.session import Opening
+from demo_game.play.session import SessionConfig
 from demo_game.replay.replay import BadReplay, Replay, load_untrusted
-from demo_game.replay.verify import Finding, compare
+from demo_game.replay.verify import Verification, compare
 from demo_game.replay.verify import verify as finding_of
 from demo_game.terminal import replay_player as showing
 from demo_game.window import start
@@ -38,7 +38,7 @@ def verify(files: tuple[Path, ...]) -> None:
             continue
         finding = finding_of(replay)
         _print(path, replay, finding)
-        if finding.is_right:
+        if finding.is_valid:
             right.append((path, replay))
         else:
             complaints.append(f"{path.name}: {finding.problem}")
@@ -54,9 +54,9 @@ def verify(files: tuple[Path, ...]) -> None:
         raise click.ClickException("; ".join(complaints))
 
 
-def _print(path: Path, replay: Replay, finding: Finding) -> None:
+def _print(path: Path, replay: Replay, finding: Verification) -> None:
     end = "game finished" if finding.is_over else "saved before the game ended"
-    if not finding.is_right:
+    if not finding.is_valid:
         end = f"the first {finding.entries} entries are valid"
     cut = "; the recording was truncated" if replay.is_cut else ""
     first, last = replay.entries[0].index, replay.entries[-1].index
@@ -67,7 +67,7 @@ def _print(path: Path, replay: Replay, finding: Finding) -> None:
         ("entries", f"{len(replay.entries)} (log indexes {first} to {last}){cut}"),
         ("host migrations", str(finding.host_changes)),
         ("final digest", finding.digest[:4].hex() or "none"),
-        ("verified" if finding.is_right else "not verified", finding.problem),
+        ("verified" if finding.is_valid else "not verified", finding.problem),
     ):
         click.echo(f"  {what:16} {words}".rstrip())
     click.echo()
@@ -94,16 +94,16 @@ def replay(file: Path, headless: bool, speed: float) -> None:
     except BadReplay as error:
         raise click.ClickException(str(error)) from None
     finding = finding_of(game)
-    if not finding.is_right:
+    if not finding.is_valid:
         raise click.ClickException(f"{file.name} is damaged or has been modified: {finding.problem}")
     _show(game, file, speed, headless=headless)
 
 
 def _show(game: Replay, file: Path, speed: float, *, headless: bool) -> None:
     """Play the replay in a window if possible, otherwise as a terminal animation or a transcript."""
-    if not headless and start.there_is_a_display() and sys.stdout.isatty():
-        template = Opening("Player", new_data_folder())
-        start.show(start.Looks(), start.First(replay=file), lambda: (template, ()), None)
+    if not headless and start.has_display() and sys.stdout.isatty():
+        template = SessionConfig("Player", new_data_folder())
+        start.show(start.DisplayOptions(), start.LaunchOptions(replay=file), lambda: (template, ()), None)
     elif headless or not sys.stdout.isatty():
         showing.as_lines(game)
     else:

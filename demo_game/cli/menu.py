@@ -10,28 +10,33 @@ from demo_game.cli import options as cli_options
 from demo_game.window import start
 
 if TYPE_CHECKING:
-    from demo_game.play.session import Opening
+    from demo_game.play.session import SessionConfig
     from demo_game.table.commands import Command
 
 
 @click.command(cls=cli_options.Sectioned, short_help="Open the main menu (the default command).")
-@cli_options.who
-@cli_options.looks
+@cli_options.player_options
+@cli_options.window_options
 def menu(**options: Any) -> None:
     """Open the main menu, where you can play solo, host, join or resume a game. This is the default command."""
-    if not start.there_is_a_display():
+    if not start.has_display():
         raise click.UsageError("no display is available; run demo-game solo to play in this terminal")
     if options["headless"] or options["terminal"] or options["data"] is not None:
         from demo_game.cli import table as cli_table  # noqa: PLC0415 - see above
 
-        cli_table.at_table(options)
+        cli_table.run_session(options)
         return
     cli_options.log_to(options["log_file"])
-    start.show(cli_options.looks_of(options), start.First(), lambda: _table(options), cli_options.given_name())
+    start.show(
+        cli_options.window_settings(options),
+        start.LaunchOptions(),
+        lambda: _table(options),
+        cli_options.given_name(),
+    )
 
 
-def _table(options: dict[str, Any]) -> tuple[Opening, tuple[Command, ...]]:
+def _table(options: dict[str, Any]) -> tuple[SessionConfig, tuple[Command, ...]]:
     """Return the session settings for a game started from the menu, with a new data folder and no lobby setup."""
     from demo_game.cli import table as cli_table  # noqa: PLC0415 - see above
 
-    return cli_table.opening_of(options, cli_table.journal_of(options["report"])), ()
+    return cli_table.session_config(options, cli_table.open_journal(options["report"])), ()

@@ -17,7 +17,7 @@ from demo_game.portability import stdin_is_terminal
 from demo_game.rules.bots import Skill
 from demo_game.rules.land import SIZES
 from demo_game.table.table import NAME_LENGTH_MAX, TURN_S, clean
-from demo_game.window.start import Looks
+from demo_game.window.start import DisplayOptions
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 
@@ -25,10 +25,10 @@ TICKET_VARIABLE = "FAILOVER_TICKET"
 SIZE_MIN = 960, 540
 SKILLS = click.Choice([skill.name.lower() for skill in Skill])
 MAPS = click.Choice([size.name for size in SIZES])
-_MAPS_TOLD = ", ".join(size.name for size in SIZES)
+_MAP_NAMES = ", ".join(size.name for size in SIZES)
 
 
-def _together(*options: Callable[[Function], Function]) -> Callable[[Function], Function]:
+def _combine(*options: Callable[[Function], Function]) -> Callable[[Function], Function]:
     """Combine several option decorators into one, keeping their order in the help text."""
 
     def decorate(function: Function) -> Function:
@@ -50,7 +50,7 @@ def _short_name(context: click.Context, param: click.Parameter, name: str) -> st
     return short
 
 
-where = _together(
+network_options = _combine(
     click.option(
         "--data",
         type=click.Path(path_type=Path),
@@ -77,7 +77,7 @@ where = _together(
 )
 """Options for a member's network addresses, data folder and log file."""
 
-who = _together(
+player_options = _combine(
     click.option(
         "--name",
         default=lambda: os.environ.get("USER") or os.environ.get("USERNAME") or "Player",
@@ -85,7 +85,7 @@ who = _together(
         callback=_short_name,
         help=f"Your player name, up to {NAME_LENGTH_MAX} characters.",
     ),
-    where,
+    network_options,
     click.option("--headless", is_flag=True, help="Run without an interface and let a bot play for you."),
     click.option("--skill", type=SKILLS, default="hard", help="Skill level of the bot that plays for you."),
     click.option(
@@ -103,13 +103,13 @@ who = _together(
 """Options for the local player, including the network and storage options."""
 
 
-def what(*, alone: bool) -> Callable[[Function], Function]:
+def game_options(*, alone: bool) -> Callable[[Function], Function]:
     """Return a decorator that adds the options for setting up a new game.
 
     Args:
         alone: Whether this is a solo game against bots, in which the turn timer is off by default.
     """
-    return _together(
+    return _combine(
         click.option(
             "--players",
             type=click.IntRange(2, 8),
@@ -133,7 +133,7 @@ def what(*, alone: bool) -> Callable[[Function], Function]:
             default=0.7,
             help="Delay between bot moves.",
         ),
-        click.option("--map", "size", type=MAPS, metavar="NAME", default="standard", help=f"Map: {_MAPS_TOLD}."),
+        click.option("--map", "size", type=MAPS, metavar="NAME", default="standard", help=f"Map: {_MAP_NAMES}."),
         click.option(
             "--turn",
             type=click.IntRange(0, 600),
@@ -178,7 +178,7 @@ class Sectioned(click.Command):
                 formatter.write_dl(records)
 
 
-class _Place(click.ParamType):  # type: ignore[type-arg]
+class _WindowPosition(click.ParamType):  # type: ignore[type-arg]
     """Parses a window position in the form X,Y."""
 
     name = "X,Y"
@@ -202,7 +202,7 @@ class _Size(click.ParamType):  # type: ignore[type-arg]
         return int(match[1]), int(match[2])
 
 
-looks = _together(
+window_options = _combine(
     click.option("--size", "window", type=_Size(), default="1280x720", help="Window size, at least 960x540."),
     click.option("Turn off sound.", is_flag=True, help="No sounds."),
     click.option("--anim", type=click.Choice(["slow", "fast", "off"]), help="Speed of attack animations."),
@@ -212,14 +212,14 @@ looks = _together(
         "--dev", is_flag=True, help="Show a button that crashes the host. The host must also run with --dev."
     ),
     click.option("--probe", type=click.Path(path_type=Path), hidden=True),
-    click.option("--place", type=_Place(), hidden=True),
+    click.option("--place", type=_WindowPosition(), hidden=True),
     click.option("--shots", type=click.Path(path_type=Path), hidden=True),
     click.option("--auto", is_flag=True, hidden=True),
 )
 """Options for the window and its sound and animations."""
 
 
-def ticket_of(text: str | None) -> str | None:
+def read_ticket(text: str | None) -> str | None:
     """Read the ticket or short code from the argument, a file, standard input, the environment or a prompt."""
     if text == "-":
         text = _decode(sys.stdin.buffer.readline())
@@ -248,9 +248,9 @@ def log_to(path: Path | None) -> None:
         logging.basicConfig(filename=path, encoding="utf-8", level=logging.INFO, format=line)
 
 
-def looks_of(options: dict[str, Any]) -> Looks:
+def window_settings(options: dict[str, Any]) -> DisplayOptions:
     """Build the window settings from the command-line options."""
-    return Looks(
+    return DisplayOptions(
         size=options["window"],
         sound=not options["no_sound"],
         animation=options["anim"],

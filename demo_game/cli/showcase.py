@@ -11,7 +11,7 @@ import click
 from demo_game.cli import options as cli_options
 from demo_game.showcase import report as reports
 from demo_game.showcase.figures import Figures
-from demo_game.showcase.showcase import Show, run
+from demo_game.showcase.showcase import ShowcaseConfig, run
 from demo_game.window import start
 from demo_game.window.showcase.window_display import NoWindow
 
@@ -78,16 +78,16 @@ def showcase(
     counts = {name: options[name] for name in ("quits", "kills", "freezes")}
     default = 1 if all(count is None for count in counts.values()) else 0
     options |= {name: default for name, count in counts.items() if count is None}
-    shows_windows = start.there_is_a_display() and not headless and not plain
+    shows_windows = start.has_display() and not headless and not plain
     if record is not None and not shows_windows:
         raise click.UsageError("--record requires a display and cannot be combined with --headless or --plain")
     if report is not None:
-        _report(report, Show(**options), min(windows, options["players"]) if shows_windows else 0)
+        _report(report, ShowcaseConfig(**options), min(windows, options["players"]) if shows_windows else 0)
         return
     if shows_windows:
-        figures = _in_windows(Show(**options, windows=min(windows, options["players"]), record=record))
+        figures = _in_windows(ShowcaseConfig(**options, windows=min(windows, options["players"]), record=record))
     else:
-        figures = run(Show(**options, plain=plain))
+        figures = run(ShowcaseConfig(**options, plain=plain))
     text = figures.json()
     if json_file is not None and str(json_file) != "-":
         json_file.write_text(text + "\n", encoding="utf-8")
@@ -98,7 +98,7 @@ def showcase(
         raise click.ClickException("; ".join(figures.complaints))
 
 
-def _report(path: Path, show: Show, windows: int) -> None:
+def _report(path: Path, show: ShowcaseConfig, windows: int) -> None:
     """Run the system checks and the showcase (as text, then in windows if possible), and write the report."""
     click.echo("This takes up to five minutes. If windows open, please leave them alone.", err=True)
     shows = [("showcase as text", reports.show(lambda: run(replace(show, plain=True))))]
@@ -120,7 +120,7 @@ def _report(path: Path, show: Show, windows: int) -> None:
         raise click.ClickException("some checks failed on this computer; see the report for details")
 
 
-def _in_windows(show: Show) -> Figures:
+def _in_windows(show: ShowcaseConfig) -> Figures:
     """Run the showcase in windows, falling back to text if the display turns out to be unusable."""
     try:
         return _run_in_windows(show)
@@ -131,7 +131,7 @@ def _in_windows(show: Show) -> Figures:
         return run(replace(show, windows=0))
 
 
-def _run_in_windows(show: Show) -> Figures:
+def _run_in_windows(show: ShowcaseConfig) -> Figures:
     try:
         from demo_game.window.showcase import overview_window as overview  # noqa: PLC0415 - imports pyglet, which opens a display
     except Exception as error:  # pyglet's platform-specific errors have no common base class

@@ -25,22 +25,22 @@ from demo_game.window import start
 
 
 @click.command(cls=cli_options.Sectioned, short_help="Host a game for your friends.")
-@cli_options.who
-@cli_options.looks
-@cli_options.what(alone=False)
+@cli_options.player_options
+@cli_options.window_options
+@cli_options.game_options(alone=False)
 def host(**options: Any) -> None:
     """Host a game for your friends.
 
     The window shows a short code for players on your network and a ticket for players elsewhere. Share either one
     to invite them. With --terminal or --headless, both are printed.
     """
-    at_table(options, found=True)
+    run_session(options, found=True)
 
 
 @click.command(cls=cli_options.Sectioned, short_help="Join a friend's game with a code or ticket.")
 @click.argument("ticket", required=False)
-@cli_options.who
-@cli_options.looks
+@cli_options.player_options
+@cli_options.window_options
 def join(ticket: str | None, **options: Any) -> None:
     """Join a friend's game.
 
@@ -48,28 +48,28 @@ def join(ticket: str | None, **options: Any) -> None:
     a file or - to read it from standard input. If you omit TICKET, it is taken from FAILOVER_TICKET or you are
     prompted for it, which keeps it out of your shell history.
     """
-    at_table(options, ticket=cli_options.ticket_of(ticket))
+    run_session(options, ticket=cli_options.read_ticket(ticket))
 
 
 @click.command(cls=cli_options.Sectioned, short_help="Join a game as a bot.")
 @click.argument("ticket", required=False)
-@cli_options.who
+@cli_options.player_options
 def bot(ticket: str | None, **options: Any) -> None:
     """Join a game as a bot, without an interface. TICKET works as it does for `join`."""
-    at_table(options | {"headless": True}, ticket=cli_options.ticket_of(ticket))
+    run_session(options | {"headless": True}, ticket=cli_options.read_ticket(ticket))
 
 
 @click.command(cls=cli_options.Sectioned, short_help="Play solo against bots.")
-@cli_options.who
-@cli_options.looks
-@cli_options.what(alone=True)
+@cli_options.player_options
+@cli_options.window_options
+@cli_options.game_options(alone=True)
 def solo(**options: Any) -> None:
     """Play solo against bots. You move first, and there is no turn timer by default."""
     options |= {"bots": options["players"] - 1}
-    at_table(options, found=True, alone=True)
+    run_session(options, found=True, alone=True)
 
 
-def at_table(
+def run_session(
     options: dict[str, Any], *, found: bool = False, ticket: str | None = None, alone: bool = False
 ) -> None:
     """Run a game session from the command-line options: headless, in a window or in the terminal."""
@@ -79,27 +79,29 @@ def at_table(
         raise click.UsageError(
             f"cannot save the replay: the folder {replay.parent} does not exist; create it first"
         )
-    wishes = _wishes(options) if found else ()
+    wishes = _lobby_setup(options) if found else ()
 
-    with journal_of(options["report"]) as journal:
-        opening = opening_of(options, journal, ticket=ticket, found=found)
+    with open_journal(options["report"]) as journal:
+        opening = session_config(options, journal, ticket=ticket, found=found)
         if options["headless"]:
             # With `--report -`, standard output carries the journal.
             speaks = not alone and str(options["report"]) != "-"
-            trio.run(session.headless, opening, partial(_player, options), wishes, _say if speaks else None)
-        elif not options["terminal"] and start.there_is_a_display():
+            trio.run(session.headless, opening, partial(_player, options), wishes, _print_line if speaks else None)
+        elif not options["terminal"] and start.has_display():
             auto = opening.data if opening.plays is not None else None
-            first = start.First(found and not alone, alone, ticket, data=options["data"], auto=auto)
-            start.show(cli_options.looks_of(options), first, lambda: (opening, wishes), cli_options.given_name())
+            first = start.LaunchOptions(found and not alone, alone, ticket, data=options["data"], auto=auto)
+            start.show(
+                cli_options.window_settings(options), first, lambda: (opening, wishes), cli_options.given_name()
+            )
         else:
             trio.run(partial(console.play_in_terminal, opening, wishes, solo=alone))
 
 
-def opening_of(
+def session_config(
     options: dict[str, Any], journal: Journal, *, ticket: str | None = None, found: bool = False
-) -> session.Opening:
+) -> session.SessionConfig:
     """Build the session settings from the command-line options."""
-    return session.Opening(
+    return session.SessionConfig(
         name=options["name"],
         data=latest_game(options["data"]) if options["data"] else new_data_folder(),
         ticket=ticket,
@@ -126,7 +128,7 @@ def _player(options: dict[str, Any], member: bytes) -> Player:
     )
 
 
-def _say(line: str) -> None:
+def _print_line(line: str) -> None:
     """Print a line, ignoring a closed pipe: a reader that exits once it has the ticket must not end the game."""
     try:
         click.echo(line)
@@ -135,7 +137,7 @@ def _say(line: str) -> None:
             raise
 
 
-def _wishes(options: dict[str, Any]) -> tuple[Command, ...]:
+def _lobby_setup(options: dict[str, Any]) -> tuple[Command, ...]:
     """Validate the game options and return the lobby setup commands for a new table."""
     players, bots, turn_s = options["players"], options["bots"], options["turn"]
     if bots >= players:
@@ -144,10 +146,10 @@ def _wishes(options: dict[str, Any]) -> tuple[Command, ...]:
         raise click.UsageError(f"--turn must be at least 10 seconds, or 0 for no turn timer, got {turn_s}")
     size = [each.name for each in SIZES].index(options["size"])
     skill = Skill[options["bot_skill"].upper()]
-    return session.wishes_of(players, size, turn_s, options["rounds"], (skill,) * bots)
+    return session.lobby_setup_commands(players, size, turn_s, options["rounds"], (skill,) * bots)
 
 
-def journal_of(path: Path | None) -> Journal:
+def open_journal(path: Path | None) -> Journal:
     """Return a journal that appends to `path`. "-" means standard output, and None discards all records."""
     if path is None:
         return Journal()

@@ -12,13 +12,13 @@ import trio
 from demo_game.cli import options as cli_options
 from demo_game.play import witness as witnessing
 from demo_game.play.home_folder import new_data_folder
-from demo_game.play.witness import Post
+from demo_game.play.witness import WitnessConfig
 
 
 @click.command(cls=cli_options.Sectioned, short_help="Run a witness so that a two-player game survives a crash.")
 @click.argument("ticket", required=False)
 @click.option("--name", default="witness", help="Name that the players see for the witness.")
-@cli_options.where
+@cli_options.network_options
 def witness(ticket: str | None, name: str, data: Path | None, log_file: Path | None, **rest: Any) -> None:
     """Run a witness on a third computer, so that a two-player game survives a crash.
 
@@ -26,7 +26,7 @@ def witness(ticket: str | None, name: str, data: Path | None, log_file: Path | N
     you resume with an existing --data folder. Press Ctrl+C to stop.
     """
     cli_options.log_to(log_file)
-    post = Post(data or new_data_folder(), name, **rest)
+    post = WitnessConfig(data or new_data_folder(), name, **rest)
     if ticket or not post.storage.exists():
-        post = replace(post, ticket=cli_options.ticket_of(ticket))
+        post = replace(post, ticket=cli_options.read_ticket(ticket))
     trio.run(witnessing.witness, post, click.echo)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import signal
 
 
-def ending_signals() -> list[signal.Signals]:
+def shutdown_signals() -> list[signal.Signals]:
     """Return this platform's shutdown signals, leaving out SIGHUP if it is ignored, as under `nohup`."""
     names = ("SIGINT", "SIGTERM", "SIGHUP", "SIGBREAK")
     found = [getattr(signal, name) for name in names if hasattr(signal, name)]

@@ -11,7 +11,7 @@ import platformdirs
 
 STORAGE: Final = "game.db"
 """File name of a member's storage. Each saved game has its own folder."""
-_WITH_IT = ("", "-wal", "-shm", "-journal")
+_SQLITE_SUFFIXES = ("", "-wal", "-shm", "-journal")
 """File name suffixes of the SQLite database and its auxiliary files."""
 
 
@@ -46,15 +46,15 @@ def latest_game(folder: Path) -> Path:
     Returns `folder` itself if no game is found.
     """
     found = [each for each in (folder / STORAGE, *folder.glob(f"*/{STORAGE}")) if each.is_file()]
-    return max(found, key=_written_ns).parent if found else folder
+    return max(found, key=_modified_ns).parent if found else folder
 
 
-def _written_ns(storage: Path) -> int:
+def _modified_ns(storage: Path) -> int:
     """Return a database's last modification time, including its write-ahead log, which changes while it is
     open.
     """
     times = [0]
-    for name in _WITH_IT:
+    for name in _SQLITE_SUFFIXES:
         with suppress(OSError):
             times.append(storage.with_name(storage.name + name).stat().st_mtime_ns)
     return max(times)
@@ -63,6 +63,6 @@ def _written_ns(storage: Path) -> int:
 def remove_game(folder: Path) -> None:
     """Delete a saved game that cannot be resumed, and its folder too if that leaves the folder empty."""
     with suppress(OSError):  # another program may have the files open; leave them in that case
-        for name in _WITH_IT:
+        for name in _SQLITE_SUFFIXES:
             (folder / f"{STORAGE}{name}").unlink(missing_ok=True)
         folder.rmdir()

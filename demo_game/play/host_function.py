@@ -30,9 +30,9 @@ from demo_game.table.commands import (
     decode_reply_untrusted,
     encode_order,
 )
-from demo_game.table.table import Phase, Standing, Table, bots_give_up, playing, stand_in
+from demo_game.table.table import Phase, Standing, Table, bots_give_up, playing, substitute_bot
 
-SLEPT_MS = 2_000
+SLEEP_GAP_MS = 2_000
 """A gap this long between polls (normally 50 ms apart) means that the computer slept or commits stalled."""
 
 Present = Callable[[], frozenset[bytes] | None]
@@ -76,12 +76,12 @@ def plan(table: Table, now_ms: int, pace: Pace, *, gives_up: bool = True) -> Pla
         gives_up: Whether the bots concede when one player is certain to win.
     """
     dues: list[tuple[int, Callable[[], Command]]] = []
-    limit_ms, clock = table.running_ms, table.clock
-    bot = None if _is_waited_for(table) else stand_in(table)
+    limit_ms, clock = table.enforced_limit_ms, table.clock
+    bot = None if _is_waited_for(table) else substitute_bot(table)
     if bot is not None:
         skill, from_ms = bot
         delay_ms = pace.bot_delay_ms if playing(table) else min(pace.bot_delay_ms, pace.unwatched_delay_ms)
-        dues.append((max(clock.moved_ms + delay_ms, from_ms), lambda: _stand_in_move(table, skill, gives_up)))
+        dues.append((max(clock.moved_ms + delay_ms, from_ms), lambda: _substitute_move(table, skill, gives_up)))
     if limit_ms is not None:
         out_ms = clock.mark_ms + limit_ms - clock.used_ms
         dues.append((out_ms, lambda: Timeout(table.turn, clock.epoch)))
@@ -101,18 +101,18 @@ def _is_waited_for(table: Table) -> bool:
     return is_there and table.is_alone
 
 
-def after_sleep(table: Table, looked_ms: int, now_ms: int) -> Plan | None:
+def after_sleep(table: Table, polled_ms: int, now_ms: int) -> Plan | None:
     """After a long gap between polls, return a plan that rewinds the turn timer to the last poll; otherwise None.
 
     Cluster time keeps counting while the computer sleeps, and a solo player is still the host after waking. The
     player could not move during the gap, so it must not count against their turn.
     """
-    if now_ms - looked_ms < SLEPT_MS or table.running_ms is None:
+    if now_ms - polled_ms < SLEEP_GAP_MS or table.enforced_limit_ms is None:
         return None
-    return Plan(Tick(table.turn, table.clock.epoch, min(table.running_ms, table.used_ms(looked_ms))), None)
+    return Plan(Tick(table.turn, table.clock.epoch, min(table.enforced_limit_ms, table.used_ms(polled_ms))), None)
 
 
-def _stand_in_move(table: Table, skill: bots.Skill, gives_up: bool) -> Command:
+def _substitute_move(table: Table, skill: bots.Skill, gives_up: bool) -> Command:
     is_over = gives_up and bots_give_up(table)
     return GiveUp(table.turn, table.step) if is_over else bot_move(table, skill)
 
@@ -148,8 +148,8 @@ def server(
     async def serve(host: failover.Host) -> None:
         host.propose(encode_order(Order(HostChanged(host.id))))
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(_go_on, host, pace, is_paused)
-            nursery.start_soon(_look_round, host, pace, present)
+            nursery.start_soon(_run_timer_and_bots, host, pace, is_paused)
+            nursery.start_soon(_monitor_connections, host, pace, present)
             async for request in host.requests():
                 await _answer(request)
 
@@ -167,35 +167,35 @@ async def _answer(request: failover.Request) -> None:
             request.refuse("the host is busy; try again in a moment")
 
 
-async def _go_on(host: failover.Host, pace: Pace, is_paused: IsPaused) -> NoReturn:
+async def _run_timer_and_bots(host: failover.Host, pace: Pace, is_paused: IsPaused) -> NoReturn:
     """Propose timeouts, timer ticks and bot moves as they become due. Canceled when this member stops hosting."""
-    looked_ms, gives_up = int(host.time * 1_000), True
+    polled_ms, gives_up = int(host.time * 1_000), True
     while True:
         table, now_ms = _table(host), int(host.time * 1_000)
-        todo = after_sleep(table, looked_ms, now_ms) or plan(table, now_ms, pace, gives_up=gives_up)
-        looked_ms = now_ms
+        todo = after_sleep(table, polled_ms, now_ms) or plan(table, now_ms, pace, gives_up=gives_up)
+        polled_ms = now_ms
         if table.phase is Phase.PLAY and table.is_alone and is_paused():
             await trio.sleep(pace.poll_ms / 1_000)
         elif todo.command is None:
             wait_ms = pace.poll_ms if todo.due_ms is None else min(pace.poll_ms, todo.due_ms - now_ms)
             await trio.sleep(max(1, wait_ms) / 1_000)
-        elif not await _committed(host, todo.command):
+        elif not await _try_commit(host, todo.command):
             # Either a player moved first, so plan again from the new table, or a member runs an older version
             # without `GiveUp`, so the bots must keep playing.
             gives_up &= not (isinstance(todo.command, GiveUp) and _table(host) is table)
             await trio.sleep(pace.poll_ms / 1_000)
 
 
-async def _look_round(host: failover.Host, pace: Pace, present: Present) -> NoReturn:
+async def _monitor_connections(host: failover.Host, pace: Pace, present: Present) -> NoReturn:
     """Keep the seats' connection status up to date. Canceled when this member stops hosting."""
     while True:
         members = present()
         command = None if members is None else watch(_table(host), members)
-        if command is None or not await _committed(host, command):
+        if command is None or not await _try_commit(host, command):
             await trio.sleep(pace.watch_ms / 1_000)
 
 
-async def _committed(host: failover.Host, command: Command) -> bool:
+async def _try_commit(host: failover.Host, command: Command) -> bool:
     """Commit a command from the host itself, and return True if the state machine accepted it."""
     try:
         reply = await host.commit(encode_order(Order(command)))

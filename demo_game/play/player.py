@@ -74,7 +74,7 @@ class Player:
         place = table.seat_of(self.member, self.number)
         nonces = list(self.nonces(table.game))
         if table.is_alone and place >= 0:
-            nonces = [nonce for nonce in nonces if _first_of(table, nonce) == place] or nonces
+            nonces = [nonce for nonce in nonces if _first_seat(table, nonce) == place] or nonces
         return Ready(luck.nonce_hash(nonces[0], self.member, self.number))
 
     def nonce(self, table: Table) -> bytes | None:
@@ -86,7 +86,7 @@ class Player:
         return None
 
 
-def _first_of(table: Table, nonce: bytes) -> int:
+def _first_seat(table: Table, nonce: bytes) -> int:
     """Return the index of the seat that would move first if this were the only nonce."""
     return rules.seating(luck.seed_of([nonce], table.game + 1), len(table.seats))[0]
 
@@ -129,11 +129,11 @@ async def play(member: failover.Member, player: Player, journal: Journal) -> Non
     """
     journal.write("player", member=player.member.hex(), name=player.name)
     serial = secrets.randbits(48)  # random start, so that a restarted player never repeats an order's bytes
-    heard = trio.current_time()
+    replied_at = trio.current_time()
     while True:
         table = _table(member)
         command = next_request(table, player)
-        idle_s = trio.current_time() - heard
+        idle_s = trio.current_time() - replied_at
         if command is None and player.heartbeat_s and idle_s >= player.heartbeat_s:
             seated = table.seat_of(player.member, player.number) >= 0
             command = Back(b"") if seated else None
@@ -145,15 +145,15 @@ async def play(member: failover.Member, player: Player, journal: Journal) -> Non
             if next_request(_table(member), player) != command:
                 continue  # the table changed during the delay, so the command is stale
         serial += 1
-        accepted = await ask(member, Order(command, player.number, serial), journal)
-        heard = trio.current_time()
+        accepted = await send_order(member, Order(command, player.number, serial), journal)
+        replied_at = trio.current_time()
         if accepted:
             await _until_changed(member, table, player.pace_s)
         else:
             await trio.sleep(player.pace_s)
 
 
-async def ask(member: failover.Member, order: Order, journal: Journal) -> bool:
+async def send_order(member: failover.Member, order: Order, journal: Journal) -> bool:
     """Send an order, write the reply to the journal, and return True if the order was accepted.
 
     If the host fails while a request is in flight, the next host sends the reply. If the outcome is unknown,

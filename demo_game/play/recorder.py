@@ -16,10 +16,10 @@ from demo_game.replay.replay import (
     Claim,
     Entry,
     Replay,
-    first_of_chain,
-    is_due,
-    next_of_chain,
-    sealed,
+    build_replay,
+    extend_chain,
+    is_digest_due,
+    start_chain,
 )
 from demo_game.table.machine import Applied, Observer, digest_of, whole_ms
 from demo_game.table.table import Phase, Table
@@ -78,8 +78,8 @@ class GameRecorder(Observer):
                 recording.is_cut = True
             return
         entry = Entry(context.index, context.epoch.term, whole_ms(context.time), context.sender or b"", command)
-        digest = digest_of(applied.after) if is_due(entry, applied.before, applied.after) else b""
-        chain = next_of_chain(recording.chain, entry, digest)
+        digest = digest_of(applied.after) if is_digest_due(entry, applied.before, applied.after) else b""
+        chain = extend_chain(recording.chain, entry, digest)
         with self._lock:
             self._recording = recording
             recording.entries.append(entry)
@@ -102,9 +102,9 @@ class GameRecorder(Observer):
                 return None
             entries, claims = tuple(recording.entries), tuple(recording.claims)
             start, last, chain, is_cut = recording.start, recording.last, recording.chain, recording.is_cut
-        return sealed(start, entries, claims, chain, last, is_cut=is_cut)
+        return build_replay(start, entries, claims, chain, last, is_cut=is_cut)
 
 
 def _recording(start: Table) -> _Recording:
-    chain = first_of_chain(start)
+    chain = start_chain(start)
     return _Recording(start, start, chain, [Claim(chain[:LINK_SIZE], digest_of(start))])

@@ -17,21 +17,21 @@ from typing import NoReturn
 import trio
 
 import failover
-from demo_game.play.ending_signals import ending_signals
+from demo_game.play.ending_signals import shutdown_signals
 from demo_game.play.home_folder import STORAGE
 from demo_game.play.host_function import Pace, server
 from demo_game.play.journal import Journal
-from demo_game.play.player import Player, ask, play
+from demo_game.play.player import Player, play, send_order
 from demo_game.play.recorder import GameRecorder
 from demo_game.rules.bots import Skill
-from demo_game.table.agreement import TELL_S, Agreement
+from demo_game.table.agreement import BROADCAST_INTERVAL_S, Agreement
 from demo_game.table.commands import AddBot, Command, Option, Order, SetOption
 from demo_game.table.machine import Hexhold
 from demo_game.table.table import Phase, Table
 
 log = logging.getLogger("demo_game")
 
-SAVE_LOOK_S = 0.02
+SAVE_POLL_INTERVAL_S = 0.02
 """Interval between checks for a finished game. It is short because automatic players start a rematch quickly."""
 INVITE_USES = 64
 """Number of uses per ticket or short code, enough for all players and spectators to share one."""
@@ -40,7 +40,7 @@ CODE_VALID_S = 86_400.0
 
 
 @dataclass(frozen=True, slots=True)
-class Opening:
+class SessionConfig:
     """The settings for creating, joining or resuming a game session."""
 
     name: str
@@ -60,7 +60,9 @@ class Opening:
 
 
 @asynccontextmanager
-async def at_table(opening: Opening, agreement: Agreement | None = None) -> AsyncIterator[failover.Member]:
+async def open_session(
+    opening: SessionConfig, agreement: Agreement | None = None
+) -> AsyncIterator[failover.Member]:
     """Open a member for a game session. On exit or cancellation, it hands over hosting but keeps its seat.
 
     Args:
@@ -76,10 +78,10 @@ async def at_table(opening: Opening, agreement: Agreement | None = None) -> Asyn
     opened: list[failover.Member] = []
 
     def present() -> frozenset[bytes] | None:
-        return members_in_reach(opened[0]) if opened else None
+        return connected_members(opened[0]) if opened else None
 
     async with (
-        _saved(machine, recorder, opening.save_replay),
+        _saving_replays(machine, recorder, opening.save_replay),
         failover.open_member(
             machine,
             storage=opening.data / STORAGE,
@@ -94,12 +96,12 @@ async def at_table(opening: Opening, agreement: Agreement | None = None) -> Asyn
         trio.open_nursery() as nursery,
     ):
         opened.append(member)
-        nursery.start_soon(_agree, member, agreement)
+        nursery.start_soon(_exchange_digests, member, agreement)
         yield member
         nursery.cancel_scope.cancel()
 
 
-async def _agree(member: failover.Member, agreement: Agreement) -> None:
+async def _exchange_digests(member: failover.Member, agreement: Agreement) -> None:
     """Exchange state digests with the other members until this member closes.
 
     The reason for closing is reported elsewhere.
@@ -107,15 +109,15 @@ async def _agree(member: failover.Member, agreement: Agreement) -> None:
     with suppress(failover.Closed):
         while True:
             for said in member.poll_unreliable():
-                agreement.heard_untrusted(said.sender, said.body, trio.current_time())
-            telling = agreement.telling()
+                agreement.receive_untrusted(said.sender, said.body, trio.current_time())
+            telling = agreement.outgoing_message()
             if telling is not None:
                 member.send_unreliable(telling, "all")
-            await trio.sleep(TELL_S)
+            await trio.sleep(BROADCAST_INTERVAL_S)
 
 
 @asynccontextmanager
-async def _saved(machine: Hexhold, recorder: GameRecorder, path: Path | None) -> AsyncIterator[None]:
+async def _saving_replays(machine: Hexhold, recorder: GameRecorder, path: Path | None) -> AsyncIterator[None]:
     """Save a replay after each game, and once more when the enclosed block exits."""
     if path is None:
         yield
@@ -137,7 +139,7 @@ async def _save_each(machine: Hexhold, recorder: GameRecorder, path: Path) -> No
             saved = table.game
             # Save in a worker thread, so that a slow disk cannot stall the host.
             await trio.to_thread.run_sync(_save, recorder, path)
-        await trio.sleep(SAVE_LOOK_S)
+        await trio.sleep(SAVE_POLL_INTERVAL_S)
 
 
 def _save(recorder: GameRecorder, path: Path) -> None:
@@ -147,12 +149,12 @@ def _save(recorder: GameRecorder, path: Path) -> None:
         log.info("saved replay to %s%s", path, " (truncated at the recording limit)" if replay.is_cut else "")
 
 
-def members_in_reach(member: failover.Member) -> frozenset[bytes]:
+def connected_members(member: failover.Member) -> frozenset[bytes]:
     """Return the IDs of the connected members, including this one."""
     return frozenset(each.member for each in member.status().members if each.is_connected)
 
 
-async def until_told(work: Callable[[], Awaitable[None]]) -> None:
+async def run_until_signal(work: Callable[[], Awaitable[None]]) -> None:
     """Run `work` until it returns or the process gets a shutdown signal (Ctrl+C, SIGTERM or a closed terminal)."""
     async with trio.open_nursery() as nursery:
 
@@ -161,7 +163,7 @@ async def until_told(work: Callable[[], Awaitable[None]]) -> None:
             nursery.cancel_scope.cancel()
 
         nursery.start_soon(run)
-        with trio.open_signal_receiver(*ending_signals()) as signals:
+        with trio.open_signal_receiver(*shutdown_signals()) as signals:
             async for number in signals:
                 log.info("received signal %d; shutting down", number)
                 nursery.cancel_scope.cancel()
@@ -176,7 +178,7 @@ async def report_events(member: failover.Member, journal: Journal) -> None:
 
 
 async def headless(
-    opening: Opening,
+    opening: SessionConfig,
     player_of: Callable[[bytes], Player],
     wishes: tuple[Command, ...],
     say: Callable[[str], None] | None = None,
@@ -191,7 +193,7 @@ async def headless(
     """
 
     async def work() -> None:
-        async with at_table(opening) as member, trio.open_nursery() as nursery:
+        async with open_session(opening) as member, trio.open_nursery() as nursery:
             nursery.start_soon(report_events, member, opening.journal)
             await member.read_barrier()  # so that a returning player sees the current table, not an empty one
             if opening.found:
@@ -199,14 +201,14 @@ async def headless(
                 opening.journal.write("ticket", ticket=ticket)
                 if say is not None:
                     say(f"Ticket: {ticket}")
-                    nursery.start_soon(_give_code, member, opening, say)
-                nursery.start_soon(wish, member, wishes, opening.journal)
+                    nursery.start_soon(_offer_short_code, member, opening, say)
+                nursery.start_soon(set_up_lobby, member, wishes, opening.journal)
             await play(member, player_of(member.id), opening.journal)
 
-    await until_told(work)
+    await run_until_signal(work)
 
 
-async def _give_code(member: failover.Member, opening: Opening, say: Callable[[str], None]) -> None:
+async def _offer_short_code(member: failover.Member, opening: SessionConfig, say: Callable[[str], None]) -> None:
     """Offer a short code until the game starts. If the network does not allow that, players can use the ticket."""
     if ipaddress.ip_address(opening.bind).is_loopback or table_of(member).phase is Phase.PLAY:
         return  # the code would be unreachable (loopback) or unnecessary (game in progress)
@@ -222,7 +224,7 @@ async def _give_code(member: failover.Member, opening: Opening, say: Callable[[s
     member.close_short_code()
 
 
-async def wish(member: failover.Member, wishes: tuple[Command, ...], journal: Journal) -> None:
+async def set_up_lobby(member: failover.Member, wishes: tuple[Command, ...], journal: Journal) -> None:
     """Send the lobby setup commands (options and bots) for a new table once this member has a seat."""
     table = table_of(member)
     if table.hosts > 1:
@@ -231,10 +233,12 @@ async def wish(member: failover.Member, wishes: tuple[Command, ...], journal: Jo
         await trio.sleep(0.02)
         table = table_of(member)
     for number, command in enumerate(wishes):
-        await ask(member, Order(command, 0, secrets.randbits(48) + number), journal)
+        await send_order(member, Order(command, 0, secrets.randbits(48) + number), journal)
 
 
-def wishes_of(players: int, size: int, turn_s: int, rounds: int, bots: tuple[Skill, ...]) -> tuple[Command, ...]:
+def lobby_setup_commands(
+    players: int, size: int, turn_s: int, rounds: int, bots: tuple[Skill, ...]
+) -> tuple[Command, ...]:
     """Return the lobby setup commands for the given command-line options."""
     options = ((Option.PLAYERS, players), (Option.MAP, size), (Option.TURN, turn_s), (Option.ROUNDS, rounds))
     from_options = tuple(SetOption(option, value) for option, value in options)

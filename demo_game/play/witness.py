@@ -13,16 +13,16 @@ from typing import NoReturn
 import trio
 
 import failover
-from demo_game.play.session import until_told
+from demo_game.play.session import run_until_signal
 
 STORAGE = "witness.db"
-LOOK_S = 0.1
+POLL_INTERVAL_S = 0.1
 
-Say = Callable[[str], None]
+Printer = Callable[[str], None]
 
 
 @dataclass(frozen=True, slots=True)
-class Post:
+class WitnessConfig:
     """The settings for running a witness."""
 
     data: Path
@@ -40,7 +40,7 @@ class Post:
         return self.data / STORAGE
 
 
-async def witness(post: Post, say: Say) -> None:
+async def witness(post: WitnessConfig, say: Printer) -> None:
     """Run a witness until the process gets a shutdown signal or the players remove the witness.
 
     Raises:
@@ -49,13 +49,13 @@ async def witness(post: Post, say: Say) -> None:
 
     async def work() -> None:
         post.data.mkdir(parents=True, exist_ok=True)
-        while await _stand(post, say):
+        while await _run_once(post, say):
             say("The players continued the game without this witness. Rejoining them.")
 
-    await until_told(work)
+    await run_until_signal(work)
 
 
-async def _stand(post: Post, say: Say) -> bool:
+async def _run_once(post: WitnessConfig, say: Printer) -> bool:
     """Run the witness until it stops. Return True if it must reopen because the players continued without a
     quorum.
     """
@@ -70,7 +70,7 @@ async def _stand(post: Post, say: Say) -> bool:
         ) as opened,
         trio.open_nursery() as nursery,
     ):
-        nursery.start_soon(_tell_of_vote, opened, say)
+        nursery.start_soon(_report_voting, opened, say)
         error = await _until_stopped(opened, say)
         nursery.cancel_scope.cancel()
     if error is not None and not isinstance(error, failover.Superseded):
@@ -78,7 +78,7 @@ async def _stand(post: Post, say: Say) -> bool:
     return error is not None
 
 
-async def _until_stopped(opened: failover.Witness, say: Say) -> BaseException | None:
+async def _until_stopped(opened: failover.Witness, say: Printer) -> BaseException | None:
     """Wait for the witness to stop. Return the error that stopped it, or None if the players removed it."""
     async for event in opened.events():
         if isinstance(event, failover.MemberLeft) and event.member == opened.id:
@@ -89,7 +89,7 @@ async def _until_stopped(opened: failover.Witness, say: Say) -> BaseException | 
     return None
 
 
-async def _tell_of_vote(opened: failover.Witness, say: Say) -> NoReturn:
+async def _report_voting(opened: failover.Witness, say: Printer) -> NoReturn:
     """Print a message whenever the witness gains or loses its vote, which depends on the number of voting
     players.
     """
@@ -103,7 +103,7 @@ async def _tell_of_vote(opened: failover.Witness, say: Say) -> NoReturn:
         elif voted and not votes:
             say(f"Standing by: {_listed(players)} do not need an extra vote right now.")
         voted = votes
-        await trio.sleep(LOOK_S)
+        await trio.sleep(POLL_INTERVAL_S)
 
 
 def _listed(names: list[str]) -> str:

@@ -13,16 +13,16 @@ from demo_game.table.commands import Accepted
 
 
 @dataclass(slots=True)
-class SeatAccount:
+class SeatStats:
     """One seat's statistics for a game."""
 
-    brought: list[int] = field(default_factory=list)
+    reinforcements: list[int] = field(default_factory=list)
     """The number of reinforcement dice earned at the end of each of the seat's turns."""
     best: tuple[int, int] = (0, 0)
     """The most territories that the seat held at the end of one of its turns, and the round in which it did."""
     attacks: int = 0
     won: int = 0
-    hoped: float = 0.0
+    expected_wins: float = 0.0
     """The expected number of attacks won: the sum of the win probabilities of all the seat's attacks."""
     lost: dict[int, dict[int, int]] = field(default_factory=dict)
     """Territories lost, as a mapping from round to attacking seat to count."""
@@ -30,46 +30,46 @@ class SeatAccount:
     @property
     def attack_rate(self) -> float:
         """The average number of attacks per turn."""
-        return self.attacks / max(1, len(self.brought))
+        return self.attacks / max(1, len(self.reinforcements))
 
     @property
     def surprise(self) -> float:
         """The seat's luck: attacks won minus expected wins, divided by an upper bound on the standard
         deviation.
         """
-        return (self.won - self.hoped) / max(1.0, math.sqrt(self.attacks) / 2)
+        return (self.won - self.expected_wins) / max(1.0, math.sqrt(self.attacks) / 2)
 
     @property
     def odds(self) -> float:
         """The average win probability of the seat's attacks, from 0 to 1."""
-        return self.hoped / max(1, self.attacks)
+        return self.expected_wins / max(1, self.attacks)
 
 
-def account_of(replay: Replay) -> list[SeatAccount]:
+def seat_stats(replay: Replay) -> list[SeatStats]:
     """Re-run a replay and return each seat's statistics, in turn order.
 
     Raises:
         BadReplay: If an entry cannot be applied.
     """
-    seats = [SeatAccount() for _ in replay.names]
+    seats = [SeatStats() for _ in replay.names]
     before = replay.start.position
     for _, table, reply in tables(replay):
         after = table.position
         if isinstance(reply, Accepted) and reply.battle is not None and after is not None:
-            _fought(seats, reply.battle, after)
+            _count_battle(seats, reply.battle, after)
         if before is not None and after is not None and after.turn != before.turn:
             seat, land = seats[before.seat], before.owners.count(before.seat)
-            seat.brought.append(rules.income(before, before.seat))
+            seat.reinforcements.append(rules.income(before, before.seat))
             seat.best = max(seat.best, (land, before.round), key=lambda best: best[0])
         before = after
     return seats
 
 
-def _fought(seats: list[SeatAccount], battle: Battle, after: Position) -> None:
+def _count_battle(seats: list[SeatStats], battle: Battle, after: Position) -> None:
     attacker = seats[battle.seat]
     attacker.attacks += 1
     attacker.won += battle.captured
-    attacker.hoped += chance(len(battle.attack), len(battle.defence)) / CERTAIN
+    attacker.expected_wins += chance(len(battle.attack), len(battle.defence)) / CERTAIN
     if battle.captured:
         by_seat = seats[battle.foe].lost.setdefault(after.round, {})
         by_seat[battle.seat] = by_seat.get(battle.seat, 0) + 1

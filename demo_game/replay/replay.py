@@ -20,8 +20,8 @@ from typing import Final
 from demo_game.portability import replace_file
 from demo_game.rules.coding import U16, U64, Malformed, decode_untrusted, encode
 from demo_game.table.commands import Reply
-from demo_game.table.machine import carry_out_untrusted, digest_of
-from demo_game.table.plausibility import objection
+from demo_game.table.machine import apply_order_untrusted, digest_of
+from demo_game.table.plausibility import validation_error
 from demo_game.table.table import Table, has_controls
 
 MAGIC: Final = b"Hexhold replay\n"
@@ -138,12 +138,12 @@ def decode_replay_untrusted(data: bytes) -> Replay:
         replay = decode_untrusted(Replay, body)
     except Malformed as error:
         raise BadReplay(f"the replay is damaged: {error}") from None
-    if problem := _misfit(replay) or objection(replay.start):
+    if problem := _format_error(replay) or validation_error(replay.start):
         raise BadReplay(f"the replay is damaged: {problem}")
     return replay
 
 
-def _misfit(replay: Replay) -> str | None:
+def _format_error(replay: Replay) -> str | None:
     """Check the sizes of a replay's fields and its player names. Return the first problem found, or None."""
     if not 0 < len(replay.entries) <= ENTRIES_MAX:
         return "it has no entries or too many"
@@ -167,14 +167,14 @@ def tables(replay: Replay) -> Iterator[tuple[Entry, Table, Reply]]:
     table = replay.start
     for entry in replay.entries:
         try:
-            table, reply = carry_out_untrusted(table, entry.order, entry.sender or None, entry.time_ms)
-        except _IMPOSSIBLE as error:
+            table, reply = apply_order_untrusted(table, entry.order, entry.sender or None, entry.time_ms)
+        except _INVALID_STATE_ERRORS as error:
             raise BadReplay(f"cannot apply entry {entry.index}: the game state is invalid") from error
         yield entry, table, reply
 
 
 # Exceptions that the rules may raise on a forged table that passed validation.
-_IMPOSSIBLE = (ArithmeticError, AssertionError, LookupError, ValueError, struct.error)
+_INVALID_STATE_ERRORS = (ArithmeticError, AssertionError, LookupError, ValueError, struct.error)
 
 
 def digest_untrusted(table: Table) -> bytes:
@@ -192,17 +192,17 @@ def digest_untrusted(table: Table) -> bytes:
 # --- hash chain ----------------------------------------------------------------------
 
 
-def is_due(entry: Entry, before: Table, after: Table) -> bool:
+def is_digest_due(entry: Entry, before: Table, after: Table) -> bool:
     """Return True if the replay stores a digest of the table after this entry."""
     return entry.index % DIGEST_EVERY == 0 or before.phase is not after.phase
 
 
-def first_of_chain(start: Table) -> bytes:
+def start_chain(start: Table) -> bytes:
     """Return the first hash of the chain, which covers the initial table."""
     return hashlib.sha256(MAGIC + encode(start)).digest()
 
 
-def next_of_chain(chain: bytes, entry: Entry, digest: bytes) -> bytes:
+def extend_chain(chain: bytes, entry: Entry, digest: bytes) -> bytes:
     """Extend the hash chain with an entry and the table's digest, which is empty if none is due."""
     return hashlib.sha256(chain + encode(entry) + digest).digest()
 
@@ -215,7 +215,7 @@ class _End:
     digest: bytes
 
 
-def end_of_chain(
+def finish_chain(
     chain: bytes, names: tuple[str, ...], digest: bytes, *, is_cut: bool, version: int = VERSION
 ) -> bytes:
     """Return the replay's seal: the final hash over the chain and the file's remaining fields."""
@@ -227,7 +227,7 @@ def names_of(table: Table) -> tuple[str, ...]:
     return tuple(seat.name for seat in table.seats)
 
 
-def sealed(
+def build_replay(
     start: Table, entries: Sequence[Entry], claims: Sequence[Claim], chain: bytes, last: Table, *, is_cut: bool
 ) -> Replay:
     """Build a `Replay` from a recording, and compute its final digest and seal.
@@ -241,5 +241,5 @@ def sealed(
         is_cut: Whether the recording was truncated.
     """
     names, digest = names_of(last), digest_of(last)
-    seal = end_of_chain(chain, names, digest, is_cut=is_cut)
+    seal = finish_chain(chain, names, digest, is_cut=is_cut)
     return Replay(VERSION, names, is_cut, start, tuple(entries), tuple(claims), digest, seal)

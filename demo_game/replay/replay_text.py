@@ -22,7 +22,7 @@ from demo_game.table.commands import (
 from demo_game.table.table import Line, LineKind, Phase, Table
 
 
-def retold(replay: Replay) -> Iterator[str]:
+def transcript(replay: Replay) -> Iterator[str]:
     """Yield the transcript's lines, each prefixed with the seconds of cluster time since the first entry.
 
     Raises:
@@ -47,8 +47,12 @@ def lines_of(before: Table, entry: Entry, after: Table, reply: Reply) -> list[st
         command = decode_order_untrusted(entry.order).command
     except Malformed:
         return []  # unreachable: a malformed order is never accepted
-    lines = [_fought(before, reply.battle)] if reply.battle is not None else _done(before, command, after)
-    lines += [_said(after, line) for line in new_lines(before, after)]
+    lines = (
+        [_describe_battle(before, reply.battle)]
+        if reply.battle is not None
+        else _describe_command(before, command, after)
+    )
+    lines += [_describe_line(after, line) for line in new_lines(before, after)]
     if before.phase is Phase.REVEAL and after.phase is Phase.PLAY:
         order = ", ".join(seat.name for seat in after.seats)
         lines.append(f"The map is dealt (dice seal {after.seal.hex()}). Turn order: {order}.")
@@ -57,7 +61,7 @@ def lines_of(before: Table, entry: Entry, after: Table, reply: Reply) -> list[st
     return lines
 
 
-def _fought(before: Table, battle: Battle) -> str:
+def _describe_battle(before: Table, battle: Battle) -> str:
     """Describe an attack and both rolls. An attack does not change the seats, so names are taken from `before`."""
     attacker, defender = before.seats[battle.seat].name, before.seats[battle.foe].name
     move = rules.move_text(rules.Attack(battle.source, battle.target))
@@ -69,7 +73,7 @@ def _dice(dice: bytes) -> str:
     return f"{' '.join(map(str, dice))} = {sum(dice)}"
 
 
-def _done(before: Table, command: Command, after: Table) -> list[str]:
+def _describe_command(before: Table, command: Command, after: Table) -> list[str]:
     """Describe a command other than an attack. Most need no text here, because they add their own chat line."""
     match command:
         case Start():
@@ -99,10 +103,10 @@ def new_lines(before: Table, after: Table) -> tuple[Line, ...]:
     return after.lines
 
 
-def _said(table: Table, line: Line) -> str:
+def _describe_line(table: Table, line: Line) -> str:
     if line.kind is not LineKind.CHAT:
         return line.shown
-    place = table.colour_place(line.colour)
+    place = table.seat_of_colour(line.colour)
     return f"{table.seats[place].name if place >= 0 else 'Former player'}: “{line.text}”"
 
 
@@ -115,10 +119,10 @@ def _where(table: Table) -> str:
     return "game setup" if position is None else f"round {position.round} of {position.rounds}"
 
 
-def is_seen(before: Table, after: Table) -> bool:
+def has_visible_change(before: Table, after: Table) -> bool:
     """Return True if an entry made a visible change to the table. Turn timer ticks do not count."""
-    return _looks(before) != _looks(after)
+    return _visible_state(before) != _visible_state(after)
 
 
-def _looks(table: Table) -> object:
+def _visible_state(table: Table) -> object:
     return table.phase, table.turn, table.step, table.seats, table.host, table.lines

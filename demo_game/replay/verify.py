@@ -17,18 +17,18 @@ from demo_game.replay.replay import (
     Entry,
     Replay,
     digest_untrusted,
-    end_of_chain,
-    first_of_chain,
-    is_due,
+    extend_chain,
+    finish_chain,
+    is_digest_due,
     names_of,
-    next_of_chain,
+    start_chain,
     tables,
 )
 from demo_game.table.table import Phase, Table
 
 
 @dataclass(frozen=True, slots=True)
-class Finding:
+class Verification:
     """The result of verifying one replay."""
 
     problem: str
@@ -45,7 +45,7 @@ class Finding:
     """The digest of the final table, or empty if verification failed."""
 
     @property
-    def is_right(self) -> bool:
+    def is_valid(self) -> bool:
         """Whether the replay passed verification."""
         return not self.problem
 
@@ -70,57 +70,57 @@ class Comparison:
     """Why the replays are not the same game, or "" if they are."""
 
 
-class _Wrong(Exception):
+class _Mismatch(Exception):
     """A replay failed one of the verification checks."""
 
 
-def verify(replay: Replay) -> Finding:
+def verify(replay: Replay) -> Verification:
     """Re-run a replay and check all of its stored checksums, stopping at the first mismatch."""
     table, count, host_changes = replay.start, 0, 0
     entry: Entry | None = None
     try:
-        chain = first_of_chain(table)
+        chain = start_chain(table)
         _check(Claim(chain[:LINK_SIZE], digest_untrusted(table)), replay.claims[0])
         for claim, (now, after, _) in zip(replay.claims[1:], tables(replay), strict=True):
             _check_order(entry, now)
             entry = now
-            digest = digest_untrusted(after) if is_due(now, table, after) else b""
-            chain = next_of_chain(chain, now, digest)
+            digest = digest_untrusted(after) if is_digest_due(now, table, after) else b""
+            chain = extend_chain(chain, now, digest)
             _check(Claim(chain[:LINK_SIZE], digest), claim)
             host_changes += after.host != table.host
             table, count = after, count + 1
         entry = None
         _check_end(replay, chain, table)
-    except (_Wrong, BadReplay) as problem:
+    except (_Mismatch, BadReplay) as problem:
         if isinstance(problem, BadReplay):
-            return Finding(str(problem), None, table, count, host_changes, b"")
+            return Verification(str(problem), None, table, count, host_changes, b"")
         where = f"entry {entry.index}" if entry else "end of replay" if count else "start of replay"
-        return Finding(f"{where}: {problem}", entry.index if entry else None, table, count, host_changes, b"")
-    return Finding("", None, table, count, host_changes, replay.digest)
+        return Verification(f"{where}: {problem}", entry.index if entry else None, table, count, host_changes, b"")
+    return Verification("", None, table, count, host_changes, replay.digest)
 
 
 def _check_order(before: Entry | None, now: Entry) -> None:
     if before is not None and now.index <= before.index:
-        raise _Wrong("the log index is not greater than the previous entry's")
+        raise _Mismatch("the log index is not greater than the previous entry's")
     if before is not None and now.time_ms < before.time_ms:
-        raise _Wrong("the timestamp is earlier than the previous entry's")
+        raise _Mismatch("the timestamp is earlier than the previous entry's")
 
 
 def _check(computed: Claim, claimed: Claim) -> None:
     if computed.digest != claimed.digest:
-        raise _Wrong("the game state does not match the stored digest")
+        raise _Mismatch("the game state does not match the stored digest")
     if computed.link != claimed.link:
-        raise _Wrong("the contents do not match the stored checksum")
+        raise _Mismatch("the contents do not match the stored checksum")
 
 
 def _check_end(replay: Replay, chain: bytes, last: Table) -> None:
     names, digest = names_of(last), digest_untrusted(last)
     if replay.names != names:
-        raise _Wrong("the listed names do not match the players in the game")
+        raise _Mismatch("the listed names do not match the players in the game")
     if replay.digest != digest:
-        raise _Wrong("the game state does not match the stored digest")
-    if replay.seal != end_of_chain(chain, names, digest, is_cut=replay.is_cut, version=replay.version):
-        raise _Wrong("the contents do not match the stored checksum")
+        raise _Mismatch("the game state does not match the stored digest")
+    if replay.seal != finish_chain(chain, names, digest, is_cut=replay.is_cut, version=replay.version):
+        raise _Mismatch("the contents do not match the stored checksum")
 
 
 def compare(one: Replay, other: Replay) -> Comparison:

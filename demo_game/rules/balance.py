@@ -52,7 +52,9 @@ def newcomer(position: Position) -> Move:
     return best or EndTurn()
 
 
-def finish(position: Position, skills: Sequence[Skill | None]) -> Iterator[tuple[Position, rules.Battle | None]]:
+def play_to_end(
+    position: Position, skills: Sequence[Skill | None]
+) -> Iterator[tuple[Position, rules.Battle | None]]:
     """Play a game to the end and yield the position and battle after each move.
 
     `skills` gives the bot level for each seat; None selects the `newcomer` strategy.
@@ -92,7 +94,7 @@ def measure(
         if with_newcomer:
             seated[0] = None
         position = rules.deal(seed_number(number), players, size, rounds, extra)
-        for after, battle in finish(position, seated):
+        for after, battle in play_to_end(position, seated):
             position = after
             attacks += battle is not None
         assert position.outcome is not None

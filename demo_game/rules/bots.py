@@ -82,15 +82,15 @@ def _greedy(position: Position, floor: int, full_bonus: int) -> Move:
 def _hard(position: Position) -> Move:
     """Choose the attack with the best expected value: the income gained, minus the risk of a counterattack."""
     best, best_worth = None, 0
-    view = _View(position)
+    view = _Analysis(position)
     for attack in rules.attacks(position):
-        worth = view.worth(attack)
+        worth = view.expected_value(attack)
         if worth > best_worth:
             best, best_worth = attack, worth
     return best or EndTurn()
 
 
-class _View:
+class _Analysis:
     """The hard bot's analysis of a position. Regions are labeled once, so that scoring each attack is cheap."""
 
     def __init__(self, position: Position) -> None:
@@ -105,7 +105,7 @@ class _View:
                     self.region[territory] = len(self.length) - 1
         self.income = [rules.income(position, seat) for seat in range(position.players)]
 
-    def worth(self, attack: Attack) -> int:
+    def expected_value(self, attack: Attack) -> int:
         """Return an attack's expected value, in hundredths of a die per turn, scaled by 10,000."""
         position, seat = self.position, self.position.seat
         own, foe_dice = position.dice[attack.source], position.dice[attack.target]

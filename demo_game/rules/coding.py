@@ -31,11 +31,11 @@ U64 = Annotated[int, "Q"]
 T = TypeVar("T")
 
 _Write = Callable[[Any, bytearray], None]
-_Read = Callable[["_Bytes"], Any]
+_Read = Callable[["_Reader"], Any]
 _Coder = tuple[_Write, _Read]
 
 _COUNT = struct.Struct(">H")
-_WITH_LATER = 0xFF
+_EXTENSION_MARKER = 0xFF
 """Marks an encoding that includes the `LATER` fields. The short encoding of such a class never starts with it."""
 
 
@@ -43,19 +43,19 @@ class Malformed(ValueError):
     """The bytes are not a valid encoding of the requested type."""
 
 
-class _Bytes:
+class _Reader:
     """A byte string with a read cursor."""
 
     def __init__(self, data: bytes) -> None:
         self.data = data
-        self.place = 0
+        self.offset = 0
 
     def take(self, size: int) -> bytes:
         """Consume and return the next `size` bytes."""
-        taken = self.data[self.place : self.place + size]
+        taken = self.data[self.offset : self.offset + size]
         if len(taken) < size:
             raise Malformed("cut off")
-        self.place += size
+        self.offset += size
         return taken
 
 
@@ -72,9 +72,9 @@ def decode_untrusted(kind: type[T], data: bytes) -> T:
     Raises:
         Malformed: If `encode` could not have produced these bytes.
     """
-    source = _Bytes(data)
+    source = _Reader(data)
     value: T = _coder_of(kind)[1](source)
-    if source.place != len(data):
+    if source.offset != len(data):
         raise Malformed("too long")
     return value
 
@@ -109,7 +109,7 @@ def _number(layout: struct.Struct) -> _Coder:
     def write(number: int, out: bytearray) -> None:
         out += layout.pack(number)
 
-    def read(source: _Bytes) -> Any:
+    def read(source: _Reader) -> Any:
         return layout.unpack(source.take(layout.size))[0]
 
     return write, read
@@ -121,7 +121,7 @@ def _many(item: _Coder) -> _Coder:
         for each in items:
             item[0](each, out)
 
-    def read(source: _Bytes) -> tuple[Any, ...]:
+    def read(source: _Reader) -> tuple[Any, ...]:
         return tuple(item[1](source) for _ in range(_COUNT.unpack(source.take(2))[0]))
 
     return write, read
@@ -133,7 +133,7 @@ def _optional(inner: _Coder) -> _Coder:
         if value is not None:
             inner[0](value, out)
 
-    def read(source: _Bytes) -> Any:
+    def read(source: _Reader) -> Any:
         return inner[1](source) if _choice(source, 2) else None
 
     return write, read
@@ -152,13 +152,13 @@ def _fields(kind: type[Any]) -> _Coder:
     def write(value: Any, out: bytearray) -> None:
         is_long = has_later(value)
         if is_long:
-            out.append(_WITH_LATER)
+            out.append(_EXTENSION_MARKER)
         for name, coder in layout if is_long else first:
             coder[0](getattr(value, name), out)
 
-    def read(source: _Bytes) -> Any:
-        is_long = bool(later) and source.data[source.place : source.place + 1] == bytes([_WITH_LATER])
-        source.place += is_long
+    def read(source: _Reader) -> Any:
+        is_long = bool(later) and source.data[source.offset : source.offset + 1] == bytes([_EXTENSION_MARKER])
+        source.offset += is_long
         value = kind(*[coder[1](source) for _, coder in (layout if is_long else first)])
         if is_long and not has_later(value):
             raise Malformed("extension marker is set, but all extension fields have their defaults")
@@ -172,25 +172,25 @@ def _write_bytes(data: bytes, out: bytearray) -> None:
     out += data
 
 
-def _read_bytes(source: _Bytes) -> bytes:
+def _read_bytes(source: _Reader) -> bytes:
     return source.take(_COUNT.unpack(source.take(2))[0])
 
 
-def _read_text(source: _Bytes) -> str:
+def _read_text(source: _Reader) -> str:
     try:
         return _read_bytes(source).decode()
     except UnicodeDecodeError:
         raise Malformed("no UTF-8") from None
 
 
-def _choice(source: _Bytes, choices: int) -> int:
+def _choice(source: _Reader, choices: int) -> int:
     chosen = source.take(1)[0]
     if chosen >= choices:
         raise Malformed("a choice out of range")
     return chosen
 
 
-def _member(kind: type[IntEnum], source: _Bytes) -> IntEnum:
+def _member(kind: type[IntEnum], source: _Reader) -> IntEnum:
     try:
         return kind(source.take(1)[0])
     except ValueError:

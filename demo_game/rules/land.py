@@ -45,7 +45,7 @@ if it gets stuck below the minimum.
 """
 _OVAL, _LAKE = 112, 26
 """Maximum distance of land from the map's center, and the minimum on the ring map, in `_off_centre` units."""
-_MIDDLES: Final[dict[str, tuple[tuple[tuple[int, int], ...], ...]]] = {
+_ISLAND_LAYOUTS: Final[dict[str, tuple[tuple[tuple[int, int], ...], ...]]] = {
     "continents": (((25, 50), (75, 50)), ((25, 36), (75, 64)), ((25, 64), (75, 36))),
     "islands": (
         ((18, 50), (42, 20), (50, 78), (74, 26), (82, 72)),
@@ -57,7 +57,7 @@ _CHANNEL = 15
 """Width of the sea between two islands, in eighths of a hex."""
 _BRIDGES_MAX = {"continents": 3, "islands": 1}
 """Maximum number of bridges between any two islands, by map type."""
-_WAYS = ((0, -1), (0, 1), (-1, -1), (-1, 0), (1, -1), (1, 0))
+_DIRECTIONS = ((0, -1), (0, 1), (-1, -1), (-1, 0), (1, -1), (1, 0))
 """The (row, column) offsets of the six neighbors of a cell in an even row."""
 
 
@@ -90,16 +90,16 @@ class _Island:
 
 def adjacent(size: Size, cell: int) -> Iterator[int]:
     """Yield the cells (at most six) that share an edge with `cell`."""
-    for way in range(len(_WAYS)):
-        other = _ahead(size, cell, way)
+    for way in range(len(_DIRECTIONS)):
+        other = _step(size, cell, way)
         if other != SEA:
             yield other
 
 
-def _ahead(size: Size, cell: int, way: int) -> int:
+def _step(size: Size, cell: int, direction: int) -> int:
     """Return the neighboring cell in one of the six directions, or `SEA` beyond the edge of the grid."""
     row, column = divmod(cell, size.width)
-    down, right = _WAYS[way]
+    down, right = _DIRECTIONS[direction]
     right += row % 2 if down else 0
     inside = 0 <= row + down < size.height and 0 <= column + right < size.width
     return (row + down) * size.width + column + right if inside else SEA
@@ -111,7 +111,7 @@ def grow(seed: bytes, size: Size) -> Land:
     draws = Draws(seed, "land")
     while True:
         cells = _attempt(draws, size)
-        land = _survey(size, cells) if cells is not None else None
+        land = _build_land(size, cells) if cells is not None else None
         if land is not None:
             return land
 
@@ -148,9 +148,9 @@ def _islands(draws: Draws, size: Size) -> list[_Island]:
     if size.name == "ring":
         inside = [cell for cell in inside if _off_centre(size, cell) >= _LAKE]
         centre = inside[draws.below(len(inside))]
-    if size.name not in _MIDDLES:
+    if size.name not in _ISLAND_LAYOUTS:
         return [_Island(set(inside), middle, centre, size.territories)]
-    layouts = _MIDDLES[size.name]
+    layouts = _ISLAND_LAYOUTS[size.name]
     layout = layouts[draws.below(len(layouts))]
     middles = [
         (size.width * across // 100 + draws.below(3) - 1, size.height * down // 100 + draws.below(3) - 1)
@@ -225,7 +225,7 @@ def _off_centre(size: Size, cell: int, middle: tuple[int, int] | None = None) ->
     return across + down
 
 
-def _survey(size: Size, cells: list[int]) -> Land | None:
+def _build_land(size: Size, cells: list[int]) -> Land | None:
     """Build the `Land` from the grown cells: compute adjacency, bridges and where each territory's dice go.
 
     Returns None if the map is not connected, or if a ring map does not enclose its lake.
@@ -237,12 +237,12 @@ def _survey(size: Size, cells: list[int]) -> Land | None:
         for other in adjacent(size, cell):
             if here != SEA and cells[other] not in (SEA, here):
                 borders[here].add(cells[other])
-    bridges = _bridges(size, cells, borders) if size.name in _MIDDLES else []
+    bridges = _bridges(size, cells, borders) if size.name in _ISLAND_LAYOUTS else []
     for bridge in bridges:
         one, other = cells[bridge[0]], cells[bridge[-1]]
         borders[one].add(other)
         borders[other].add(one)
-    if len(_reached(borders, 0)) < size.territories:
+    if len(_reachable(borders, 0)) < size.territories:
         return None
     centres = tuple(_centre(size, cells, territory) for territory in range(size.territories))
     neighbours = tuple(tuple(sorted(near)) for near in borders)
@@ -255,7 +255,7 @@ def _has_lake(size: Size, cells: list[int]) -> bool:
     seen = set(water)
     for cell in water:  # breadth-first search: the list grows during iteration
         near = list(adjacent(size, cell))
-        if len(near) < len(_WAYS):
+        if len(near) < len(_DIRECTIONS):
             return False
         fresh = [other for other in near if cells[other] == SEA and other not in seen]
         seen.update(fresh)
@@ -263,7 +263,7 @@ def _has_lake(size: Size, cells: list[int]) -> bool:
     return True
 
 
-def _reached(borders: list[set[int]], start: int) -> set[int]:
+def _reachable(borders: list[set[int]], start: int) -> set[int]:
     """Return the territories that are reachable from `start`, including `start`."""
     found, todo = {start}, [start]
     while todo:
@@ -275,11 +275,11 @@ def _reached(borders: list[set[int]], start: int) -> set[int]:
 
 def _bridges(size: Size, cells: list[int], borders: list[set[int]]) -> list[tuple[int, ...]]:
     """Return a few widely spaced bridges for each pair of islands that are close to each other."""
-    island = [min(_reached(borders, territory)) for territory in range(size.territories)]
+    island = [min(_reachable(borders, territory)) for territory in range(size.territories)]
     found: dict[tuple[int, int], list[tuple[int, ...]]] = {}
     for start, here in enumerate(cells):
         for way in (1, 4, 5) if here != SEA else ():
-            line = _over_water(size, cells, start, way)
+            line = _bridge_from(size, cells, start, way)
             if line and island[here] != island[cells[line[-1]]]:
                 one, other = sorted((island[here], island[cells[line[-1]]]))
                 found.setdefault((one, other), []).append(line)
@@ -290,11 +290,11 @@ def _bridges(size: Size, cells: list[int], borders: list[set[int]]) -> list[tupl
     return taken
 
 
-def _over_water(size: Size, cells: list[int], start: int, way: int) -> tuple[int, ...]:
+def _bridge_from(size: Size, cells: list[int], start: int, direction: int) -> tuple[int, ...]:
     """Return the cells of a straight bridge from `start` across one or two water cells, or () if none fits."""
     line = [start]
     while len(line) < 4:
-        line.append(_ahead(size, line[-1], way))
+        line.append(_step(size, line[-1], direction))
         if line[-1] == SEA:
             break
         if cells[line[-1]] != SEA:

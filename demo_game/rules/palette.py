@@ -46,6 +46,6 @@ def shaded(colour: Colour, percent: int) -> Colour:
     return red, green, blue
 
 
-def code(colour: Colour) -> str:
+def hex_code(colour: Colour) -> str:
     """Format a color as `#rrggbb`."""
     return "#{:02x}{:02x}{:02x}".format(*colour)

@@ -178,7 +178,7 @@ def deal(
     return Position(seed, size, players, rounds, bytes(owners), bytes(dice), bytes(players))
 
 
-def objection(position: Position, move: Move) -> str | None:
+def why_illegal(position: Position, move: Move) -> str | None:
     """Return the reason why a move is illegal, worded for the player, or None if the move is legal.
 
     These strings become replies of the state machine, so they must be identical in every version.
@@ -219,7 +219,7 @@ def play(position: Position, move: Move) -> tuple[Position, Battle | None]:
     Raises:
         IllegalMove: If the move is not allowed in this position.
     """
-    if reason := objection(position, move):
+    if reason := why_illegal(position, move):
         raise IllegalMove(reason)
     if isinstance(move, Attack):
         return _attack(position, move)
@@ -339,7 +339,7 @@ def move_text(move: Move) -> str:
     return f"{territory_name(move.source)}x{territory_name(move.target)}"
 
 
-def move_of(text: str) -> Move:
+def parse_move(text: str) -> Move:
     """Parse a move in the notation of `move_text`. Raises ValueError if the text is not a move."""
     if text == "end":
         return EndTurn()
@@ -361,7 +361,7 @@ def position_text(position: Position) -> str:
     return f"{head} {land} {stock} {where}{end}"
 
 
-def position_of(text: str) -> Position:
+def parse_position(text: str) -> Position:
     """Parse a position in the notation of `position_text`. Raises ValueError if the text is not a valid
     position.
     """

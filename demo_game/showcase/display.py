@@ -10,7 +10,7 @@ from rich.console import Console
 from rich.live import Live
 
 from demo_game.showcase.players import Players
-from demo_game.terminal.board_text import Scene, picture
+from demo_game.terminal.board_text import Scene, render
 
 BANNER_S = 6.0
 
@@ -92,9 +92,9 @@ class TextDisplay:
         scene = Scene(
             players.table,
             players.time_ms,
-            machines=players.machines(),
+            machines=players.network_rows(),
             banner=self._banner if time.monotonic() - self._banner_at < BANNER_S else "",
             digest=players.digest(),
             story=tuple(line[9:] for line in self._story),
         )
-        self._live.update(picture(scene, width, height), refresh=True)
+        self._live.update(render(scene, width, height), refresh=True)

@@ -14,7 +14,7 @@ from pathlib import Path
 from demo_game.showcase.verdict import Record, Verdict, judge
 from demo_game.table.commands import Accepted, Back, decode_order_untrusted, decode_reply_untrusted
 
-JUDGED_EVERY_S = 2.0
+VERDICT_INTERVAL_S = 2.0
 """Interval between consistency checks. Each check rereads all records and competes with the players for CPU."""
 
 
@@ -98,7 +98,7 @@ class RunningFigures:
         self._read: Counter[str] = Counter()
         self._judged_at = -math.inf
 
-    def look(self, records: Mapping[str, list[Record]], looked_at: float) -> None:
+    def update(self, records: Mapping[str, list[Record]], looked_at: float) -> None:
         """Update the statistics with the records added since the last call.
 
         Args:
@@ -108,7 +108,7 @@ class RunningFigures:
         for name, of_player in records.items():
             self.moves += sum(_is_move(record) for record in of_player[self._read[name] :])
             self._read[name] = len(of_player)
-        if looked_at - self._judged_at >= JUDGED_EVERY_S:
+        if looked_at - self._judged_at >= VERDICT_INTERVAL_S:
             self._judged_at = looked_at
             self.verdict = judge(settled(records, looked_at))
 

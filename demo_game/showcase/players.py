@@ -21,7 +21,7 @@ from demo_game.showcase.process_end import ask_to_end, group_flags, interpreter,
 from demo_game.showcase.verdict import Applied, Record, applied
 from demo_game.table.machine import Hexhold
 from demo_game.table.table import Phase, Table
-from demo_game.terminal.board_text import Machine
+from demo_game.terminal.board_text import NetworkRow
 
 NAMES = ("Ada", "Björn", "Chloé", "Dmitri", "Eve", "Farid", "Grace", "Hana")
 T = TypeVar("T")
@@ -30,7 +30,7 @@ START_S_MAX = 45.0
 _QUIT_S_MAX = 10.0
 
 
-class ShowFailed(Exception):
+class ShowcaseFailed(Exception):
     """The showcase cannot continue. The message gives the reason."""
 
 
@@ -144,14 +144,14 @@ class Players:
             (data / "ticket").write_text(ticket, encoding="utf-8")
             arguments = [arguments[0], f"@{data / 'ticket'}"]
         speed = ["--pace", str(self.speed.pace_s), "--linger", str(self.speed.linger_s)]
-        pace = [*speed, "--heartbeat", "0.05", "--bind", "127.0.0.1", *self._looks(name)]
+        pace = [*speed, "--heartbeat", "0.05", "--bind", "127.0.0.1", *self._display_arguments(name)]
         files = ["--data", str(data), "--report", str(data / "report"), "--log", str(data / "log")]
         whole = [interpreter(), "-m", "demo_game", *arguments, "--name", name, *pace, *files]
         self._processes[name] = _Process(name, whole, data / "report", data / "errors")
         self.records[name] = []
         self.spawn(name)
 
-    def _looks(self, name: str) -> list[str]:
+    def _display_arguments(self, name: str) -> list[str]:
         """Return the command-line arguments that give a player a window or run it headless."""
         if not self.has_window(name):
             return ["--headless"]
@@ -181,7 +181,7 @@ class Players:
                 creationflags=group_flags(),
             )
 
-    def take_away(self, name: str, departure: Departure) -> float | None:
+    def take_down(self, name: str, departure: Departure) -> float | None:
         """Quit, kill or suspend a player's process (but not its watchdog). Return the time on the journals' clock.
 
         Returns None if the process cannot be asked to quit, as on Windows without a console.
@@ -213,7 +213,7 @@ class Players:
             return
         status = self.wait_for(process.running.poll, _QUIT_S_MAX, f"{name} did not quit in time", show)
         if departure is Departure.QUIT and status != 0:
-            raise ShowFailed(f"{name} quit with status {status}")
+            raise ShowcaseFailed(f"{name} quit with status {status}")
         self.spawn(name)
 
     def end(self) -> None:
@@ -226,7 +226,7 @@ class Players:
             if process.is_frozen:
                 _resume(process)
             if not ask_to_end(process.running):
-                self.take_away(process.name, Departure.CRASH)
+                self.take_down(process.name, Departure.CRASH)
         deadline = time.monotonic() + _QUIT_S_MAX * self.timeout_factor
         for process in alive:
             assert process.running is not None
@@ -242,7 +242,7 @@ class Players:
             if process.lines is not None:
                 process.lines.close()
 
-    def bad_ends(self) -> list[tuple[str, str]]:
+    def failed_exits(self) -> list[tuple[str, str]]:
         """Return each player that did not exit cleanly, with its exit status and last line of output.
 
         Players that the showcase took down on purpose are left out.
@@ -257,7 +257,7 @@ class Players:
 
     # --- reading the journals ------------------------------------------------------------
 
-    def look(self) -> None:
+    def poll(self) -> None:
         """Read the new records from every journal and replay their entries."""
         self.looked_at = time.perf_counter()
         for process in self._processes.values():
@@ -315,11 +315,11 @@ class Players:
         name = self._names.get(self.table.host.hex())
         return (name, self._term) if name and not self._processes[name].is_gone else None
 
-    def machines(self) -> tuple[Machine, ...]:
+    def network_rows(self) -> tuple[NetworkRow, ...]:
         """Return one network panel row for each player process."""
         hosting = self.host()
         roles = [(p.name, "gone" if p.is_gone else "player") for p in self._processes.values()]
-        return tuple(Machine(n, "host" if hosting and hosting[0] == n else role) for n, role in roles)
+        return tuple(NetworkRow(n, "host" if hosting and hosting[0] == n else role) for n, role in roles)
 
     def digest(self) -> str:
         """Format the latest digest that all running players reported, with the number of players that agree on
@@ -353,16 +353,16 @@ class Players:
         """
         deadline = min(self.deadline, time.monotonic() + at_most_s * self.timeout_factor)
         while True:
-            self.look()
+            self.poll()
             show()
             if (value := seen()) is not None:
                 return value
             if self.stop.is_set():
-                raise ShowFailed("the showcase was stopped early")
+                raise ShowcaseFailed("the showcase was stopped early")
             for name, code in self._died():
-                raise ShowFailed(f"{name} exited with status {code}")
+                raise ShowcaseFailed(f"{name} exited with status {code}")
             if time.monotonic() > deadline:
-                raise ShowFailed(or_else)
+                raise ShowcaseFailed(or_else)
             time.sleep(0.05)
 
     def pause(self, seconds: float, show: Callable[[], None], kill_now: threading.Event | None = None) -> None:
@@ -378,7 +378,7 @@ class Players:
     def _died(self) -> list[tuple[str, str]]:
         present = [p for p in self._processes.values() if not p.is_gone]
         dead = {p.name for p in present if p.running and p.running.poll() is not None}
-        return [(name, words) for name, words in self.bad_ends() if name in dead]
+        return [(name, words) for name, words in self.failed_exits() if name in dead]
 
 
 def _environment() -> dict[str, str]:

@@ -38,7 +38,7 @@ _SECRETS = re.compile(
 """Matches tickets, IPv4 and IPv6 addresses, and hexadecimal IDs and keys."""
 
 
-class DidNotWork(Exception):
+class CheckFailed(Exception):
     """A check failed. The message gives the reason."""
 
 
@@ -49,20 +49,20 @@ def report(shows: Sequence[tuple[str, Check]]) -> tuple[str, bool]:
         shows: Named showcase runs to perform after the system checks.
     """
     checks = (("clock", clock), ("storage", storage), ("sockets, IPv4", ipv4), ("sockets, IPv6", ipv6), *shows)
-    results = [tried(name, check) for name, check in checks]
+    results = [run_check(name, check) for name, check in checks]
     works = all(is_well for _, is_well in results)
     return "\n".join((*about(), "", *(line for line, _ in results), "")), works
 
 
-def tried(name: str, check: Check) -> tuple[str, bool]:
+def run_check(name: str, check: Check) -> tuple[str, bool]:
     """Run one check. Return its line for the report and whether it passed."""
     try:
         return f"works   {name}: {check()}", True
     except Exception as error:  # every kind of failure belongs in the report
-        return f"FAILS   {name}: {cleaned(f'{type(error).__name__}: {error}')}", False
+        return f"FAILS   {name}: {redact(f'{type(error).__name__}: {error}')}", False
 
 
-def cleaned(words: str) -> str:
+def redact(words: str) -> str:
     """Redact user names, host names, home and temporary paths, addresses and secrets from a message."""
     private = [str(Path.home()), tempfile.gettempdir(), socket.gethostname()]
     with suppress(OSError, KeyError, ImportError):  # the account may have no user name
@@ -118,15 +118,15 @@ def storage() -> str:
 
 def ipv4() -> str:
     """Check that two members can connect over IPv4 loopback, and measure the latency."""
-    return _meeting("127.0.0.1")
+    return _measure_connection("127.0.0.1")
 
 
 def ipv6() -> str:
     """Check that two members can connect over IPv6 loopback, and measure the latency."""
-    return _meeting("::1")
+    return _measure_connection("::1")
 
 
-def _meeting(address: str) -> str:
+def _measure_connection(address: str) -> str:
     with failover.start_member(Hexhold(), found=True, bind=address) as host:
         ticket, began = host.invite().result(10), time.perf_counter()
         with failover.start_member(Hexhold(), ticket=ticket, bind=address) as guest:
@@ -141,7 +141,7 @@ def show(run: Callable[[], Figures]) -> Check:
     def check() -> str:
         figures = run()
         if figures.complaints:
-            raise DidNotWork(f"{'; '.join(figures.complaints)} {figures.json()}")
+            raise CheckFailed(f"{'; '.join(figures.complaints)} {figures.json()}")
         return figures.json()
 
     return check

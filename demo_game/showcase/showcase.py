@@ -17,7 +17,7 @@ from pathlib import Path
 
 from demo_game.showcase.display import Display, TextDisplay
 from demo_game.showcase.figures import Departure, Failover, Figures
-from demo_game.showcase.players import START_S_MAX, Area, Players, ShowFailed, Speed
+from demo_game.showcase.players import START_S_MAX, Area, Players, ShowcaseFailed, Speed
 from demo_game.showcase.verdict import gap_ms, judge
 from demo_game.table.table import Phase
 
@@ -25,8 +25,8 @@ SECONDS_MAX = 110.0
 """Base time limit for the whole showcase, so that a default run always ends within two minutes."""
 _SETTLE_S = 3.0
 """Seconds of play before the host is taken down, so that there are moves that could be lost."""
-_MOVED_S_MAX = 20.0
-_BACK_S_MAX = 30.0
+_MIGRATION_S_MAX = 20.0
+_REJOIN_S_MAX = 30.0
 _BANNER_READY_S = 0.7
 """Seconds from the first accepted request until the other players' windows show the complete banner."""
 _OVER_S_MAX = 60.0
@@ -42,7 +42,7 @@ _ACTIONS = {
 
 
 @dataclass(frozen=True, slots=True)
-class Show:
+class ShowcaseConfig:
     """The settings for a showcase run."""
 
     players: int = 4
@@ -92,7 +92,7 @@ DisplayOf = Callable[[Players, Figures], Display]
 
 
 def run(
-    show: Show,
+    show: ShowcaseConfig,
     display_of: DisplayOf | None = None,
     areas: tuple[Area, ...] = (),
     stop: threading.Event | None = None,
@@ -126,7 +126,7 @@ def run(
     try:
         with display:
             _perform(show, players, display, figures, kill_now or threading.Event())
-    except ShowFailed as trouble:
+    except ShowcaseFailed as trouble:
         figures.complaints.append(str(trouble))
     except KeyboardInterrupt:
         figures.complaints.append("interrupted")
@@ -144,19 +144,21 @@ def run(
     return figures
 
 
-def _perform(show: Show, players: Players, display: Display, figures: Figures, kill_now: threading.Event) -> None:
+def _perform(
+    show: ShowcaseConfig, players: Players, display: Display, figures: Figures, kill_now: threading.Event
+) -> None:
     """Start the players, then take each host down in turn and bring it back."""
     display.tell(f"Starting {show.players} players.")
     players.start(display.show)
     if show.windows:
-        players.wait_for(lambda: _is_full(players), _BACK_S_MAX, "not all players joined in time", display.show)
+        players.wait_for(lambda: _is_full(players), _REJOIN_S_MAX, "not all players joined in time", display.show)
         display.take_picture("lobby")
     players.wait_for(players.playing, START_S_MAX, "the game did not start in time", display.show)
     planned = show.departures
     while True:
         kill_now.clear()
         players.pause(show.settle_s, display.show, kill_now)
-        has_time = time.monotonic() < players.deadline - _MOVED_S_MAX - _BACK_S_MAX
+        has_time = time.monotonic() < players.deadline - _MIGRATION_S_MAX - _REJOIN_S_MAX
         is_extra = kill_now.is_set() and has_time
         if not planned and not is_extra:
             break
@@ -164,7 +166,7 @@ def _perform(show: Show, players: Players, display: Display, figures: Figures, k
         if departure in planned:
             planned.remove(departure)
         if show.windows:  # wait for a game, because there is nothing to watch in the lobby
-            players.wait_for(players.playing, _BACK_S_MAX, "the next game did not start in time", display.show)
+            players.wait_for(players.playing, _REJOIN_S_MAX, "the next game did not start in time", display.show)
             if not figures.failovers:
                 display.take_picture("board")
         _replace_host(departure, show, players, display, figures)
@@ -186,10 +188,12 @@ def _is_over(players: Players) -> bool:
     return players.table.phase is Phase.OVER
 
 
-def _replace_host(departure: Departure, show: Show, players: Players, display: Display, figures: Figures) -> None:
+def _replace_host(
+    departure: Departure, show: ShowcaseConfig, players: Players, display: Display, figures: Figures
+) -> None:
     """Take the host down, wait for the next host's first reply, and bring the old host back as a player."""
-    old, term = players.wait_for(players.host, _MOVED_S_MAX, "no player became the host", display.show)
-    at, read = players.take_away(old, departure), {name: len(records) for name, records in players.records.items()}
+    old, term = players.wait_for(players.host, _MIGRATION_S_MAX, "no player became the host", display.show)
+    at, read = players.take_down(old, departure), {name: len(records) for name, records in players.records.items()}
     if at is None:
         display.tell("Skipping the quit: Windows can only ask a program to quit from a console.")
         return
@@ -201,8 +205,8 @@ def _replace_host(departure: Departure, show: Show, players: Players, display: D
         return gap_ms(news, old, at, term, is_quit=departure is Departure.QUIT)
 
     words = f"no player took over from {old}"
-    survived_ms = round(players.wait_for(gap, _MOVED_S_MAX, words, display.show), 1)
-    target, _ = players.wait_for(players.host, _MOVED_S_MAX, words, display.show)
+    survived_ms = round(players.wait_for(gap, _MIGRATION_S_MAX, words, display.show), 1)
+    target, _ = players.wait_for(players.host, _MIGRATION_S_MAX, words, display.show)
     figures.failovers.append(Failover(departure, old, target, survived_ms))
     display.announce(f"{old} {departure.verb}. {target} is now the host ({survived_ms:.0f} ms). Same dice.")
     if show.windows:
@@ -211,13 +215,13 @@ def _replace_host(departure: Departure, show: Show, players: Players, display: D
     since = players.index
     players.bring_back(old, departure, display.show)
     caught_up = f"{old} did not reconnect in time"
-    players.wait_for(lambda: players.applied_index(old) >= since or None, _BACK_S_MAX, caught_up, display.show)
+    players.wait_for(lambda: players.applied_index(old) >= since or None, _REJOIN_S_MAX, caught_up, display.show)
     display.tell(f"{old} reconnected and caught up.")
 
 
 def _judge(players: Players, figures: Figures) -> None:
     """Check all journals for consistency, and record the verdict and any problems in `figures`."""
-    players.look()
+    players.poll()
     figures.verdict = verdict = judge(players.records)
     figures.replayed = players.replay_agrees()
     for wrong, words in (
@@ -230,4 +234,4 @@ def _judge(players: Players, figures: Figures) -> None:
     ):
         if wrong:
             figures.complaints.append(words)
-    figures.complaints += [f"{name} exited with status {code}" for name, code in players.bad_ends()]
+    figures.complaints += [f"{name} exited with status {code}" for name, code in players.failed_exits()]

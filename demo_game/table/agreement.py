@@ -13,11 +13,11 @@ from demo_game.table.machine import DIGEST_EVERY, Applied, Observer, digest_of
 
 KIND = b"d"
 """First byte of a digest message, which distinguishes it from other unreliable messages."""
-KEPT = 16
+DIGESTS_KEPT = 16
 """Number of local digests to keep. A member that lags further behind is not counted until it catches up."""
-SHOWN = 4
+DIGEST_BYTES_SHOWN = 4
 """Number of digest bytes that are displayed."""
-TELL_S = 1.0
+BROADCAST_INTERVAL_S = 1.0
 FRESH_S = 4.0
 """A member is left out of the count if its latest digest message is older than this many seconds."""
 _BODY = struct.Struct(">cQ16s")
@@ -30,29 +30,29 @@ class Agreement(Observer):
     """
 
     def __init__(self) -> None:
-        self._own: deque[tuple[int, bytes]] = deque(maxlen=KEPT)
+        self._own: deque[tuple[int, bytes]] = deque(maxlen=DIGESTS_KEPT)
         self._others: dict[bytes, tuple[float, int, bytes]] = {}
 
     def applied(self, entry: Applied) -> None:
         """Record the state digest after every `DIGEST_EVERY`-th log entry."""
         if entry.context.index % DIGEST_EVERY == 0:
-            self.note(entry.context.index, digest_of(entry.after))
+            self.record(entry.context.index, digest_of(entry.after))
 
-    def note(self, index: int, digest: bytes) -> None:
+    def record(self, index: int, digest: bytes) -> None:
         """Record the local digest at a log index. May be called from a different thread than the other methods."""
         self._own.append((index, digest))
 
-    def telling(self) -> bytes | None:
+    def outgoing_message(self) -> bytes | None:
         """Return the message that announces the latest local digest, or None if there is no digest yet."""
         return _BODY.pack(KIND, *self._own[-1]) if self._own else None
 
-    def heard_untrusted(self, member: bytes, body: bytes, now: float) -> None:
+    def receive_untrusted(self, member: bytes, body: bytes, now: float) -> None:
         """Record a digest message from another member. Other kinds of unreliable messages are ignored."""
         if len(body) == _BODY.size and body[:1] == KIND:
             _, index, digest = _BODY.unpack(body)
             self._others[member] = (now, index, digest)
 
-    def shown(self, now: float) -> tuple[str, int, int]:
+    def summary(self, now: float) -> tuple[str, int, int]:
         """Return the latest comparable digest (8 hex digits), how many members agree, and how many were compared.
 
         Both counts include this member. Returns ("", 0, 0) until the first digest is taken.
@@ -65,9 +65,9 @@ class Agreement(Observer):
         index = max(comparable, default=max(own))
         compared = [digest for other, digest in told if other in own]
         agree = 1 + sum(own[other] == digest for other, digest in told if other in own)
-        return own[index][:SHOWN].hex(), agree, 1 + len(compared)
+        return own[index][:DIGEST_BYTES_SHOWN].hex(), agree, 1 + len(compared)
 
-    def words(self, now: float) -> str:
+    def summary_text(self, now: float) -> str:
         """Format the result for display, as in `9c1e77a0 on 3 of 3`, or return "" if there is no digest yet."""
-        digest, agree, count = self.shown(now)
+        digest, agree, count = self.summary(now)
         return f"{digest} on {agree} of {count}" if digest else ""

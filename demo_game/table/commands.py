@@ -204,7 +204,7 @@ Version 1 has only two maps, bots that never concede, and no `Table.opened_by`.
 """
 
 
-def since(command: Command) -> int:
+def min_version(command: Command) -> int:
     """Return the rules version that introduced a command. Older versions refuse the command."""
     is_new_map = isinstance(command, SetOption) and command.option is Option.MAP and command.value > 1
     return 2 if is_new_map or isinstance(command, GiveUp) else 1

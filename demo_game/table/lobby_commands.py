@@ -39,7 +39,7 @@ CHAT_BURST_MS = 8_000
 """How far a seat may run ahead of the sustained chat rate. This allows a burst of five messages."""
 
 
-def seated(table: Table, sender: bytes, number: int) -> int:
+def require_seat(table: Table, sender: bytes, number: int) -> int:
     """Return the index of the sender's seat. Raises Refusal if the sender has no seat."""
     place = table.seat_of(sender, number)
     if place < 0:
@@ -47,7 +47,7 @@ def seated(table: Table, sender: bytes, number: int) -> int:
     return place
 
 
-def in_lobby(table: Table) -> None:
+def require_lobby(table: Table) -> None:
     """Raise `Refusal` unless the table is in the lobby phase."""
     if table.phase is not Phase.LOBBY:
         raise Refusal("that can only be done in the lobby")
@@ -63,7 +63,7 @@ def join(table: Table, command: Join, sender: bytes, number: int, now_ms: int) -
     if table.phase is not Phase.LOBBY:
         raise Refusal("a game is going on: watch it, and join the next one")
     colour = _free_colour(table)
-    name = _unlike_others(table, clean(command.name, NAME_LENGTH_MAX) or f"Player {colour + 1}")
+    name = _unique_name(table, clean(command.name, NAME_LENGTH_MAX) or f"Player {colour + 1}")
     table = replace(table, seats=(*table.seats, Seat(sender, number, name, colour)))
     return with_line(table, now_ms, f"{name} takes a seat.")
 
@@ -71,10 +71,10 @@ def join(table: Table, command: Join, sender: bytes, number: int, now_ms: int) -
 def _free_colour(table: Table) -> int:
     if len(table.seats) >= table.options.players:
         raise Refusal("every seat is taken")
-    return next(colour for colour in range(PLAYERS_MAX) if table.colour_place(colour) < 0)
+    return next(colour for colour in range(PLAYERS_MAX) if table.seat_of_colour(colour) < 0)
 
 
-def _unlike_others(table: Table, name: str) -> str:
+def _unique_name(table: Table, name: str) -> str:
     """Return a unique name, appending a number if another seat already uses `name`."""
     taken = [seat.name for seat in table.seats]
     count = 1
@@ -92,7 +92,7 @@ def leave(table: Table, place: int, now_ms: int) -> Table:
 
 def kick(table: Table, command: Kick, now_ms: int) -> Table:
     """Remove a human player from their seat."""
-    place = table.colour_place(command.colour)
+    place = table.seat_of_colour(command.colour)
     if place < 0 or not table.seats[place].is_person:
         raise Refusal("nobody sits there")
     text = f"{table.seats[place].name} was asked to leave."
@@ -123,7 +123,7 @@ def _without(table: Table, place: int) -> Table:
 
 def set_option(table: Table, command: SetOption) -> Table:
     """Change an option and clear every player's ready state, since they agreed to different settings."""
-    in_lobby(table)
+    require_lobby(table)
     return replace(table, options=_changed(table, command), seats=tuple(_unready(s) for s in table.seats))
 
 
@@ -147,16 +147,16 @@ def _unready(seat: Seat) -> Seat:
 
 def add_bot(table: Table, command: AddBot) -> Table:
     """Put a bot in an open seat."""
-    in_lobby(table)
+    require_lobby(table)
     colour = _free_colour(table)
-    seat = Seat(b"", 0, _unlike_others(table, f"bot {BOT_NAMES[colour]}"), colour, Skill(command.skill).value)
+    seat = Seat(b"", 0, _unique_name(table, f"bot {BOT_NAMES[colour]}"), colour, Skill(command.skill).value)
     return replace(table, seats=(*table.seats, seat))
 
 
 def remove_bot(table: Table, command: RemoveBot) -> Table:
     """Remove a bot from its seat."""
-    in_lobby(table)
-    place = table.colour_place(command.colour)
+    require_lobby(table)
+    place = table.seat_of_colour(command.colour)
     if place < 0 or table.seats[place].is_person:
         raise Refusal("no bot sits there")
     return _without(table, place)
@@ -164,7 +164,7 @@ def remove_bot(table: Table, command: RemoveBot) -> Table:
 
 def ready(table: Table, command: Ready, place: int) -> Table:
     """Mark a seat as ready by storing its nonce hash, or as not ready if the hash is empty."""
-    in_lobby(table)
+    require_lobby(table)
     if len(command.nonce_hash) not in (0, luck.NONCE_HASH_SIZE):
         raise Refusal("that is no hash of a nonce")
     return with_seat(table, place, replace(table.seats[place], nonce_hash=command.nonce_hash, nonce=b""))
@@ -175,7 +175,7 @@ def start(table: Table, now_ms: int) -> Table:
 
     Disconnected players need not be ready: a bot plays for them until they reconnect.
     """
-    in_lobby(table)
+    require_lobby(table)
     if len(table.seats) < PLAYERS_MIN:
         raise Refusal("a game needs two seats taken: wait for a player, or add a bot")
     late = [seat.name for seat in table.seats if seat.is_person and not seat.nonce_hash and not seat.away_ms]
@@ -199,13 +199,13 @@ def reveal(table: Table, command: Reveal, place: int, now_ms: int) -> Table:
     return _deal_if_revealed(with_seat(table, place, replace(seat, nonce=command.nonce)), now_ms)
 
 
-def _owed(table: Table) -> list[Seat]:
+def _unrevealed_seats(table: Table) -> list[Seat]:
     """Return the seats that committed to a nonce but have not revealed it yet."""
     return [s for s in table.seats if s.nonce_hash and not s.nonce and s.standing is Standing.PLAYING]
 
 
 def _deal_if_revealed(table: Table, now_ms: int) -> Table:
-    return table if table.phase is not Phase.REVEAL or _owed(table) else deal(table, now_ms)
+    return table if table.phase is not Phase.REVEAL or _unrevealed_seats(table) else deal(table, now_ms)
 
 
 def deal(table: Table, now_ms: int) -> Table:
@@ -214,27 +214,27 @@ def deal(table: Table, now_ms: int) -> Table:
     Players who did not reveal a nonce are left out of the seed and named in the chat. If no nonce was revealed,
     the seed would be predictable, so the table returns to the lobby instead.
     """
-    silent = ", ".join(seat.name for seat in _owed(table))
+    silent = ", ".join(seat.name for seat in _unrevealed_seats(table))
     if silent:
         table = with_line(table, now_ms, f"The dice do without {silent}: no nonce shown in time.")
     nonces = [seat.nonce for seat in table.seats if seat.nonce]
     if not nonces:
         table = with_line(table, now_ms, "Nobody showed a nonce. Get ready again.")
-        return replace(table, phase=Phase.LOBBY, seats=_stayed(table))
+        return replace(table, phase=Phase.LOBBY, seats=_seats_for_lobby(table))
     seed = luck.seed_of(nonces, table.game + 1)
     order = rules.seating(seed, len(table.seats))
-    seats = tuple(_at_first_move(table.seats[place]) for place in order)
+    seats = tuple(_reset_for_new_game(table.seats[place]) for place in order)
     options = table.options
     position = rules.deal(seed, len(seats), options.size, options.rounds)
     return turn_commands.begin(replace(table, seats=seats), position, now_ms)
 
 
-def _at_first_move(seat: Seat) -> Seat:
+def _reset_for_new_game(seat: Seat) -> Seat:
     missed = MISSED_MAX if seat.is_person and not seat.nonce_hash else 0
     return replace(seat, missed=missed, acted=False, dice_thrown=0, pips=0)
 
 
-def _stayed(table: Table) -> tuple[Seat, ...]:
+def _seats_for_lobby(table: Table) -> tuple[Seat, ...]:
     """Return the seats reset for the lobby: players who left are removed, and no player is ready."""
     stay = [seat for seat in table.seats if seat.standing is not Standing.LEFT]
     return tuple(replace(_unready(seat), standing=Standing.PLAYING, missed=0, acted=False) for seat in stay)
@@ -244,7 +244,9 @@ def rematch(table: Table, now_ms: int) -> Table:
     """Return to the lobby after a game."""
     if table.phase is not Phase.OVER:
         raise Refusal("the game is not over")
-    table = replace(table, phase=Phase.LOBBY, seats=_stayed(table), position=None, battle=None, history=())
+    table = replace(
+        table, phase=Phase.LOBBY, seats=_seats_for_lobby(table), position=None, battle=None, history=()
+    )
     return with_line(table, now_ms, "Another game: get ready.")
 
 

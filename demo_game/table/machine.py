@@ -40,9 +40,9 @@ from demo_game.table.commands import (
     Timeout,
     decode_order_untrusted,
     encode_reply,
-    since,
+    min_version,
 )
-from demo_game.table.plausibility import objection
+from demo_game.table.plausibility import validation_error
 from demo_game.table.table import Phase, Refusal, Table, with_input
 
 if TYPE_CHECKING:
@@ -102,7 +102,7 @@ class Hexhold:
         """Apply one encoded order and return the encoded `Accepted` or `Refused` reply."""
         before = self._table
         now_ms = whole_ms(context.time)
-        self._table, reply = carry_out_untrusted(before, command, context.sender, now_ms, context.version)
+        self._table, reply = apply_order_untrusted(before, command, context.sender, now_ms, context.version)
         if context.version >= 2 and not before.host and self._table.host:
             self._table = replace(self._table, opened_by=self._table.host)
         entry = Applied(command, context, encode_reply(reply), before, self._table)
@@ -120,7 +120,7 @@ class Hexhold:
     def snapshot(self) -> Iterator[bytes]:
         """Return the encoded table, about 5 KB, in chunks."""
         table = self._table
-        return _pieces(table)
+        return _chunks(table)
 
     def restore(self, chunks: Iterable[bytes]) -> None:
         """Replace the state with a snapshot. Raises Malformed if the snapshot is not a valid game state.
@@ -129,7 +129,7 @@ class Hexhold:
         codes.
         """
         table = decode_untrusted(Table, b"".join(chunks))
-        if reason := objection(table):
+        if reason := validation_error(table):
             raise Malformed(f"invalid game state in snapshot: {reason}")
         self._table = table
         for observer in self._observers:
@@ -140,7 +140,7 @@ class Hexhold:
         return digest_of(self._table)
 
 
-def _pieces(table: Table) -> Iterator[bytes]:
+def _chunks(table: Table) -> Iterator[bytes]:
     coded = encode(table)
     for start in range(0, len(coded), _CHUNK_SIZE):
         yield coded[start : start + _CHUNK_SIZE]
@@ -156,7 +156,7 @@ def whole_ms(time: float) -> int:
     return int(time * 1_000)
 
 
-def carry_out_untrusted(
+def apply_order_untrusted(
     table: Table, body: bytes, sender: bytes | None, now_ms: int, version: int = VERSION
 ) -> tuple[Table, Reply]:
     """Decode and apply an order, and return the new table and the reply.
@@ -168,12 +168,12 @@ def carry_out_untrusted(
         order = decode_order_untrusted(body)
     except Malformed as error:
         return table, Refused(f"this is no command of Hexhold: {error}")
-    if since(order.command) > version:
+    if min_version(order.command) > version:
         return table, Refused("somebody here has an older Hexhold, which does not know that yet")
-    return carry_out(table, order, sender, now_ms)
+    return apply_order(table, order, sender, now_ms)
 
 
-def carry_out(table: Table, order: Order, sender: bytes | None, now_ms: int) -> tuple[Table, Reply]:
+def apply_order(table: Table, order: Order, sender: bytes | None, now_ms: int) -> tuple[Table, Reply]:
     """Apply an order, and return the new table and the reply.
 
     Args:
@@ -184,21 +184,21 @@ def carry_out(table: Table, order: Order, sender: bytes | None, now_ms: int) -> 
     """
     try:
         if isinstance(order.command, Attack | EndTurn):
-            place = None if sender is None else lobby_commands.seated(table, sender, order.number)
+            place = None if sender is None else lobby_commands.require_seat(table, sender, order.number)
             table, battle = turn_commands.move(table, order.command, place, now_ms)
             return table, Accepted(battle)
         if isinstance(order.command, HostCommand) or (isinstance(order.command, Back) and sender is None):
             if sender is not None:
                 raise Refusal("only the host may say that")
-            return _by_host(table, order.command, now_ms), Accepted()
+            return _apply_host_command(table, order.command, now_ms), Accepted()
         if sender is None:
             raise Refusal("only a player may do that")
-        return _by_player(table, order, sender, now_ms), Accepted()
+        return _apply_player_command(table, order, sender, now_ms), Accepted()
     except Refusal as refusal:
         return table, Refused(str(refusal))
 
 
-def _by_host(table: Table, command: HostCommand | Back, now_ms: int) -> Table:
+def _apply_host_command(table: Table, command: HostCommand | Back, now_ms: int) -> Table:
     match command:
         case HostChanged():
             return turn_commands.host_changed(table, command, now_ms)
@@ -221,14 +221,14 @@ def _by_host(table: Table, command: HostCommand | Back, now_ms: int) -> Table:
             assert_never(command)
 
 
-def _by_player(table: Table, order: Order, sender: bytes, now_ms: int) -> Table:
+def _apply_player_command(table: Table, order: Order, sender: bytes, now_ms: int) -> Table:
     """Apply a player's command. Every command but `Join` requires a seat, and each marks the player as present."""
     command = order.command
     if isinstance(command, Join):
         return lobby_commands.join(table, command, sender, order.number, now_ms)
-    place = lobby_commands.seated(table, sender, order.number)
-    if isinstance(command, Kick) and sender != table.keeper:
-        raise Refusal(f"only {table.name_of(table.keeper)} may do that")
+    place = lobby_commands.require_seat(table, sender, order.number)
+    if isinstance(command, Kick) and sender != table.moderator:
+        raise Refusal(f"only {table.name_of(table.moderator)} may do that")
     table = with_input(table, place)
     match command:
         case Leave():
@@ -244,10 +244,10 @@ def _by_player(table: Table, order: Order, sender: bytes, now_ms: int) -> Table:
         case Back():
             return turn_commands.back(table, command, sender)
         case _:
-            return _for_the_table(table, command, now_ms)
+            return _apply_table_command(table, command, now_ms)
 
 
-def _for_the_table(table: Table, command: object, now_ms: int) -> Table:
+def _apply_table_command(table: Table, command: object, now_ms: int) -> Table:
     """Apply a player's command that affects the whole table rather than the player's own seat."""
     match command:
         case SetOption():

@@ -18,7 +18,7 @@ _MEMBER_SIZE_MAX = 32
 _FACES = range(1, 7)
 
 
-def objection(table: Table) -> str | None:
+def validation_error(table: Table) -> str | None:
     """Return a description of the first problem that makes a table invalid, or None if it passes all checks."""
     options, position = table.options, table.position
     if not (
@@ -28,7 +28,7 @@ def objection(table: Table) -> str | None:
         and (options.turn_s == 0 or 10 <= options.turn_s <= 600)
     ):
         return "a game option is out of range"
-    if len(table.seats) > PLAYERS_MAX or not all(map(_is_seat, table.seats)):
+    if len(table.seats) > PLAYERS_MAX or not all(map(_is_valid_seat, table.seats)):
         return "a seat is invalid, or there are too many seats"
     if len({seat.colour for seat in table.seats}) != len(table.seats):
         return "two seats have the same color"
@@ -46,10 +46,10 @@ def objection(table: Table) -> str | None:
             if table.battle is None and not table.history
             else "a battle or round history is present outside a game"
         )
-    return _objection_to_game(table, position)
+    return _game_validation_error(table, position)
 
 
-def _is_seat(seat: Seat) -> bool:
+def _is_valid_seat(seat: Seat) -> bool:
     return (
         0 < len(seat.name) <= NAME_LENGTH_MAX + 2  # allows for the number appended to a duplicate name
         and not has_controls(seat.name)
@@ -59,7 +59,7 @@ def _is_seat(seat: Seat) -> bool:
     )
 
 
-def _objection_to_game(table: Table, position: Position) -> str | None:
+def _game_validation_error(table: Table, position: Position) -> str | None:
     """Validate the parts of a table that exist only during a game.
 
     The map type is checked first, because the map is generated from it.
@@ -76,12 +76,12 @@ def _objection_to_game(table: Table, position: Position) -> str | None:
         return "the game's outcome does not match its phase"
     if len(table.history) > ROUNDS_MAX + 2 or any(len(each) != position.players for each in table.history):
         return "the round history is too long or has the wrong number of players"
-    if table.battle is not None and not _is_battle(table.battle, position):
+    if table.battle is not None and not _is_valid_battle(table.battle, position):
         return "the last battle is invalid"
     return None
 
 
-def _is_battle(battle: Battle, position: Position) -> bool:
+def _is_valid_battle(battle: Battle, position: Position) -> bool:
     return (
         max(battle.seat, battle.foe) < position.players
         and max(battle.source, battle.target) < position.size.territories

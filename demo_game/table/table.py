@@ -216,7 +216,7 @@ class Table:
         return self.seats[self.position.seat] if self.position and self.phase is Phase.PLAY else None
 
     @property
-    def keeper(self) -> bytes:
+    def moderator(self) -> bytes:
         """The member that may kick players: the table's creator, or the host if the creator is absent or
         unseated.
         """
@@ -238,7 +238,7 @@ class Table:
         return sum(seat.is_person and seat.standing is Standing.PLAYING for seat in self.seats) == 1
 
     @property
-    def running_ms(self) -> int | None:
+    def enforced_limit_ms(self) -> int | None:
         """The time limit that the host enforces, or None. A solo game has none unless a non-default limit is
         set.
         """
@@ -257,7 +257,7 @@ class Table:
                 return place
         return -1
 
-    def colour_place(self, colour: int) -> int:
+    def seat_of_colour(self, colour: int) -> int:
         """Return the index of the seat with this color, or -1 if the color is unused."""
         return next((place for place, seat in enumerate(self.seats) if seat.colour == colour), -1)
 
@@ -284,13 +284,13 @@ def bots_give_up(table: Table) -> bool:
     """Return True if the bots may concede: a bot is to move, one seat is certain to win, and no other human
     remains.
     """
-    if table.position is None or table.phase is not Phase.PLAY or stand_in(table) is None:
+    if table.position is None or table.phase is not Phase.PLAY or substitute_bot(table) is None:
         return False
     winner = prospects.certain_winner(table.position)
     return winner not in (-1, table.position.seat) and set(playing(table)) <= {winner}
 
 
-def stand_in(table: Table) -> tuple[Skill, int] | None:
+def substitute_bot(table: Table) -> tuple[Skill, int] | None:
     """Return the skill of the bot that may play the current seat and the cluster time (ms) from which it may.
 
     Returns None if only the human player may move. A bot plays immediately if the seat is its own, or if the
@@ -334,7 +334,7 @@ def clean(text: str, length_max: int) -> str:
     return " ".join(word for word in kept.split(" ") if word)[:length_max].rstrip(" ")
 
 
-def first_of(names: Sequence[str]) -> str:
+def abbreviate_names(names: Sequence[str]) -> str:
     """Abbreviate a list of names to fit on one line, as in "Ada and 2 more"."""
     return names[0] + (f" and {len(names) - 1} more" if len(names) > 1 else "")
 

@@ -21,7 +21,7 @@ from demo_game.table.table import (
     Standing,
     Table,
     bots_give_up,
-    stand_in,
+    substitute_bot,
     with_input,
     with_line,
     with_seat,
@@ -49,7 +49,7 @@ def move(table: Table, command: Attack | EndTurn, place: int | None, now_ms: int
     if table.phase is not Phase.PLAY or table.position is None:
         raise Refusal("no game is running")
     if place is None:
-        bot = stand_in(table)
+        bot = substitute_bot(table)
         if bot is None or now_ms < bot[1]:
             raise Refusal("a person plays this seat")
     elif place != table.position.seat:
@@ -59,12 +59,12 @@ def move(table: Table, command: Attack | EndTurn, place: int | None, now_ms: int
     if (command.turn, command.step) != (table.turn, table.step):
         raise Refusal("this move comes too late")
     if isinstance(command, EndTurn):
-        return _passed(table, place, now_ms), None
-    after, battle = _made(table, rules.Attack(command.source, command.target), now_ms)
+        return _end_turn(table, place, now_ms), None
+    after, battle = _apply_move(table, rules.Attack(command.source, command.target), now_ms)
     return after if place is None else with_input(after, place), battle
 
 
-def _made(table: Table, made: rules.Move, now_ms: int) -> tuple[Table, Battle | None]:
+def _apply_move(table: Table, made: rules.Move, now_ms: int) -> tuple[Table, Battle | None]:
     """Apply a move through the rules, and update the turn timer and the dice statistics."""
     assert table.position is not None
     try:
@@ -82,10 +82,10 @@ def _made(table: Table, made: rules.Move, now_ms: int) -> tuple[Table, Battle | 
     if battle.captured and not position.owners.count(battle.foe):
         names = table.seats[battle.foe].name, table.seats[battle.seat].name
         table = with_line(table, now_ms, "{} is out, beaten by {}.".format(*names))
-    return _ended(table, now_ms), battle
+    return _finish_if_over(table, now_ms), battle
 
 
-def _passed(table: Table, place: int | None, now_ms: int) -> Table:
+def _end_turn(table: Table, place: int | None, now_ms: int) -> Table:
     """End the turn. `place` is the seat of the human who ended it, or None for a bot or a timeout."""
     assert table.position is not None
     before = table.position
@@ -94,12 +94,12 @@ def _passed(table: Table, place: int | None, now_ms: int) -> Table:
     seat = table.seats[before.seat]
     idle = seat.is_person and not seat.acted
     table = with_seat(table, before.seat, replace(seat, missed=min(9, seat.missed + idle), acted=False))
-    table, _ = _made(table, rules.EndTurn(), now_ms)
+    table, _ = _apply_move(table, rules.EndTurn(), now_ms)
     after = table.position
     assert after is not None
     clock = Clock(table.clock.epoch, 0, now_ms, now_ms, now_ms)
     history = table.history + ((_holdings(after),) if after.round > before.round else ())
-    return _ended(replace(table, clock=clock, history=history), now_ms)
+    return _finish_if_over(replace(table, clock=clock, history=history), now_ms)
 
 
 def _holdings(position: Position) -> bytes:
@@ -107,7 +107,7 @@ def _holdings(position: Position) -> bytes:
     return bytes(position.owners.count(seat) for seat in range(position.players))
 
 
-def _ended(table: Table, now_ms: int) -> Table:
+def _finish_if_over(table: Table, now_ms: int) -> Table:
     """Move the table to the game-over phase and announce the winner if the position has an outcome."""
     if table.position is None or table.position.outcome is None or table.phase is Phase.OVER:
         return table
@@ -121,11 +121,11 @@ def give_up(table: Table, command: GiveUp, now_ms: int) -> Table:
     """End the game by surrender when only bots remain against a player who is certain to win."""
     if (command.turn, command.step) != (table.turn, table.step):
         raise Refusal("this move comes too late")
-    bot = stand_in(table)
+    bot = substitute_bot(table)
     if table.position is None or bot is None or now_ms < bot[1] or not bots_give_up(table):
         raise Refusal("there is somebody who plays on")
     outcome = rules.Outcome(prospects.certain_winner(table.position), "surrender")
-    return _ended(replace(table, position=replace(table.position, outcome=outcome)), now_ms)
+    return _finish_if_over(replace(table, position=replace(table.position, outcome=outcome)), now_ms)
 
 
 def begin(table: Table, position: Position, now_ms: int) -> Table:
@@ -153,7 +153,7 @@ def check_time_out(table: Table, command: Timeout, now_ms: int) -> None:
 
 def time_out(table: Table, now_ms: int) -> Table:
     """End the current turn because its time limit has expired."""
-    return _passed(table, None, now_ms)
+    return _end_turn(table, None, now_ms)
 
 
 def tick(table: Table, command: Tick, now_ms: int) -> Table:

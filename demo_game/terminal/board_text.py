@@ -16,7 +16,19 @@ from rich.text import Text
 
 from demo_game.rules import palette, rules
 from demo_game.rules.land import SEA, Land
-from demo_game.rules.palette import AMBER, BACKGROUND, GLYPHS, GREEN, QUIET, RED, SEATS, TEXT, Colour, code, shaded
+from demo_game.rules.palette import (
+    AMBER,
+    BACKGROUND,
+    GLYPHS,
+    GREEN,
+    QUIET,
+    RED,
+    SEATS,
+    TEXT,
+    Colour,
+    hex_code,
+    shaded,
+)
 from demo_game.rules.rules import Position
 from demo_game.table.table import AWAY_MS, Line, LineKind, Phase, Seat, Standing, Table
 
@@ -27,7 +39,7 @@ _TONES = {"silent": AMBER, "moved": GREEN, "alone": RED}
 
 
 @dataclass(frozen=True, slots=True)
-class Machine:
+class NetworkRow:
     """One member's row in the network panel."""
 
     name: str
@@ -45,7 +57,7 @@ class Scene:
     """The current cluster time in milliseconds."""
     me: bytes = b""
     """ID of the local player's member, or empty for a spectator."""
-    machines: tuple[Machine, ...] = ()
+    machines: tuple[NetworkRow, ...] = ()
     banner: str = ""
     tone: str = "moved"
     """Selects the banner's color: `silent` (amber), `moved` (green) or `alone` (red)."""
@@ -57,7 +69,7 @@ class Scene:
     """Extra event log lines that are not replicated, such as the duration of a host migration."""
 
 
-def picture(scene: Scene, width: int = 80, height: int = 24) -> Text:
+def render(scene: Scene, width: int = 80, height: int = 24) -> Text:
     """Render a scene in exactly `width` columns and `height` - 1 rows, leaving the last row for the cursor."""
     rows = height - 1
     board = _board(scene)
@@ -77,7 +89,7 @@ def picture(scene: Scene, width: int = 80, height: int = 24) -> Text:
     last = _dice(scene.table)
     lines.append(_joined(last, side[rows - 2] if rows - 2 < len(side) else Text(), width - side_width))
     text = Text("\n", no_wrap=True, overflow="crop").join(lines)
-    text.stylize_before(Style(bgcolor=code(BACKGROUND), color=code(TEXT)))
+    text.stylize_before(Style(bgcolor=hex_code(BACKGROUND), color=hex_code(TEXT)))
     return text
 
 
@@ -90,7 +102,7 @@ def _joined(left: Text, right: Text, column: int) -> Text:
 
 
 def _style(colour: Colour, *, bold: bool = False) -> Style:
-    return Style(color=code(colour), bold=bold)
+    return Style(color=hex_code(colour), bold=bold)
 
 
 # --- map -----------------------------------------------------------------------------
@@ -125,13 +137,15 @@ def _put(line: Text, scene: Scene, position: Position, shades: tuple[int, ...], 
     colour = scene.table.seats[position.owners[territory]].colour
     if position.land.centres[territory] == cell:
         label = f"{GLYPHS[colour]}{position.dice[territory]}"
-        line.append(label, Style(color="#ffffff", bgcolor=code(BACKGROUND), bold=True))
+        line.append(label, Style(color="#ffffff", bgcolor=hex_code(BACKGROUND), bold=True))
         return
     ground = shaded(SEATS[colour], shades[territory])
     name = _named_here(position.land, cell) if scene.names else ""
     # The owner's letter is invisible on a color terminal, and identifies the owner on a monochrome one.
     ink = shaded(ground, 40) if name else ground
-    line.append(name or "abcdefgh"[colour] * 2, Style(color=code(ink), bgcolor=code(ground), bold=bool(name)))
+    line.append(
+        name or "abcdefgh"[colour] * 2, Style(color=hex_code(ink), bgcolor=hex_code(ground), bold=bool(name))
+    )
 
 
 def _named_here(land: Land, cell: int) -> str:
@@ -184,7 +198,7 @@ def _lobby(table: Table) -> list[Text]:
 def _header(scene: Scene, width: int) -> Text:
     """Return the top line: the banner if there is one, otherwise the current player and the turn timer bar."""
     if scene.banner:
-        style = Style(color=code(BACKGROUND), bgcolor=code(_TONES[scene.tone]), bold=True)
+        style = Style(color=hex_code(BACKGROUND), bgcolor=hex_code(_TONES[scene.tone]), bold=True)
         return Text(set_cell_size(f"  {scene.banner}", width), style)
     table = scene.table
     seat = table.on_turn
@@ -197,10 +211,10 @@ def _header(scene: Scene, width: int) -> Text:
     line.append(f"{GLYPHS[seat.colour]} ", _style(SEATS[seat.colour], bold=True)).append(
         whose, _style(TEXT, bold=True)
     )
-    if table.running_ms:
-        left_ms = max(0, table.running_ms - table.used_ms(scene.now_ms))
+    if table.enforced_limit_ms:
+        left_ms = max(0, table.enforced_limit_ms - table.used_ms(scene.now_ms))
         room = max(10, width - cell_len(line.plain) - 10)
-        full = room * left_ms // table.running_ms
+        full = room * left_ms // table.enforced_limit_ms
         line.append(f"  {left_ms // 1000:>3} s ", _style(QUIET))
         line.append("━" * full, _style(SEATS[seat.colour])).append("━" * (room - full), _style(shaded(QUIET, 40)))
     return line
@@ -229,7 +243,7 @@ def _side(scene: Scene, width: int, rows: int) -> list[Text]:
     lines = [_player(scene, place, width) for place in range(len(table.seats))]
     if scene.machines and rows >= len(lines) + len(scene.machines) + 6:
         lines += [Text(), _title("NETWORK", width)]
-        lines += [_machine(machine, width) for machine in scene.machines]
+        lines += [_network_row(machine, width) for machine in scene.machines]
     foot = []
     if scene.digest:
         words = scene.digest if width < 24 else f"State {scene.digest}"
@@ -238,7 +252,7 @@ def _side(scene: Scene, width: int, rows: int) -> list[Text]:
         foot.append(Text(set_cell_size(f"Seal {table.seal.hex()}", width), _style(QUIET)))
     room = rows - len(lines) - len(foot) - 2
     if room > 0:
-        lines += [Text(), _title("EVENTS", width), *_story(scene, width, room)]
+        lines += [Text(), _title("EVENTS", width), *_event_log(scene, width, room)]
     lines += [Text()] * (rows - len(lines) - len(foot))
     return lines + foot
 
@@ -284,7 +298,7 @@ def _fitted(text: str, width: int) -> str:
     return set_cell_size(set_cell_size(text, max(0, width - 1)).rstrip() + "…", width)
 
 
-def _machine(machine: Machine, width: int) -> Text:
+def _network_row(machine: NetworkRow, width: int) -> Text:
     colour = {"host": AMBER, "gone": RED}.get(machine.role, GREEN)
     rtt = f"{machine.rtt_ms:>4.0f} ms" if machine.rtt_ms is not None and width >= 30 else ""
     room = width - 9 - (8 if width >= 30 else 0)
@@ -292,18 +306,18 @@ def _machine(machine: Machine, width: int) -> Text:
     return line.append(f" {machine.role:<6}", _style(colour)).append(rtt, _style(QUIET))
 
 
-def _story(scene: Scene, width: int, room: int) -> list[Text]:
+def _event_log(scene: Scene, width: int, room: int) -> list[Text]:
     """Return the most recent event log lines, word-wrapped, with the newest last."""
     lines: list[Text] = []
-    table_lines = [_told(scene.table, line) for line in scene.table.lines[-room:]]
+    table_lines = [_format_line(scene.table, line) for line in scene.table.lines[-room:]]
     for words, colour in table_lines + [(text, GREEN) for text in scene.story]:
         lines += [Text(part, _style(colour)) for part in _wrapped(words, width)]
     return lines[-room:]
 
 
-def _told(table: Table, line: Line) -> tuple[str, Colour]:
+def _format_line(table: Table, line: Line) -> tuple[str, Colour]:
     if line.kind is LineKind.CHAT:
-        place = table.colour_place(line.colour)
+        place = table.seat_of_colour(line.colour)
         name = table.seats[place].name if place >= 0 else "Former player"
         return f"{name}: {line.text}", palette.TEXT
     return line.shown, AMBER if line.kind is LineKind.HOST else QUIET

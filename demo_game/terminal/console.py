@@ -17,7 +17,14 @@ from rich.console import Console
 import failover
 from demo_game.play.host_change_text import CAUSE_VERBS
 from demo_game.play.player import Player
-from demo_game.play.session import INVITE_USES, Opening, at_table, table_of, until_told, wish
+from demo_game.play.session import (
+    INVITE_USES,
+    SessionConfig,
+    open_session,
+    run_until_signal,
+    set_up_lobby,
+    table_of,
+)
 from demo_game.portability import stdin_is_terminal
 from demo_game.rules import rules
 from demo_game.rules.bots import Skill
@@ -42,8 +49,8 @@ from demo_game.table.commands import (
     decode_reply_untrusted,
     encode_order,
 )
-from demo_game.table.table import Phase, Table, first_of
-from demo_game.terminal.board_text import Scene, picture
+from demo_game.table.table import Phase, Table, abbreviate_names
+from demo_game.terminal.board_text import Scene, render
 
 LINES_KEPT = 2
 TICK_S = 0.1
@@ -54,7 +61,7 @@ _OPTIONS = {"players": Option.PLAYERS, "turn": Option.TURN, "rounds": Option.ROU
 _PLAIN: dict[str, Callable[[], Command]] = {"start": Start, "surrender": Surrender, "rematch": Rematch}
 
 
-def command_of(line: str, table: Table, player: Player) -> Command:
+def parse_command(line: str, table: Table, player: Player) -> Command:
     """Parse a line typed by the player. Raises ValueError, with a message for the player, if it is not a
     command.
     """
@@ -87,7 +94,7 @@ def _move_of(line: str, table: Table) -> Command:
     if text != "end":
         text = "x".join(text.replace("x", " ").upper().split())
     try:
-        move = rules.move_of(text)
+        move = rules.parse_move(text)
     except ValueError:
         raise ValueError(f"Unknown command {line.strip()[:20]!r}. Type help for a list of commands.") from None
     if isinstance(move, rules.Attack):
@@ -95,27 +102,27 @@ def _move_of(line: str, table: Table) -> Command:
     return EndTurn(table.turn, table.step)
 
 
-async def play_in_terminal(opening: Opening, wishes: tuple[Command, ...], *, solo: bool) -> None:
+async def play_in_terminal(opening: SessionConfig, wishes: tuple[Command, ...], *, solo: bool) -> None:
     """Host or join a game and play it in the terminal until `quit`, end of input or a shutdown signal."""
 
     async def work() -> None:
         agreement = Agreement()
-        async with at_table(opening, agreement) as member, trio.open_nursery() as nursery:
+        async with open_session(opening, agreement) as member, trio.open_nursery() as nursery:
             await member.read_barrier()  # so that a returning player sees the current table, not an empty one
-            seat = _Seat(member, Player(member.id, opening.name), Console(highlight=False), agreement)
+            seat = _TerminalPlayer(member, Player(member.id, opening.name), Console(highlight=False), agreement)
             if opening.found and not solo:
                 ticket = await member.invite(uses=INVITE_USES)
                 seat.invitation = invitation_with(ticket)
-                seat.say(seat.invitation)
+                seat.notify(seat.invitation)
                 await seat.give_code()
             if opening.found:
-                nursery.start_soon(wish, member, wishes, opening.journal)
-            nursery.start_soon(seat.attend, solo)
-            nursery.start_soon(seat.hear)
-            await seat.listen()
+                nursery.start_soon(set_up_lobby, member, wishes, opening.journal)
+            nursery.start_soon(seat.poll_table, solo)
+            nursery.start_soon(seat.watch_events)
+            await seat.read_commands()
             nursery.cancel_scope.cancel()
 
-    await until_told(work)
+    await run_until_signal(work)
 
 
 def invitation_with(ticket: str) -> str:
@@ -131,12 +138,12 @@ def _read_line() -> str:
         return ""
 
 
-def _looks(table: Table) -> object:
+def _visible_state(table: Table) -> object:
     """Return the parts of the table whose change triggers a redraw. The turn timer is deliberately left out."""
     return table.turn, table.step, table.seats, table.host, table.lines
 
 
-class _Seat:
+class _TerminalPlayer:
     """The terminal interface for one human player."""
 
     def __init__(self, member: failover.Member, player: Player, console: Console, agreement: Agreement) -> None:
@@ -148,7 +155,7 @@ class _Seat:
         """The active short code, or "". It is closed when the game starts, so that it is exposed no longer than
         needed.
         """
-        self._said: deque[str] = deque(maxlen=LINES_KEPT)
+        self._messages: deque[str] = deque(maxlen=LINES_KEPT)
         self._is_playing = False
 
     async def give_code(self) -> None:
@@ -156,20 +163,20 @@ class _Seat:
         try:
             self.code = await self.member.short_code(uses=INVITE_USES)
         except (failover.OutcomeUnknown, failover.PortInUse, failover.Unreachable) as error:
-            self.say(f"  Could not create a code: {error}")
+            self.notify(f"  Could not create a code: {error}")
             return
-        self.say(f"Players on this network can join with the code:  {self.code}")
+        self.notify(f"Players on this network can join with the code:  {self.code}")
 
-    def say(self, text: str) -> None:
+    def notify(self, text: str) -> None:
         """Print a message, and keep it visible below the board on later redraws."""
         if text != self.invitation:
-            self._said.append(text)
+            self._messages.append(text)
         self._print(text)
 
     def _print(self, text: str) -> None:
         self.console.print(text, markup=False, soft_wrap=True)
 
-    async def ask(self, command: Command) -> bool:
+    async def send(self, command: Command) -> bool:
         """Send a command and return True if it was accepted. Refusals and errors are always shown to the
         player.
         """
@@ -177,17 +184,17 @@ class _Seat:
         try:
             reply = decode_reply_untrusted(await self.member.request(body))
         except (failover.OutcomeUnknown, failover.Refused, failover.NotHost) as error:
-            self.say(f"  {error}")
+            self.notify(f"  {error}")
             return False
         if isinstance(reply, Refused):
-            self.say(f"  {reply.reason}")
+            self.notify(f"  {reply.reason}")
         return not isinstance(reply, Refused)
 
-    async def attend(self, solo: bool) -> None:
+    async def poll_table(self, solo: bool) -> None:
         """Perform the automatic steps, such as taking a seat and revealing the nonce, and redraw the board on
         changes.
         """
-        await self.ask(Join(self.player.name))
+        await self.send(Join(self.player.name))
         shown: Table | None = None
         while True:
             table = table_of(self.member)
@@ -198,12 +205,12 @@ class _Seat:
             place = table.seat_of(self.member.id, self.player.number)
             nonce = self.player.nonce(table) if table.phase is Phase.REVEAL and place >= 0 else None
             if nonce is not None and not table.seats[place].nonce:
-                await self.ask(Reveal(nonce))
+                await self.send(Reveal(nonce))
             elif solo and table.phase is Phase.LOBBY and len(table.seats) >= table.options.players:
                 if not table.seats[place].nonce_hash:
-                    await self.ask(command_of("ready", table, self.player))
-                await self.ask(Start())
-            elif shown is None or _looks(table) != _looks(shown) or self.banner:
+                    await self.send(parse_command("ready", table, self.player))
+                await self.send(Start())
+            elif shown is None or _visible_state(table) != _visible_state(shown) or self.banner:
                 shown = table
                 self.show(table)
             await trio.sleep(TICK_S)
@@ -212,18 +219,18 @@ class _Seat:
         """Redraw the board, with the most recent messages below it."""
         width, height = self.console.size
         below = [self.invitation] if self.invitation and table.phase is Phase.LOBBY else []
-        below += self._said
+        below += self._messages
         rows = sum(1 + len(line) // width for line in below) + 2
         if self.console.is_terminal:
             self.console.clear()
-        digest = self.agreement.words(trio.current_time())
+        digest = self.agreement.summary_text(trio.current_time())
         scene = Scene(table, table.clock.mark_ms, self.member.id, digest=digest, banner=self.banner, names=True)
         self.banner = ""
-        self.console.print(picture(scene, max(80, width), max(20, height - rows)))
+        self.console.print(render(scene, max(80, width), max(20, height - rows)))
         for line in below:
             self._print(line)
 
-    async def hear(self) -> None:
+    async def watch_events(self) -> None:
         """Announce host migrations and loss of quorum to the player."""
         previous = ""
         async for event in self.member.events():
@@ -235,10 +242,12 @@ class _Seat:
                     self.banner = f"{why}{name} is now the host ({gap_ms:.0f} ms). Same dice."
                 previous = name
             elif isinstance(event, failover.QuorumLost):
-                missing = first_of(event.missing or ("the others",))
-                self.say(f"  Waiting for {missing} to reconnect ({event.reachable} of {event.voters} connected).")
+                missing = abbreviate_names(event.missing or ("the others",))
+                self.notify(
+                    f"  Waiting for {missing} to reconnect ({event.reachable} of {event.voters} connected)."
+                )
 
-    async def listen(self) -> None:
+    async def read_commands(self) -> None:
         """Handle typed commands until `quit` or end of input. If the process has no input at all, keep running."""
         was_read = False
         while line := await trio.to_thread.run_sync(_read_line, abandon_on_cancel=True):
@@ -246,17 +255,17 @@ class _Seat:
             if line.strip() == "quit":
                 return
             if line.strip() in ("help", "?"):
-                self.say(HELP)
+                self.notify(HELP)
             elif line.strip() == "code":
                 await self.give_code()
             elif not line.strip():
-                await self.ask(Back(b""))
+                await self.send(Back(b""))
                 self.show(table_of(self.member))
             else:
                 try:
-                    await self.ask(command_of(line, table_of(self.member), self.player))
+                    await self.send(parse_command(line, table_of(self.member), self.player))
                 except ValueError as error:
-                    self.say(f"  {error}")
+                    self.notify(f"  {error}")
         # No interactive input, as in a service, a container or `nohup`.
         if not was_read and not stdin_is_terminal():
             await trio.sleep_forever()

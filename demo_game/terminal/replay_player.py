@@ -12,9 +12,9 @@ from rich.console import Console
 from rich.live import Live
 
 from demo_game.replay.replay import Replay, tables
-from demo_game.replay.replay_text import is_seen, new_lines, retold
+from demo_game.replay.replay_text import has_visible_change, new_lines, transcript
 from demo_game.table.table import LineKind
-from demo_game.terminal.board_text import Scene, picture
+from demo_game.terminal.board_text import Scene, render
 
 STEP_S = 0.3
 BANNER_STEPS = 8
@@ -23,7 +23,7 @@ BANNER_STEPS = 8
 
 def as_lines(replay: Replay) -> None:
     """Print the replay's transcript."""
-    for line in retold(replay):
+    for line in transcript(replay):
         click.echo(line)
 
 
@@ -40,9 +40,9 @@ def as_boards(replay: Replay, path: Path, speed: float) -> None:
     with Live(console=console, screen=True, auto_refresh=False) as live, suppress(KeyboardInterrupt):
         for scene in scenes(replay, path.name):
             last = scene
-            live.update(picture(scene, *console.size), refresh=True)
+            live.update(render(scene, *console.size), refresh=True)
             time.sleep(STEP_S / speed)
-    console.print(picture(last, *console.size))
+    console.print(render(last, *console.size))
 
 
 def scenes(replay: Replay, name: str) -> Iterator[Scene]:
@@ -56,7 +56,7 @@ def scenes(replay: Replay, name: str) -> Iterator[Scene]:
         hosts = [line.shown for line in new_lines(before, table) if line.kind is LineKind.HOST]
         if hosts:
             banner, steps_left = hosts[-1], BANNER_STEPS
-        if is_seen(before, table):
+        if has_visible_change(before, table):
             where = f"{name}: {number} of {len(replay.entries)}"
             yield Scene(table, entry.time_ms, banner=banner if steps_left else "", digest=where)
             steps_left = max(0, steps_left - 1)

@@ -28,7 +28,7 @@ class _FlashInfo(ctypes.Structure):
     )
 
 
-def call_player(window: Any, *, wanted: bool) -> None:
+def request_attention(window: Any, *, wanted: bool) -> None:
     """Request the player's attention, or withdraw the request.
 
     Args:
@@ -45,10 +45,10 @@ def call_player(window: Any, *, wanted: bool) -> None:
 
             cocoapy.ObjCClass("NSApplication").sharedApplication().requestUserAttention_(_ONCE)
     else:
-        _hint(window, wanted)
+        _set_urgency_hint(window, wanted)
 
 
-def _hint(window: Any, wanted: bool) -> None:
+def _set_urgency_hint(window: Any, wanted: bool) -> None:
     from pyglet.libs.x11 import xlib  # noqa: PLC0415 - X11 only
 
     display = window._x_display

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from demo_game.rules.palette import TEXT
 from demo_game.table.table import Phase
-from demo_game.window.drawing.look import Look
+from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.member import texts
 from demo_game.window.member.browser import Browser
@@ -22,7 +22,7 @@ from demo_game.window.member.saved import ANIMATIONS, Saved
 from demo_game.window.screens.screen import Screen, ScreenName
 
 if TYPE_CHECKING:
-    from demo_game.play.session import Opening
+    from demo_game.play.session import SessionConfig
     from demo_game.table.commands import Command
     from demo_game.window.member.link import Link
 
@@ -34,8 +34,8 @@ REMEMBER_S = 1.0
 REMEMBER_AGAIN_S = 60.0
 """Interval for saving an unchanged game to the menu's list, which shows when each game was last played."""
 
-Opener = Callable[[str | None, bool, Path | None], "tuple[Opening, tuple[Command, ...]]"]
-"""A function of (ticket, solo, folder to resume) that returns an `Opening` and the creator's lobby setup
+Opener = Callable[[str | None, bool, Path | None], "tuple[SessionConfig, tuple[Command, ...]]"]
+"""A function of (ticket, solo, folder to resume) that returns an `SessionConfig` and the creator's lobby setup
 commands.
 """
 
@@ -76,7 +76,7 @@ class Game:
         self.overlays: list[Screen] = []
         self._opener, self._services = opener, services
         self._toasts: list[tuple[str, float]] = []
-        self._swallows = False
+        self._suppress_text = False
         """True if the last key press was a shortcut, so its character must not be typed into a field."""
         self._remembered = ("", 0.0)
         self._page: Page | None = None
@@ -118,7 +118,7 @@ class Game:
         else:
             self.focus = screen.first_focus
 
-    def over(self, overlay: Screen) -> None:
+    def open_overlay(self, overlay: Screen) -> None:
         """Open an overlay, replacing any open overlay with the same name."""
         self.overlays = [each for each in self.overlays if each.name != overlay.name] + [overlay]
         self.focus = overlay.first_focus
@@ -136,7 +136,7 @@ class Game:
         self._toasts = [*others[-(TOASTS_MAX - 1) :], (told, until)]
 
     @property
-    def told(self) -> tuple[str, ...]:
+    def toast_messages(self) -> tuple[str, ...]:
         """The messages of the visible toasts, oldest first."""
         return tuple(words for words, _ in self._toasts)
 
@@ -154,7 +154,13 @@ class Game:
         opening = replace(opening, name=self.saved.settings.name or opening.name)
         before = tuple(self._links)
         self.link = Link(
-            opening, self._services.wake, wishes=wishes, solo=solo, dev=self.dev, after=before, clock=self.now
+            opening,
+            self._services.wake,
+            setup_commands=wishes,
+            solo=solo,
+            dev=self.dev,
+            after=before,
+            clock=self.now,
         )
         self._links = [self.link, *before[:1]]
         self.go("opening")
@@ -210,7 +216,7 @@ class Game:
                 self.toast(link.toasts.pop(0))
                 self.sound("refused")
                 changed = True
-            self._remember_now_and_then(link, now)
+            self._remember_periodically(link, now)
         changed |= self.screen.step(now)
         for overlay in self.overlays:
             changed |= overlay.step(now)
@@ -219,11 +225,11 @@ class Game:
         self._toasts = kept
         return changed
 
-    def _remember_now_and_then(self, link: Link, now: float) -> None:
+    def _remember_periodically(self, link: Link, now: float) -> None:
         since = now - self._remembered[1]
         if link.is_open and since >= REMEMBER_S:
             names = [seat.name for seat in link.table.seats]
-            where = f"{link.opening.data} {texts.where(link.table)} {names}"
+            where = f"{link.opening.data} {texts.game_stage(link.table)} {names}"
             if (where != self._remembered[0] or since >= REMEMBER_AGAIN_S) and self._remember(link):
                 self._remembered = (where, now)
 
@@ -235,10 +241,12 @@ class Game:
             return False
         opening, seats = link.opening, link.table.seats
         people = tuple(seat.name for seat in seats if seat.is_person and seat.member != link.me)
-        self.saved.remember(opening.data, opening.name, texts.where(link.table), solo=link.solo, people=people)
+        self.saved.remember(
+            opening.data, opening.name, texts.game_stage(link.table), solo=link.solo, people=people
+        )
         return True
 
-    def page(self, look: Look) -> Page:
+    def page(self, look: FrameContext) -> Page:
         """Build the current frame from the screen, its overlays and any toasts."""
         look = replace(look, focus=self.focus, hover=self.hover, shows_focus=self.shows_focus, now=self.now())
         below = look if not self.overlays else replace(look, focus="", hover="")
@@ -248,9 +256,9 @@ class Game:
             lift = OVERLAY_LAYERS * (number + 1)
             page.items += [replace(item, layer=item.layer + lift) for item in shown.items]
             page.targets = shown.targets
-            if shown.again_s is not None:
-                page.again(shown.again_s)
-        if self.overlays or not self.screen.shows_told:
+            if shown.redraw_s is not None:
+                page.redraw_in(shown.redraw_s)
+        if self.overlays or not self.screen.shows_toasts:
             self._write_toasts(page)
         self._page = page
         return page
@@ -275,7 +283,7 @@ class Game:
 
     def pointer(self, x: float, y: float) -> bool:
         """Handle a mouse move, and return True if the window needs a redraw."""
-        before, self.hover = self.hover, self._page.press_at(x, y) if self._page else ""
+        before, self.hover = self.hover, self._page.target_at(x, y) if self._page else ""
         moved = self.top.pointed_at(x, y) if not self.overlays else False
         return moved or before != self.hover
 
@@ -284,7 +292,7 @@ class Game:
         self.shows_focus = False
         if self._page is None:
             return
-        name = self._page.press_at(x, y)
+        name = self._page.target_at(x, y)
         field = self.top.fields.get(name)
         self.focus = name if field is not None else ""
         if field is not None:
@@ -299,12 +307,12 @@ class Game:
     def type(self, text: str) -> None:
         """Insert typed text into the focused field."""
         field = self.top.fields.get(self.focus)
-        if field is not None and not self._swallows:
+        if field is not None and not self._suppress_text:
             field.type(text)
 
     def released(self) -> None:
         """Accept typed text again after a key release. On macOS, text arrives before its key press event."""
-        self._swallows = False
+        self._suppress_text = False
 
     def key(self, key: str, *, shift: bool = False, control: bool = False) -> None:
         """Handle a key press."""
@@ -315,7 +323,7 @@ class Game:
 
     def _take_key(self, key: str, *, shift: bool, control: bool) -> None:
         field = self.top.fields.get(self.focus)
-        self._swallows = False
+        self._suppress_text = False
         if control:
             self._clipboard(key)
         elif key == "escape":
@@ -328,9 +336,9 @@ class Game:
             if field is not None or not self.top.key("shift tab" if shift else "tab"):
                 self._move_focus(-1 if shift else 1)
         elif key in ("f1", "f2"):
-            self._swallows = self.top.key(key) or self.screen.key(key)
+            self._suppress_text = self.top.key(key) or self.screen.key(key)
         elif field is None:
-            self._swallows = self._command(key)
+            self._suppress_text = self._command(key)
         elif key in ("up", "down"):
             self._move_focus(-1 if key == "up" else 1)
 

@@ -35,9 +35,9 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
     """The input context of Xlib's built-in input method, a fallback that keeps pyglet's `_x_ic` valid at all
     times.
     """
-    _end_told: Any = None
+    _destroy_callback: Any = None
 
-    def let_type(self, wanted: bool) -> None:
+    def set_text_input(self, wanted: bool) -> None:
         """Enable or disable the input method, depending on whether a text field has focus."""
         if wanted != self._is_typing:
             self._is_typing = wanted
@@ -74,8 +74,8 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
         if not method:
             return None
         # Xlib frees the context when the input method's process exits, so switch to the built-in one then.
-        self._end_told = xlib.XIMCallback(None, xlib.XIMProc(lambda *_: self._use_built_in()))
-        xlib.XSetIMValues(method, b"destroyCallback", ctypes.byref(self._end_told), None)
+        self._destroy_callback = xlib.XIMCallback(None, xlib.XIMProc(lambda *_: self._use_built_in()))
+        xlib.XSetIMValues(method, b"destroyCallback", ctypes.byref(self._destroy_callback), None)
         style = xlib.XIMPreeditNothing | xlib.XIMStatusNothing
         names = b"inputStyle", style, b"clientWindow", self._window, b"focusWindow", self._view
         return xlib.XCreateIC(method, *names, None)

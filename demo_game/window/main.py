@@ -13,8 +13,8 @@ from pyglet.window import key as keys
 
 from demo_game.play.home_folder import home
 from demo_game.rules.palette import BACKGROUND
-from demo_game.window.attention import call_player
-from demo_game.window.drawing.look import Look, page_size
+from demo_game.window.attention import request_attention
+from demo_game.window.drawing.frame_context import FrameContext, page_size
 from demo_game.window.drawing.painter import Painter
 from demo_game.window.drawing.screenshots import ScreenshotRequests, save
 from demo_game.window.drawing.sounds import Sounds
@@ -26,7 +26,7 @@ from demo_game.window.probe import Probe
 from demo_game.window.screens.menu import Menu
 
 FRAME_S = 1 / 60
-ANSWER_S = 0.008
+REPLY_WAIT_S = 0.008
 POLL_S = 0.1
 """Interval between polls of the game when nothing wakes the window. On Windows, only this timer runs while the
 window is being dragged.
@@ -66,7 +66,7 @@ _MOTIONS = {
 
 
 @dataclass(frozen=True, slots=True)
-class Wish:
+class WindowOptions:
     """The options for opening a game window."""
 
     opener: Opener
@@ -92,7 +92,7 @@ class Wish:
 class GameWindow(TypingWindow):
     """The main game window, which redraws only when its content changes."""
 
-    def __init__(self, wish: Wish) -> None:
+    def __init__(self, wish: WindowOptions) -> None:
         pyglet.options.dpi_scaling = dpi_scaling(in_pixels=wish.place is not None)
         self._size = wish.size
         if wish.place is None:
@@ -138,15 +138,17 @@ class GameWindow(TypingWindow):
     def on_wake(self) -> None:
         """Poll the game after a background event, and redraw without waiting for the next timer tick."""
         self._awake = False
-        if self._ends:  # with slow drawing, back-to-back wake events could starve the timer that closes the window
-            self.look_around(0.0)
+        if (
+            self._close_requested
+        ):  # with slow drawing, back-to-back wake events could starve the timer that closes the window
+            self.on_poll_timer(0.0)
         elif self.context is not None and self.poll():
             self._show()
 
-    def look_around(self, _: float) -> None:
+    def on_poll_timer(self, _: float) -> None:
         """Run the periodic poll, and apply any pending close or full-screen change."""
-        if self._ends:
-            self._ends = False
+        if self._close_requested:
+            self._close_requested = False
             self.close()
         elif self.context is None:
             return  # the window has been closed
@@ -168,22 +170,22 @@ class GameWindow(TypingWindow):
     def poll(self) -> bool:
         """Process background events, and return True if the window needs a redraw."""
         changed = self.game.step()
-        self._name_window()
-        self.let_type(self.game.is_typing)
-        if self.game.screen.calls != self._has_called:
-            self._has_called = self.game.screen.calls
+        self._update_title()
+        self.set_text_input(self.game.is_typing)
+        if self.game.screen.needs_attention != self._attention_requested:
+            self._attention_requested = self.game.screen.needs_attention
             if not self._is_in_front:
-                call_player(self, wanted=self._has_called)
+                request_attention(self, wanted=self._attention_requested)
         return changed
 
-    _has_called = False
+    _attention_requested = False
     _is_in_front = True
 
-    def _name_window(self) -> None:
+    def _update_title(self) -> None:
         """Set the title to the player's name, which distinguishes windows on one computer, and flag their turn."""
         name = self.game.saved.settings.name
         title = f"Hexhold · {name}" if name else "Hexhold"
-        if self.game.screen.calls:
+        if self.game.screen.needs_attention:
             title = f"Your turn · {title}"
         if title != self.caption:
             self.set_caption(title)
@@ -192,16 +194,16 @@ class GameWindow(TypingWindow):
         """Withdraw the attention request when the window comes to the foreground."""
         super().on_activate()
         self._is_in_front = True
-        call_player(self, wanted=False)
+        request_attention(self, wanted=False)
 
     def on_deactivate(self) -> None:
         self._is_in_front = False
 
-    def wake_to_end(self) -> None:
+    def close_soon(self) -> None:
         """Close the window at the next poll. Safe to call from a signal handler."""
-        self._ends = True
+        self._close_requested = True
 
-    _ends = False
+    _close_requested = False
 
     # --- drawing ---
 
@@ -211,9 +213,9 @@ class GameWindow(TypingWindow):
         if in_s <= 0 and time.perf_counter() >= self._drawn_at + self._frame_s:
             self.draw(0.0)
         else:
-            self._plan(in_s)
+            self._schedule_draw(in_s)
 
-    def _plan(self, in_s: float) -> None:
+    def _schedule_draw(self, in_s: float) -> None:
         now = time.perf_counter()
         due = max(now + in_s, self._drawn_at + self._frame_s)
         if self._due is None or due < self._due:
@@ -244,28 +246,28 @@ class GameWindow(TypingWindow):
         self._drawn_at = began = time.perf_counter()
         self.switch_to()
         width, height, _ = page_size(*self.get_framebuffer_size())
-        page = self.game.page(Look(width, height, self._painter.measure))
+        page = self.game.page(FrameContext(width, height, self._painter.measure))
         red, green, blue = BACKGROUND
         pyglet.gl.glClearColor(red / 255, green / 255, blue / 255, 1.0)
         self.clear()
         self._painter.show(page)
         if self._shots is not None:
             self._shots.take()
-        if self._picture is not None:
-            self._keep_picture(self._picture)
+        if self._screenshot_path is not None:
+            self._save_screenshot(self._screenshot_path)
         self.flip()
-        if page.again_s is not None:
-            self._plan(page.again_s)
+        if page.redraw_s is not None:
+            self._schedule_draw(page.redraw_s)
         if self._probe is not None:
             self._probe.write(self.game, page, self._painter, self.get_size(), time.perf_counter() - began)
 
-    _pictures = 0
-    _picture: Path | None = None
+    _screenshot_count = 0
+    _screenshot_path: Path | None = None
     """Path for a screenshot of the next frame, or None if the player has not requested one."""
 
-    def _keep_picture(self, path: Path) -> None:
+    def _save_screenshot(self, path: Path) -> None:
         """Save the back buffer as a screenshot. Call this before the flip, which leaves the buffer undefined."""
-        self._picture = None
+        self._screenshot_path = None
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
             save(path)
@@ -273,7 +275,7 @@ class GameWindow(TypingWindow):
             self.game.toast(f"Could not save the screenshot: {error.strerror}.")
         else:
             self.game.toast(f"Screenshot saved to {path}")
-        self._plan(0.0)
+        self._schedule_draw(0.0)
 
     @property
     def painter(self) -> Painter:
@@ -310,8 +312,10 @@ class GameWindow(TypingWindow):
         if symbol == keys.F11:
             self.game.saved.change(fullscreen=not self.fullscreen)
         elif symbol == keys.F12:
-            self._pictures += 1
-            self._picture = home() / "screenshots" / time.strftime(f"%Y%m%d-%H%M%S-{self._pictures}.png")
+            self._screenshot_count += 1
+            self._screenshot_path = (
+                home() / "screenshots" / time.strftime(f"%Y%m%d-%H%M%S-{self._screenshot_count}.png")
+            )
         else:
             name = _KEYS.get(symbol) or keys.symbol_string(symbol).lower()
             command = keys.MOD_COMMAND if sys.platform == "darwin" else keys.MOD_CTRL
@@ -328,14 +332,14 @@ class GameWindow(TypingWindow):
         """Handle text from the keyboard or an input method."""
         # Windows delivers characters above U+FFFF as two separate UTF-16 surrogates.
         if len(text) == 1 and "\ud800" <= text <= "\udbff":
-            self._half = text
+            self._high_surrogate = text
             return
-        whole = (self._half + text).encode("utf-16-le", "surrogatepass").decode("utf-16-le", "ignore")
-        self._half = ""
+        whole = (self._high_surrogate + text).encode("utf-16-le", "surrogatepass").decode("utf-16-le", "ignore")
+        self._high_surrogate = ""
         self.game.type(whole)
         self._after_input()
 
-    _half = ""
+    _high_surrogate = ""
 
     def on_text_motion(self, motion: int) -> None:
         """Handle a press or repeat of an editing key."""
@@ -352,13 +356,13 @@ class GameWindow(TypingWindow):
 
     def _input(self) -> None:
         if self._probe is not None:
-            self._probe.input_came(self.game)
+            self._probe.record_input(self.game)
 
     def _after_input(self) -> None:
         if self.context is None:
             return  # the input closed the window
         self.poll()
-        self._show(ANSWER_S)  # wait briefly so that a fast reply appears in the same frame
+        self._show(REPLY_WAIT_S)  # wait briefly so that a fast reply appears in the same frame
 
     def on_close(self) -> None:
         self.close()
@@ -367,13 +371,13 @@ class GameWindow(TypingWindow):
 GameWindow.register_event_type("on_wake")
 
 
-def run(wish: Wish) -> None:
+def run(wish: WindowOptions) -> None:
     """Open the window, and block until it has closed and the game has shut down."""
     settings = wish.saved.settings
     window = GameWindow(wish)
     if wish.ends_with is not None:
         wish.ends_with(window)
-    pyglet.clock.schedule_interval(window.look_around, POLL_S)
+    pyglet.clock.schedule_interval(window.on_poll_timer, POLL_S)
     if settings.fullscreen:
         window.set_fullscreen(True)
     try:

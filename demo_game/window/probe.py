@@ -38,7 +38,7 @@ class Probe:
         self._answers: deque[float] = deque(maxlen=ANSWERS_KEPT)
         """Recent latencies in milliseconds, from an input to the first frame that shows an updated table."""
 
-    def input_came(self, game: Game) -> None:
+    def record_input(self, game: Game) -> None:
         """Record the time of a key press or click."""
         self._input = time.perf_counter(), game.link.table if game.link is not None else None
 
@@ -103,7 +103,7 @@ def _facts(game: Game, link: Link, pixels: float) -> dict[str, Any]:
         "pending": type(link.pending).__name__ if link.pending is not None else "",
         "ticket": link.ticket,
         "code": link.code,
-        "agreement": link.agreement.shown(now),
+        "agreement": link.agreement.summary(now),
         "term": link.status.term if link.status is not None else 0,
         "votes": sum(each.votes for each in link.status.members) if link.status is not None else 0,
         **_map(game, pixels),

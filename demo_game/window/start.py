@@ -11,14 +11,14 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from demo_game.play.ending_signals import ending_signals
+from demo_game.play.ending_signals import shutdown_signals
 from demo_game.play.home_folder import has_game, latest_game, new_data_folder
 from demo_game.rules.bots import Skill
 from demo_game.table.table import TURN_S
 from demo_game.window.member.saved import Saved
 
 if TYPE_CHECKING:
-    from demo_game.play.session import Opening as TableOpening
+    from demo_game.play.session import SessionConfig as TableOpening
     from demo_game.table.commands import Command
     from demo_game.window.game import Game
 
@@ -33,7 +33,7 @@ frame rate could starve the host enough to trigger a host migration.
 
 
 @dataclass(frozen=True, slots=True)
-class Looks:
+class DisplayOptions:
     """Display options from the command line. None keeps the player's saved setting or the default."""
 
     size: tuple[int, int] = (1280, 720)
@@ -47,10 +47,10 @@ class Looks:
 
 
 @dataclass(frozen=True, slots=True)
-class First:
+class LaunchOptions:
     """Command-line options that select what the window opens first. The default is the menu."""
 
-    founds: bool = False
+    creates: bool = False
     solo: bool = False
     ticket: str | None = None
     replay: Path | None = None
@@ -70,10 +70,10 @@ class First:
     @property
     def is_table(self) -> bool:
         """True if the window starts at a table rather than the menu."""
-        return self.founds or self.solo or self.ticket is not None or self.folder is not None
+        return self.creates or self.solo or self.ticket is not None or self.folder is not None
 
 
-def there_is_a_display() -> bool:
+def has_display() -> bool:
     """Return True if pyglet is installed and a display appears to be available."""
     if find_spec("pyglet") is None:
         return False
@@ -82,13 +82,13 @@ def there_is_a_display() -> bool:
     )
 
 
-def show(looks: Looks, first: First, table: TableOf, named: str | None) -> None:
+def show(looks: DisplayOptions, first: LaunchOptions, table: TableOf, named: str | None) -> None:
     """Open the window and block until it closes.
 
     Args:
         looks: The display options.
         first: What to open first.
-        table: Returns the `Opening` that serves as the template for all tables, and the setup commands for the
+        table: Returns the `SessionConfig` that is the template for all tables, and the setup commands for the
             first table. It is called when the first table is opened. Choices in the menu override its ticket and
             folder.
         named: The player's name from the command line, or None to use the saved name.
@@ -116,7 +116,7 @@ def show(looks: Looks, first: First, table: TableOf, named: str | None) -> None:
             game.open_table(ticket=first.ticket, solo=first.solo, folder=first.folder)
 
     main.run(
-        main.Wish(
+        main.WindowOptions(
             opener=opener,
             saved=saved,
             first=begin,
@@ -127,13 +127,13 @@ def show(looks: Looks, first: First, table: TableOf, named: str | None) -> None:
             place=looks.place,
             shots=looks.shots,
             frame_s=1 / 60 if first.auto is None else AUTO_FRAME_S,
-            ends_with=lambda window: end_by_signals(window.wake_to_end),
+            ends_with=lambda window: close_on_signals(window.close_soon),
         )
     )
 
 
 class _Opener:
-    """Builds each table's `Opening`, using the command-line options first and the menu's choices afterward."""
+    """Builds each table's `SessionConfig`: first from the command-line options, later from the menu's choices."""
 
     def __init__(self, saved: Saved, table: TableOf, named: Path | None) -> None:
         self._saved, self._table, self._named = saved, table, named
@@ -153,22 +153,22 @@ class _Opener:
         return opening, (wishes or self._from_menu(solo)) if founds else ()
 
     def _from_menu(self, solo: bool) -> tuple[Command, ...]:
-        from demo_game.play.session import wishes_of  # noqa: PLC0415 - imports the failover library
+        from demo_game.play.session import lobby_setup_commands  # noqa: PLC0415 - imports the failover library
 
         settings = self._saved.settings
         if solo:
             bots = (Skill(settings.skill),) * settings.bots
-            return wishes_of(settings.bots + 1, settings.map, 0, ROUNDS, bots)
-        return wishes_of(PLAYERS, settings.map, TURN_S, ROUNDS, ())
+            return lobby_setup_commands(settings.bots + 1, settings.map, 0, ROUNDS, bots)
+        return lobby_setup_commands(PLAYERS, settings.map, TURN_S, ROUNDS, ())
 
 
-def end_by_signals(end: Callable[[], None]) -> None:
+def close_on_signals(end: Callable[[], None]) -> None:
     """Close the window cleanly on Ctrl+C, SIGTERM or a closed terminal. A repeated signal exits immediately."""
 
-    def told(number: int, frame: object) -> None:
+    def handler(number: int, frame: object) -> None:
         del frame
         signal.signal(number, signal.SIG_DFL)
         end()
 
-    for number in ending_signals():
-        signal.signal(number, told)
+    for number in shutdown_signals():
+        signal.signal(number, handler)

@@ -18,10 +18,10 @@ import trio
 import failover
 import failover.service.checks as checks_by
 from failover.cli.data_folder import data_folder
-from failover.cli.log_options import begin_log, log_options
+from failover.cli.log_options import configure_logging, log_options
 from failover.service.cluster_file import SECRET_SIZE, SIZE_MAX, ClusterFile, service_settings
 from failover.service.command_runner import CommandRunner
-from failover.service.machine import Place, run_machine
+from failover.service.machine import LocalConfig, run_machine
 
 _F = TypeVar("_F", bound=Callable[..., Any])
 
@@ -106,7 +106,7 @@ def member(**options: Any) -> None:
     _run(options, None)
 
 
-class AfterDashes(click.Command):
+class PassthroughCommand(click.Command):
     """A Click command that requires `--` before the user's command, whose options are passed through unchanged."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -118,7 +118,7 @@ class AfterDashes(click.Command):
         return super().parse_args(ctx, args)
 
 
-@click.command(cls=AfterDashes)
+@click.command(cls=PassthroughCommand)
 @machine_options
 @click.option(
     "--stop-within",
@@ -162,12 +162,12 @@ def run(
 
 
 def _run(options: dict[str, Any], make_runner: Callable[[Mapping[str, str]], CommandRunner] | None) -> None:
-    begin_log(options["log_level"], options["log_file"], as_json=options["log_json"])
+    configure_logging(options["log_level"], options["log_file"], as_json=options["log_json"])
     try:
         cluster = read_cluster_file(options["file"])
         port = options["port"] or cluster.group.port()
         folder = None if options["ephemeral"] else options["folder"] or _data_folder(cluster.name)
-        place = Place(name=options["name"], port=port, folder=folder, http=_http(options["http"], port))
+        place = LocalConfig(name=options["name"], port=port, folder=folder, http=_http(options["http"], port))
         trio.run(partial(run_machine, cluster, place, make_runner))
     except failover.FailoverError as error:
         raise click.ClickException(str(error)) from None

@@ -24,7 +24,7 @@ import failover
 from failover.cli.cluster import read_cluster_file
 from failover.service.http.monitor import serve_monitor
 
-WITHIN_S = 15.0
+TIMEOUT_S = 15.0
 VALUE_MAX = 60_000
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 """Bypasses any configured proxy, because members are on the local network and a proxy must not see the token."""
@@ -51,7 +51,7 @@ class Client:
         headers = {"Authorization": f"Bearer {self._token}"}
         request = urllib.request.Request(self._base + path, body, headers, method=method)  # noqa: S310 - http
         try:
-            return cast(HTTPResponse, OPENER.open(request, timeout=WITHIN_S))
+            return cast(HTTPResponse, OPENER.open(request, timeout=TIMEOUT_S))
         except urllib.error.HTTPError as error:
             with suppress(ValueError, KeyError, TypeError):
                 raise click.ClickException(json.loads(error.read())["error"]) from None
@@ -62,7 +62,7 @@ class Client:
                 f"cannot connect to a member at {self._base}: {why}; use --at to specify a member's address"
             ) from None
 
-    def ask(self, method: str, path: str, body: bytes | None = None) -> bytes:
+    def fetch(self, method: str, path: str, body: bytes | None = None) -> bytes:
         """Send a request and return the whole response body."""
         with self.open(method, path, body) as answer:
             return answer.read()
@@ -80,7 +80,7 @@ class Client:
                     name = ""
 
 
-def of_member(command: _F) -> _F:
+def member_options(command: _F) -> _F:
     """Add the FILE argument and the `--at` option, which selects the member to contact."""
     at = click.option(
         "--at",
@@ -91,11 +91,11 @@ def of_member(command: _F) -> _F:
 
 
 @click.command()
-@of_member
+@member_options
 @click.option("--json", "as_json", is_flag=True, help="Print the member's full status as JSON.")
 def status(file: Path, at: str | None, as_json: bool) -> None:
     """Show the members and the host of the cluster in FILE."""
-    said = Client(file, at).ask("GET", "/status")
+    said = Client(file, at).fetch("GET", "/status")
     if as_json:
         click.echo(said)
         return
@@ -116,15 +116,15 @@ def status(file: Path, at: str | None, as_json: bool) -> None:
 
 
 @click.command()
-@of_member
+@member_options
 @click.argument("key")
 def get(file: Path, at: str | None, key: str) -> None:
     """Write the value of KEY to standard output."""
-    sys.stdout.buffer.write(Client(file, at).ask("GET", f"/kv/{quote(key, safe='')}"))
+    sys.stdout.buffer.write(Client(file, at).fetch("GET", f"/kv/{quote(key, safe='')}"))
 
 
 @click.command(context_settings={"ignore_unknown_options": True})
-@of_member
+@member_options
 @click.argument("key")
 @click.argument("value")
 def put(file: Path, at: str | None, key: str, value: str) -> None:
@@ -133,11 +133,11 @@ def put(file: Path, at: str | None, key: str, value: str) -> None:
     If VALUE is -, the value is read from standard input.
     """
     body = sys.stdin.buffer.read(VALUE_MAX + 1) if value == "-" else value.encode("utf-8", "surrogateescape")
-    Client(file, at).ask("PUT", f"/kv/{quote(key, safe='')}", body)
+    Client(file, at).fetch("PUT", f"/kv/{quote(key, safe='')}", body)
 
 
 @click.command()
-@of_member
+@member_options
 @click.argument("prefix", default="")
 def watch(file: Path, at: str | None, prefix: str) -> None:
     """Print the keys that start with PREFIX, then follow changes.
@@ -152,18 +152,18 @@ def watch(file: Path, at: str | None, prefix: str) -> None:
 
 
 @click.command("hand-over")
-@of_member
+@member_options
 @click.argument("to", default="")
 def hand_over(file: Path, at: str | None, to: str) -> None:
     """Transfer the host role to another machine.
 
     TO names the new host. If it is omitted, the cluster chooses the best up-to-date voter.
     """
-    Client(file, at).ask("POST", "/hand-over" + (f"?to={quote(to, safe='')}" if to else ""), b"")
+    Client(file, at).fetch("POST", "/hand-over" + (f"?to={quote(to, safe='')}" if to else ""), b"")
 
 
 @click.command()
-@of_member
+@member_options
 @click.argument("machine")
 def remove(file: Path, at: str | None, machine: str) -> None:
     """Permanently remove MACHINE from the cluster.
@@ -171,13 +171,13 @@ def remove(file: Path, at: str | None, machine: str) -> None:
     MACHINE is a member's name or ID.
     """
     client = Client(file, at)
-    members = json.loads(client.ask("GET", "/status"))["members"]
+    members = json.loads(client.fetch("GET", "/status"))["members"]
     found = [each["member"] for each in members if machine in (each["name"], each["member"])]
     if len(found) != 1:
         raise click.ClickException(
             f"expected one member named {machine}, found {len(found)}; use an ID from `failover status --json`"
         )
-    client.ask("POST", f"/members/{found[0]}/remove", b"")
+    client.fetch("POST", f"/members/{found[0]}/remove", b"")
 
 
 @click.command()
@@ -194,7 +194,7 @@ def monitor(file: Path, members: tuple[str, ...], port: int) -> None:
         cluster = read_cluster_file(file)
     except failover.UsageError as error:
         raise click.ClickException(str(error)) from None
-    places = members or tuple(_http_of(place) for place in cluster.group.addresses)
+    places = members or tuple(_default_http_address(place) for place in cluster.group.addresses)
 
     async def show() -> None:
         async with trio.open_nursery() as nursery:
@@ -209,7 +209,7 @@ def monitor(file: Path, members: tuple[str, ...], port: int) -> None:
             raise click.ClickException(str(group.exceptions[0])) from None
 
 
-def _http_of(place: str) -> str:
+def _default_http_address(place: str) -> str:
     """Return a machine's default HTTP address, which uses the port after its UDP port."""
     host, _, port = place.rpartition(":")
     return f"{host}:{int(port) + 1}"

@@ -17,7 +17,7 @@ from failover.net.diagnostics.keylog import KeyRing
 from failover.net.diagnostics.tapped_transport import TYPE_OPENED
 from failover.net.secrets import Secrets
 
-Said = dict[str, Any]
+Description = dict[str, Any]
 _UNSEALED = {
     handshake.TYPE_INITIATION: ("INITIATION", {"sender_index": 4}),
     handshake.TYPE_RESPONSE: ("RESPONSE", {"sender_index": 4, "receiver_index": 8}),
@@ -26,11 +26,11 @@ _UNSEALED = {
 }
 
 
-def describe_untrusted(payload: bytes, keys: KeyRing, *, is_whole: bool = True) -> Said:
+def describe_untrusted(payload: bytes, keys: KeyRing, *, is_whole: bool = True) -> Description:
     """Describe a datagram's type and contents. Accepts encrypted datagrams and the library's plaintext
     captures.
     """
-    said: Said = {"type": "foreign", "size": len(payload)}
+    said: Description = {"type": "foreign", "size": len(payload)}
     if len(payload) < HEADER_SIZE or payload[1:4] != bytes([VERSION, 0, 0]) or len(payload) > DATAGRAM_SIZE_MAX:
         return said
     if payload[0] in _UNSEALED:
@@ -56,8 +56,8 @@ def describe_untrusted(payload: bytes, keys: KeyRing, *, is_whole: bool = True) 
     return said | {"frames": listed}
 
 
-def _frame(frame: frames.Frame, keys: KeyRing) -> Said:
-    said: Said = {"frame": type(frame).__name__}
+def _frame(frame: frames.Frame, keys: KeyRing) -> Description:
+    said: Description = {"frame": type(frame).__name__}
     fields: dict[str, Any] = frame._asdict()
     for name, value in fields.items():
         if isinstance(frame, frames.Message | frames.Join) and name == "body":
@@ -67,19 +67,19 @@ def _frame(frame: frames.Frame, keys: KeyRing) -> Said:
         elif name == "datagram":  # a relayed datagram, which has its own layer of encryption
             said[name] = describe_untrusted(value, keys)
         else:
-            said[name] = plain(value)
+            said[name] = to_json_value(value)
     return said
 
 
-def _message(body: bytes) -> Said:
+def _message(body: bytes) -> Description:
     try:
         message = WIRE.decode_untrusted(body)
     except MalformedBytes as error:
         return {"kind": "unreadable", "why": str(error), "bytes": body.hex()}
-    return {"kind": type(message).__name__, "fields": plain(message)}
+    return {"kind": type(message).__name__, "fields": to_json_value(message)}
 
 
-def plain(value: Any) -> Any:
+def to_json_value(value: Any) -> Any:
     """Convert a value for JSON output: bytes become hex, messages become objects and sets become sorted lists."""
     if isinstance(value, bytes):
         return value.hex()
@@ -90,9 +90,9 @@ def plain(value: Any) -> Any:
     if isinstance(value, Secrets):  # these JSON keys are a stable interface, so they differ from the field names
         return {"epoch": value.version, "psk": value.psk.hex(), "gate": value.entry_key.hex()}
     if dataclasses.is_dataclass(value):
-        return {each.name: plain(getattr(value, each.name)) for each in dataclasses.fields(value)}
+        return {each.name: to_json_value(getattr(value, each.name)) for each in dataclasses.fields(value)}
     if isinstance(value, frozenset):
-        return [plain(each) for each in sorted(value)]
+        return [to_json_value(each) for each in sorted(value)]
     if isinstance(value, tuple | list):
-        return [plain(each) for each in value]
+        return [to_json_value(each) for each in value]
     return value

@@ -12,7 +12,7 @@ import click
 from rich.console import Console
 from rich.text import Text
 
-from failover.cli.datagrams import Said, describe_untrusted
+from failover.cli.datagrams import Description, describe_untrusted
 from failover.errors import MalformedBytes
 from failover.net.diagnostics import pcap
 from failover.net.diagnostics.keylog import LINE_SIZE_MAX, KeyRing
@@ -72,7 +72,7 @@ def _name(file: BinaryIO | TextIO) -> str:
     return str(getattr(file, "name", "the file"))
 
 
-def _lines(ends: Said, said: Said) -> Iterator[Text]:
+def _lines(ends: Description, said: Description) -> Iterator[Text]:
     """Format a datagram as text: one header line, then one line per frame."""
     moment = datetime.fromtimestamp(ends["time"], UTC)
     line = Text.assemble(
@@ -87,7 +87,7 @@ def _lines(ends: Said, said: Said) -> Iterator[Text]:
         yield from _frame_lines(frame, "    ")
 
 
-def _frame_lines(frame: Said, indent: str) -> Iterator[Text]:
+def _frame_lines(frame: Description, indent: str) -> Iterator[Text]:
     line = Text.assemble(indent, (frame["frame"].upper(), "cyan"))
     message, inner = frame.get("message"), frame.get("datagram")
     line.append(
@@ -106,11 +106,11 @@ def _frame_lines(frame: Said, indent: str) -> Iterator[Text]:
             yield from _frame_lines(each, f"{indent}        ")
 
 
-def _fields(fields: Said) -> str:
-    return "".join(f"  {name}={_shown(value)}" for name, value in fields.items())
+def _fields(fields: Description) -> str:
+    return "".join(f"  {name}={_format_value(value)}" for name, value in fields.items())
 
 
-def _shown(value: Any) -> str:
+def _format_value(value: Any) -> str:
     """Format an untrusted value on one line. JSON encoding escapes any terminal control characters."""
     text = value if isinstance(value, str) and value.isascii() and value.isalnum() else json.dumps(value)
     return text if len(text) <= HEX_SHOWN_MAX else f"{text[:HEX_SHOWN_MAX]}... ({len(text):,} characters)"

@@ -13,11 +13,11 @@ from failover.encoding.displayed_text import displayed_reason
 from failover.errors import FailoverError
 from failover.ids import MemberId, short
 from failover.messages import WIRE, JoinAccepted
-from failover.node.bootstrap.storage_copies import read_met
+from failover.node.bootstrap.storage_copies import read_incarnations
 from failover.raft.membership import Membership
 from failover.storage.inspection import Inspection, inspect_storage
 
-_PLACES = {
+_LOCATIONS = {
     "here": "unchanged since the file was last opened",
     "copied": "a copy of another file on this computer; a member will refuse to open it",
     "elsewhere": "moved or copied from another computer or file system since it was last opened",
@@ -52,7 +52,10 @@ def _rows(found: Inspection) -> list[tuple[str, str]]:
         ("cluster", found.cluster.hex() if found.cluster else "none"),
         ("incarnation", str(found.incarnation)),
         ("term", str(found.hard_state.term)),
-        ("voted for", _one(found.hard_state.voted_for, found.member) if found.hard_state.voted_for else "none"),
+        (
+            "voted for",
+            _member_label(found.hard_state.voted_for, found.member) if found.hard_state.voted_for else "none",
+        ),
         ("longest promise", f"{found.hard_state.promise_ceiling_s * 1000:.0f} ms"),
     ]
     if found.snapshot:
@@ -70,7 +73,7 @@ def _rows(found: Inspection) -> list[tuple[str, str]]:
     return [
         *rows,
         *_note_rows(found.notes),
-        ("location", _PLACES[found.place]),
+        ("location", _LOCATIONS[found.place]),
         ("file", f"{found.file_size:,} bytes"),
     ]
 
@@ -84,14 +87,14 @@ def _note_rows(notes: dict[str, bytes]) -> list[tuple[str, str]]:
                 known = WIRE.decode_untrusted(note)
                 assert isinstance(known, JoinAccepted)
                 rows += [
-                    ("known member", f"{short(info.member)} {info.name} at {_places(info.addresses)}")
-                    for info in (each.shown() for each in known.members)
+                    ("known member", f"{short(info.member)} {info.name} at {_format_addresses(info.addresses)}")
+                    for info in (each.sanitized() for each in known.members)
                 ]
                 rows.append(("secrets", "key epochs " + ", ".join(str(each.version) for each in known.secrets)))
             case "met":
                 rows += [
                     ("last seen", f"{short(met)} in incarnation {run.incarnation}")
-                    for met, run in read_met(note).items()
+                    for met, run in read_incarnations(note).items()
                 ]
             case "port":
                 rows.append(("port", note.decode("ascii", "replace")))
@@ -113,12 +116,16 @@ def _membership_rows(membership: Membership, own: MemberId | None) -> list[tuple
         ("learners", membership.learners),
         ("witnesses", membership.witnesses),
     ]
-    return [(name, ", ".join(_one(each, own) for each in sorted(members))) for name, members in sets if members]
+    return [
+        (name, ", ".join(_member_label(each, own) for each in sorted(members)))
+        for name, members in sets
+        if members
+    ]
 
 
-def _one(member: MemberId, own: MemberId | None) -> str:
+def _member_label(member: MemberId, own: MemberId | None) -> str:
     return f"{short(member)} (this member)" if member == own else short(member)
 
 
-def _places(addresses: tuple[str, ...]) -> str:
+def _format_addresses(addresses: tuple[str, ...]) -> str:
     return displayed_reason(", ".join(addresses)) or "no address"

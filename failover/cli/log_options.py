@@ -37,26 +37,26 @@ def log_options(command: _F) -> _F:
     return command
 
 
-def begin_log(level: str, file: Path | None, *, as_json: bool) -> None:
+def configure_logging(level: str, file: Path | None, *, as_json: bool) -> None:
     """Attach a handler to the library's logger. Raises ClickException if the log file cannot be opened."""
     logging.addLevelName(LEVELS["trace"], "TRACE")
     handler: logging.Handler = logging.StreamHandler()
     if file is not None:
         try:
-            handler = _File(file, "a", FILE_SIZE_MAX, FILES - 1, "utf-8")
+            handler = _BufferedFileHandler(file, "a", FILE_SIZE_MAX, FILES - 1, "utf-8")
         except OSError as error:
             raise click.ClickException(f"{file}: {error.strerror}") from None
     elif as_json and isinstance(sys.stderr, io.TextIOWrapper):
         sys.stderr.reconfigure(encoding="utf-8", errors="backslashreplace")  # JSON is UTF-8 in every locale
     text = logging.Formatter("%(asctime)s %(levelname)-7s %(message)s")
-    handler.setFormatter(_Json() if as_json else text)
+    handler.setFormatter(_JsonFormatter() if as_json else text)
     logger = logging.getLogger("failover")
     logger.addHandler(handler)
     logger.setLevel(LEVELS[level])
     logger.propagate = False
 
 
-class _File(logging.handlers.RotatingFileHandler):
+class _BufferedFileHandler(logging.handlers.RotatingFileHandler):
     """A rotating log file that buffers debug and trace records, and flushes on any record at INFO or above."""
 
     _is_urgent = True
@@ -89,7 +89,7 @@ class _File(logging.handlers.RotatingFileHandler):
             super().flush()
 
 
-class _Json(logging.Formatter):
+class _JsonFormatter(logging.Formatter):
     def format(self, record: logging.LogRecord) -> str:
         """Format a record as a JSON object, with the time as a Unix timestamp."""
         said: dict[str, object] = {

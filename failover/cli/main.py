@@ -15,7 +15,7 @@ import click
 
 from failover import __version__, freeze_support
 
-IN_MODULES = {
+COMMANDS_BY_MODULE = {
     "cluster": ("init", "run", "member"),
     "cluster_client": ("status", "get", "put", "watch", "hand-over", "remove", "monitor"),
     "sidecar": ("sidecar",),
@@ -40,11 +40,11 @@ class Commands(click.Group):
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         """Return the command names in the order that `--help` lists them."""
-        return [name for names in IN_MODULES.values() for name in names]
+        return [name for names in COMMANDS_BY_MODULE.values() for name in names]
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Import and return the named command, or a stub if its dependencies are not installed."""
-        for module, names in IN_MODULES.items():
+        for module, names in COMMANDS_BY_MODULE.items():
             if cmd_name in names:
                 try:
                     found = getattr(import_module(f"failover.cli.{module}"), cmd_name.replace("-", "_"))

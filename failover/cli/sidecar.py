@@ -16,10 +16,10 @@ import click
 import trio
 
 import failover
-from failover.cli.log_options import begin_log, log_options
+from failover.cli.log_options import configure_logging, log_options
 from failover.node.runtime.portability import decode_text
 from failover.sidecar.sidecar import Sidecar, SidecarOptions
-from failover.storage.scanned_files import when_free
+from failover.storage.scanned_files import retry_if_locked
 
 CLIENTS = {
     "godot4": "failover_client_godot4.gd",
@@ -140,18 +140,18 @@ def sidecar(
         return
     if output is not None:
         raise click.UsageError("--output requires --client")
-    begin_log(log_level, log_file, as_json=log_json)
+    configure_logging(log_level, log_file, as_json=log_json)
     token = secrets.token_hex(16)
     try:
-        trio.run(Sidecar(SidecarOptions(token=token, **options)).run, partial(_tell, token, ready_file))
+        trio.run(Sidecar(SidecarOptions(token=token, **options)).run, partial(_announce_ready, token, ready_file))
     except failover.FailoverError as error:
         raise click.ClickException(str(error)) from None
     finally:
         if ready_file is not None:
-            when_free(partial(ready_file.unlink, missing_ok=True))
+            retry_if_locked(partial(ready_file.unlink, missing_ok=True))
 
 
-def _tell(token: str, file: Path | None, port: int) -> None:
+def _announce_ready(token: str, file: Path | None, port: int) -> None:
     """Print the sidecar's port and token to standard output, and write them atomically to `file` if given."""
     line = json.dumps({"port": port, "token": token, "page": f"http://127.0.0.1:{port}/#token={token}"})
     if file is not None:
@@ -159,5 +159,5 @@ def _tell(token: str, file: Path | None, port: int) -> None:
         part.unlink(missing_ok=True)
         with os.fdopen(os.open(part, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", encoding="utf-8") as out:
             out.write(f"{line}\n")
-        when_free(partial(part.replace, file))
+        retry_if_locked(partial(part.replace, file))
     click.echo(line)

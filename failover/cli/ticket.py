@@ -36,7 +36,7 @@ def ticket(file: BinaryIO | None) -> None:
     table.add_column(overflow="fold")
     table.add_row("invite", shown.fingerprint())
     table.add_row("cluster", shown.cluster.hex())
-    table.add_row("expires", _when(shown.expires_at))
+    table.add_row("expires", _format_expiry(shown.expires_at))
     for contact in shown.contacts:
         where = ", ".join(str(address) for address in (*contact.names, *contact.addresses))
         table.add_row("contact", Text(f"{short(contact.member)} at {where}"))
@@ -50,7 +50,7 @@ def _read(file: BinaryIO | None) -> str:
     return read_text(file or sys.stdin.buffer, 4 * TEXT_SIZE_MAX)
 
 
-def _when(expires_at: int) -> str:
+def _format_expiry(expires_at: int) -> str:
     if expires_at == 0:
         return "never"
     try:

@@ -25,7 +25,7 @@ from failover.errors import BadSettings
 from failover.node.runtime.portability import decode_text, read_text, stdin_is_terminal
 from failover.settings import Settings
 
-VARIABLE = "FAILOVER_TICKETS"
+TICKETS_VARIABLE = "FAILOVER_TICKETS"
 _SIGNALS = [getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGBREAK") if hasattr(signal, name)]
 
 
@@ -104,16 +104,16 @@ def witness(
         addresses=addresses,
         settings=_settings(settings_file),
     )
-    folder = folder or _own_folder()
-    given = [*tickets, *os.environ.get(VARIABLE, "").split(), *_read(tickets_from)]
+    folder = folder or _default_folder()
+    given = [*tickets, *os.environ.get(TICKETS_VARIABLE, "").split(), *_read(tickets_from)]
     try:
-        server = WitnessServer(folder, options, _say)
+        server = WitnessServer(folder, options, _print_line)
     except OSError as error:
         raise click.ClickException(f"{folder}: {error.strerror or error}") from error
     if not given and server.is_empty and stdin_is_terminal():
         given = [str(click.prompt("Ticket", hide_input=True))]
     with _plain_output():
-        _say("", f"storing games in {folder}; to add a game, put its ticket in {folder / TICKETS}")
+        _print_line("", f"storing games in {folder}; to add a game, put its ticket in {folder / TICKETS}")
         was_told_to_end = trio.run(_serve, server, given)
     if not was_told_to_end:
         raise click.ClickException(
@@ -126,7 +126,7 @@ def _plain_output() -> Iterator[None]:
     """Print the library's log records, and replace characters that standard output cannot encode."""
     if isinstance(sys.stdout, TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")
-    library, handler = logging.getLogger("failover"), _Lines(logging.INFO)
+    library, handler = logging.getLogger("failover"), _PrintHandler(logging.INFO)
     handler.addFilter(lambda record: record.name != "failover.events")  # `GameLog` already reports events
     level = library.level
     library.addHandler(handler)
@@ -138,12 +138,12 @@ def _plain_output() -> Iterator[None]:
         library.setLevel(level)
 
 
-class _Lines(logging.Handler):
+class _PrintHandler(logging.Handler):
     def emit(self, record: logging.LogRecord) -> None:
-        _say("", self.format(record))
+        _print_line("", self.format(record))
 
 
-def _own_folder() -> Path:
+def _default_folder() -> Path:
     try:
         return data_folder() / "witness"
     except RuntimeError:  # HOME is not set and the user has no passwd entry
@@ -173,7 +173,9 @@ async def _serve(server: WitnessServer, tickets: Sequence[str]) -> bool:
         with trio.open_signal_receiver(*_SIGNALS) as signals:
             async for _ in signals:
                 was_told_to_end = True
-                _say("", "shutting down; this witness remains a member and will resume its games when restarted")
+                _print_line(
+                    "", "shutting down; this witness remains a member and will resume its games when restarted"
+                )
                 nursery.cancel_scope.cancel()
 
     async with trio.open_nursery() as nursery:
@@ -183,5 +185,5 @@ async def _serve(server: WitnessServer, tickets: Sequence[str]) -> bool:
     return was_told_to_end
 
 
-def _say(cluster: str, line: str) -> None:
+def _print_line(cluster: str, line: str) -> None:
     click.echo(f"{datetime.now().astimezone():%H:%M:%S}  {cluster or 'witness':8}  {line}")

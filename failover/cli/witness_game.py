@@ -28,10 +28,10 @@ from failover.errors import (
 from failover.node.bootstrap.startup import NOTE_PORT
 from failover.node.runtime.surroundings import Surroundings
 
-AGAIN_FIRST_S, AGAIN_MAX_S = 5.0, 300.0
+RETRY_FIRST_S, RETRY_MAX_S = 5.0, 300.0
 """The first and the maximum delay before retrying after a temporary error. The delay doubles with each retry."""
 SUFFIX, REMOVED = ".db", ".removed"
-Done = Callable[[bool], None]
+TicketCallback = Callable[[bool], None]
 """A callback that is called once per ticket, with True if the ticket worked."""
 
 
@@ -53,7 +53,7 @@ class NewTicket:
     """A ticket to join with, and the callback that receives the result of trying it."""
 
     text: str
-    done: Done
+    done: TicketCallback
 
 
 class WitnessedGame:
@@ -72,13 +72,13 @@ class WitnessedGame:
         self._ticket: NewTicket | None = None
         """The ticket to use for the next attempt to open the witness."""
         self._scope = trio.CancelScope()
-        self._pause_s = AGAIN_FIRST_S
+        self._retry_delay_s = RETRY_FIRST_S
         self.witness: failover.Witness | None = None
         """The running witness, or None while it is not open."""
 
-    def take(self, ticket: NewTicket) -> None:
+    def use_ticket(self, ticket: NewTicket) -> None:
         """Rejoin with this ticket, unless the witness is already connected to another member."""
-        if self.witness is not None and _hears_another(self.witness):
+        if self.witness is not None and _has_connected_peer(self.witness):
             ticket.done(True)
             return
         if self._ticket is not None:
@@ -95,22 +95,22 @@ class WitnessedGame:
             with trio.CancelScope() as self._scope:
                 is_over = await self._open()
                 if not is_over and ticket is self._ticket:
-                    await trio.sleep(self._pause_s)
-                    self._pause_s = min(2 * self._pause_s, AGAIN_MAX_S)
+                    await trio.sleep(self._retry_delay_s)
+                    self._retry_delay_s = min(2 * self._retry_delay_s, RETRY_MAX_S)
 
     async def _open(self) -> bool:
         """Open the witness and run it until it closes. Return True if it should not be reopened."""
         try:
-            return await self._stay()
+            return await self._run_witness()
         except StorageMissing:
             return True  # it never joined; a later ticket reuses the key in the storage file
         except (BadTicket, NotAdmitted) as error:
             self._log.write(str(error))
-            self._tried(False)  # the witness may already be a member, so retry without the ticket
+            self._report_ticket_result(False)  # the witness may already be a member, so retry without the ticket
             return False
         except (UsageError, StorageCorrupt) as error:
             self._log.write(str(error))
-            self._tried(False)
+            self._report_ticket_result(False)
             return True
         except FailoverError as error:
             self._log.write(f"{error}; retrying")
@@ -122,7 +122,7 @@ class WitnessedGame:
         finally:
             self.witness = None
 
-    async def _stay(self) -> bool:
+    async def _run_witness(self) -> bool:
         options, ticket = self._options, self._ticket
         with self._storage() as (storage, transport):
             port = transport.address.port if transport is not None else 0
@@ -136,9 +136,9 @@ class WitnessedGame:
                 transport=transport,
                 surroundings=Surroundings(tends_garbage=False),  # a witness tolerates short GC pauses
             ) as witness:
-                self.witness, self._pause_s = witness, AGAIN_FIRST_S
+                self.witness, self._retry_delay_s = witness, RETRY_FIRST_S
                 self._log.opened(witness, has_joined=ticket is not None)
-                self._tried(True)
+                self._report_ticket_result(True)
                 was_removed = await self._log.follow(witness)
         if was_removed:
             old = self._path.with_suffix(REMOVED)
@@ -174,11 +174,11 @@ class WitnessedGame:
                 return transport
         raise PortInUse(f"all ports from {ports[0]} to {ports[-1]} are in use; give --ports a larger range")
 
-    def _tried(self, was_useful: bool) -> None:
+    def _report_ticket_result(self, was_useful: bool) -> None:
         ticket, self._ticket = self._ticket, None
         if ticket is not None:
             ticket.done(was_useful)
 
 
-def _hears_another(witness: failover.Witness) -> bool:
+def _has_connected_peer(witness: failover.Witness) -> bool:
     return any(info.is_connected for info in witness.status().members if info.member != witness.id)

@@ -15,7 +15,7 @@ from failover.ids import MemberId, short
 from failover.net.rate_limit import TokenBucket
 
 LINES_PER_S, LINES_BURST = 0.5, 30.0
-LOOK_S = 5.0
+POLL_INTERVAL_S = 5.0
 """How often the witness's status is checked for storage errors."""
 
 
@@ -28,10 +28,10 @@ class GameLog:
     """
 
     def __init__(self, say: Callable[[str], None], clock: Callable[[], float]) -> None:
-        self._say = say
+        self._output = say
         self._clock = clock
         self._lines = TokenBucket(LINES_PER_S, LINES_BURST, clock())
-        self._left_out = 0
+        self._suppressed = 0
         self._last = ""
         self._names: dict[MemberId, str] = {}
 
@@ -40,13 +40,13 @@ class GameLog:
         if line == self._last:
             return
         if not self._lines.take(self._clock()):
-            self._left_out += 1
+            self._suppressed += 1
             return
-        if self._left_out:
-            self._say(f"({self._left_out} lines suppressed)")
-            self._left_out = 0
+        if self._suppressed:
+            self._output(f"({self._suppressed} lines suppressed)")
+            self._suppressed = 0
         self._last = line
-        self._say(line)
+        self._output(line)
 
     def opened(self, witness: failover.Witness, *, has_joined: bool) -> None:
         """Log that the witness has joined or resumed a game, with its port and the other members."""
@@ -59,7 +59,7 @@ class GameLog:
         """Log the witness's events until it closes. Return True if it was removed from the cluster."""
         was_removed = False
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._look_at_disk, witness)
+            nursery.start_soon(self._watch_storage, witness)
             async for event in witness.events():
                 self._learn_names(witness)
                 if isinstance(event, failover.MemberLeft) and event.member == witness.id:
@@ -69,13 +69,13 @@ class GameLog:
             nursery.cancel_scope.cancel()
         return was_removed
 
-    async def _look_at_disk(self, witness: failover.Witness) -> None:
+    async def _watch_storage(self, witness: failover.Witness) -> None:
         trouble = ""
         while True:
             before, trouble = trouble, witness.status().trouble
             if trouble != before:
                 self.write(f"storage error: {trouble}" if trouble else "storage recovered")
-            await trio.sleep(LOOK_S)
+            await trio.sleep(POLL_INTERVAL_S)
 
     def _line(self, event: failover.Event) -> str:
         match event:

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import trio
 
-from failover.cli.witness_game import SUFFIX, Done, NewTicket, Options, WitnessedGame
+from failover.cli.witness_game import SUFFIX, NewTicket, Options, TicketCallback, WitnessedGame
 from failover.cli.witness_tickets import TicketFolder
 from failover.errors import BadTicket, FailoverError
 from failover.net.lan import short_code_text
@@ -20,7 +20,7 @@ from failover.net.tickets import Ticket
 from failover.node.discovery.short_codes import ticket_by_code
 
 GAMES_MAX = 64
-LOOK_S = 2.0
+POLL_INTERVAL_S = 2.0
 """How often the ticket folder is scanned for new files."""
 TICKETS = "tickets"
 """The name of the subfolder for ticket files, inside the storage folder."""
@@ -39,12 +39,12 @@ class WitnessServer:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         self._folder = folder
         self._options = options
-        self._say = say
+        self._output = say
         self.games: dict[str, WitnessedGame] = {}
         """The games that are running or being joined, keyed by hexadecimal cluster ID."""
-        self._looked_up = 0
+        self._pending_lookups = 0
         """The number of short code lookups in progress."""
-        self._ticket_folder = TicketFolder(folder / TICKETS, self.take)
+        self._ticket_folder = TicketFolder(folder / TICKETS, self.use_ticket)
         self._nursery: trio.Nursery
         self._has_served = False
 
@@ -67,51 +67,55 @@ class WitnessServer:
             for _ in range(2):  # let the resumed games rebind their previous ports before new games pick one
                 await trio.lowlevel.checkpoint()
             for ticket in tickets:
-                self.take(ticket, self._tried)
-            while not tickets or self._has_served or self.games or self._looked_up:
-                self._ticket_folder.look()
-                await trio.sleep(LOOK_S)
+                self.use_ticket(ticket, self._record_ticket_result)
+            while not tickets or self._has_served or self.games or self._pending_lookups:
+                self._ticket_folder.poll()
+                await trio.sleep(POLL_INTERVAL_S)
 
-    def take(self, ticket: str, done: Done) -> None:
+    def use_ticket(self, ticket: str, done: TicketCallback) -> None:
         """Join a game with a ticket or short code, and call `done` with whether that worked."""
         if short_code_text.is_code(ticket):
-            self._looked_up += 1
+            self._pending_lookups += 1
             self._nursery.start_soon(self._look_up, ticket, done)
             return
         try:
             name = Ticket.parse(ticket).cluster.hex()
         except BadTicket as error:
-            self._say("", str(error))
+            self._output("", str(error))
             done(False)
         else:
             new = NewTicket(ticket, done)
             if name in self.games:
-                self.games[name].take(new)
+                self.games[name].use_ticket(new)
             else:
                 self._begin(name, new)
 
-    def _tried(self, was_useful: bool) -> None:
+    def _record_ticket_result(self, was_useful: bool) -> None:
         self._has_served |= was_useful
 
-    async def _look_up(self, code: str, done: Done) -> None:
+    async def _look_up(self, code: str, done: TicketCallback) -> None:
         bind = self._options.bind
         try:
             ticket = await ticket_by_code(code, bind="0.0.0.0" if ":" in bind else bind)  # noqa: S104  # all interfaces
         except FailoverError as error:
-            self._say("", str(error))
+            self._output("", str(error))
             done(False)
         else:
-            self.take(ticket, done)
+            self.use_ticket(ticket, done)
         finally:
-            self._looked_up -= 1
+            self._pending_lookups -= 1
 
     def _begin(self, name: str, ticket: NewTicket | None) -> None:
         if len(self.games) >= GAMES_MAX:
-            self._say(name[:8], f"cannot serve this game: this process has reached its limit of {GAMES_MAX} games")
+            self._output(
+                name[:8], f"cannot serve this game: this process has reached its limit of {GAMES_MAX} games"
+            )
             if ticket is not None:
                 ticket.done(False)
             return
-        game = WitnessedGame(self._folder / (name + SUFFIX), self._options, lambda line: self._say(name[:8], line))
+        game = WitnessedGame(
+            self._folder / (name + SUFFIX), self._options, lambda line: self._output(name[:8], line)
+        )
         self.games[name] = game
         self._nursery.start_soon(self._serve, name, game, ticket)
 

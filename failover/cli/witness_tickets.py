@@ -20,7 +20,7 @@ TEXT_MAX = TICKETS_MAX * 2 * TEXT_SIZE_MAX
 """Maximum length of a list of tickets, in characters."""
 FILE_SIZE_MAX = 4 * TEXT_SIZE_MAX
 """Maximum size of a ticket file, allowing for line breaks that an email client may have inserted."""
-UNTOUCHED_S = 1.0
+SETTLE_S = 1.0
 """A file is skipped if it is empty or was modified this recently, because it may still be being written."""
 REFUSED = ".refused"
 
@@ -46,7 +46,7 @@ class TicketFolder:
         self._seen: dict[Path, int] = {}
         """The modification time of each file that has been read, so that each version is used only once."""
 
-    def look(self) -> None:
+    def poll(self) -> None:
         """Process any new or modified ticket files. An unreadable folder is treated as empty."""
         with suppress(OSError):
             files = sorted(path for path in self._folder.iterdir() if _is_ticket(path))[:TICKETS_MAX]
@@ -57,7 +57,7 @@ class TicketFolder:
     def _read(self, path: Path) -> None:
         with suppress(OSError):
             status = path.stat()
-            is_fresh = status.st_size == 0 or 0 <= time.time() - status.st_mtime < UNTOUCHED_S
+            is_fresh = status.st_size == 0 or 0 <= time.time() - status.st_mtime < SETTLE_S
             if is_fresh or self._seen.get(path) == status.st_mtime_ns:
                 return
             self._seen[path] = status.st_mtime_ns

@@ -18,7 +18,7 @@ from failover.machines.coding import Reader, number
 
 log = logging.getLogger("failover")
 
-LOOK_S = 1.0
+POLL_INTERVAL_S = 1.0
 """How often waiting callers check whether the member has stopped, since its state machine is not notified."""
 INDEX_SIZE = 8
 
@@ -31,7 +31,7 @@ class NotHeld(failover.FailoverError):
     """This process no longer holds the queue item: it was redelivered, or already acknowledged or returned."""
 
 
-class Hub:
+class Listeners:
     """Callbacks to run for each new view. They run in the member's thread, but any thread may register one."""
 
     def __init__(self) -> None:
@@ -39,7 +39,7 @@ class Hub:
         self.is_used = False
         """True while a `Queue` is open on this member. A second one would be mistaken for a restarted process."""
 
-    def tell(self) -> None:
+    def notify(self) -> None:
         """Call every listener, logging any exception that a listener raises."""
         for heard in list(self._listeners.values()):
             try:
@@ -48,27 +48,27 @@ class Hub:
                 log.exception("a state change listener raised an exception")
 
     @contextmanager
-    def listening(self, heard: Callable[[], None]) -> Iterator[None]:
+    def listening(self, callback: Callable[[], None]) -> Iterator[None]:
         """Call `callback` for each new view until the `with` block exits."""
         key = object()
-        self._listeners[key] = heard
+        self._listeners[key] = callback
         try:
             yield
         finally:
             del self._listeners[key]
 
 
-async def wait_until(member: failover.Member, hub: Hub, condition: Callable[[], object]) -> None:
+async def wait_until(member: failover.Member, hub: Listeners, condition: Callable[[], object]) -> None:
     """Wait until `condition` is true, rechecking at each new view. Raises Closed if the member stops first."""
     await trio.lowlevel.checkpoint_if_cancelled()
     while not condition():
         member.check_open()
         event = trio.Event()
-        with hub.listening(event.set), trio.move_on_after(LOOK_S):
+        with hub.listening(event.set), trio.move_on_after(POLL_INTERVAL_S):
             await event.wait()
 
 
-async def wait_for_index(member: failover.Member, hub: Hub, index: Callable[[], int], reached: int) -> None:
+async def wait_for_index(member: failover.Member, hub: Listeners, index: Callable[[], int], reached: int) -> None:
     """Wait until the local view includes the log index `reached`, which a reply reported.
 
     Returns normally if the member stops first, because the command is committed either way.
@@ -79,12 +79,12 @@ async def wait_for_index(member: failover.Member, hub: Hub, index: Callable[[], 
 
 # --- replies: a status code, the log index at which the command was applied, and an optional payload ---
 
-DONE, MALFORMED, FULL, UNMET, NOTHING, NO_TAKER, NOT_HELD = range(7)
+DONE, MALFORMED, FULL, UNMET, EMPTY, NO_CONSUMER, NOT_HELD = range(7)
 
 
-def reply(code: int, index: int, more: bytes = b"") -> bytes:
+def reply(code: int, index: int, payload: bytes = b"") -> bytes:
     """Encode a state machine's reply."""
-    return number(code, 1) + number(index, INDEX_SIZE) + more
+    return number(code, 1) + number(index, INDEX_SIZE) + payload
 
 
 def read_reply(data: bytes) -> tuple[int, int, Reader]:

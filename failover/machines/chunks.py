@@ -6,23 +6,23 @@ from collections.abc import Iterable, Iterator
 
 from failover import MalformedBytes
 
-PIECE_SIZE = 64 * 1024
+CHUNK_SIZE = 64 * 1024
 """Target chunk size in bytes. Assembling 64 KiB of small entries takes 0.3 ms."""
 
 
-def in_pieces(parts: Iterable[bytes]) -> Iterator[bytes]:
+def in_chunks(parts: Iterable[bytes]) -> Iterator[bytes]:
     """Concatenate `parts` and yield the result in chunks of about `CHUNK_SIZE` bytes."""
     held, size = [], 0
     for part in parts:
         held.append(part)
         size += len(part)
-        if size >= PIECE_SIZE:
+        if size >= CHUNK_SIZE:
             yield b"".join(held)
             held, size = [], 0
     yield b"".join(held)
 
 
-class Chunks:
+class ChunkReader:
     """Reads a snapshot as a byte stream, ignoring chunk boundaries. Raises MalformedBytes if it is invalid."""
 
     def __init__(self, chunks: Iterable[bytes], form: bytes) -> None:
@@ -50,7 +50,7 @@ class Chunks:
         """Raise MalformedBytes if the snapshot has unread data."""
         self.check(self._at == len(self._data) and not any(self._chunks), "unexpected trailing data")
 
-    def check(self, condition: bool, otherwise: str) -> None:
+    def check(self, condition: bool, problem: str) -> None:
         """Raise MalformedBytes, describing `problem`, unless `condition` is true."""
         if not condition:
-            raise MalformedBytes(f"invalid snapshot: {otherwise}")
+            raise MalformedBytes(f"invalid snapshot: {problem}")

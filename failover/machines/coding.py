@@ -71,7 +71,7 @@ class Reader:
             raise MalformedBytes("unexpected trailing bytes")
 
 
-class Sum:
+class MultisetHash:
     """An incremental hash of a multiset: adding or removing an element costs one hash, whatever the set's size.
 
     The value is the sum of the elements' hashes modulo 2**256 (AdHash, Bellare and Micciancio 1997), so it does
@@ -88,7 +88,7 @@ class Sum:
         """Add the element made up of `parts`."""
         self.value = (self.value + _hash(parts)) % 2**256
 
-    def take_away(self, *parts: bytes) -> None:
+    def remove(self, *parts: bytes) -> None:
         """Remove an element that was added earlier."""
         self.value = (self.value - _hash(parts)) % 2**256
 
@@ -164,7 +164,7 @@ _REFUSED_TAGS = dict.fromkeys(_KNOWN_TAGS, _refuse)
 class _Plain:
     def encode(self, value: Any) -> bytes:
         """Encode a value as canonical CBOR."""
-        return written(value, is_canonical=True)[0]
+        return round_trip(value, is_canonical=True)[0]
 
     def decode(self, data: bytes) -> Any:
         """Decode CBOR, rejecting all tags."""
@@ -197,7 +197,7 @@ Tuples are decoded as lists. Unlike in Python, `1`, `1.0` and `True` are three d
 """
 
 
-def written(value: Any, *, is_canonical: bool = False) -> tuple[bytes, Any]:
+def round_trip(value: Any, *, is_canonical: bool = False) -> tuple[bytes, Any]:
     """Encode a plain value and decode it again. Return the bytes and the decoded copy.
 
     Dicts keep their insertion order unless `is_canonical` is set.

@@ -29,7 +29,7 @@ from failover.machines.dictionary_machine import (
     Command,
     DictionaryMachine,
     Picture,
-    mark,
+    value_hash,
 )
 
 K = TypeVar("K")
@@ -49,12 +49,12 @@ class Reads(Generic[K, V]):
     def __init__(self, member: failover.Member | failover.MemberThread) -> None:
         if not isinstance(member.state, Picture):
             raise failover.UsageError("this member must be opened with a DictionaryMachine")
-        self._looks_at = member
+        self._source = member
 
     @property
     def picture(self) -> Picture[K, V]:
         """An immutable view of the whole dictionary, as currently applied on this member."""
-        return cast("Picture[K, V]", self._looks_at.state)
+        return cast("Picture[K, V]", self._source.state)
 
     def get(self, key: K, default: V | None = None) -> V | None:
         """Return the value for `key`, or `default` if the key is absent."""
@@ -181,7 +181,9 @@ class Dictionary(Reads[K, V]):
         self, expect: Mapping[K, V | Absent], write: Mapping[K, V | Absent], timeout_s: float | None
     ) -> bool:
         picture = self.picture
-        conditions = tuple((picture.encode_key(key), mark(picture.encode_value(v))) for key, v in expect.items())
+        conditions = tuple(
+            (picture.encode_key(key), value_hash(picture.encode_value(v))) for key, v in expect.items()
+        )
         writes = tuple((picture.encode_key(key), picture.encode_value(value)) for key, value in write.items())
         return await self._send(Command(conditions, writes), timeout_s)
 
@@ -214,18 +216,18 @@ class Draft(Generic[K, V]):
         self._written: dict[bytes, bytes | None] = {}
 
     def __getitem__(self, key: K) -> V:
-        value = self._look(key)
+        value = self._lookup(key)
         if isinstance(value, Absent):
             raise KeyError(key)
         return value
 
     def get(self, key: K, default: V | None = None) -> V | None:
         """Return the value for `key`, or `default` if the key is absent."""
-        value = self._look(key)
+        value = self._lookup(key)
         return default if isinstance(value, Absent) else value
 
     def __contains__(self, key: K) -> bool:
-        return self._look(key) is not ABSENT
+        return self._lookup(key) is not ABSENT
 
     def __setitem__(self, key: K, value: V) -> None:
         self._written[self._picture.encode_key(key)] = self._picture.encode_value(value)
@@ -235,7 +237,7 @@ class Draft(Generic[K, V]):
             raise KeyError(key)
         self._written[self._picture.encode_key(key)] = None
 
-    def _look(self, key: K) -> V | Absent:
+    def _lookup(self, key: K) -> V | Absent:
         coded = self._picture.encode_key(key)
         if coded in self._written:
             return self._picture.decode_value(self._written[coded])
@@ -244,7 +246,7 @@ class Draft(Generic[K, V]):
 
     def command(self, *, with_writes: bool) -> Command:
         """Build the transaction's command. Without writes, the command only checks that the reads are current."""
-        conditions = tuple((key, mark(value)) for key, value in self._read.items())
+        conditions = tuple((key, value_hash(value)) for key, value in self._read.items())
         return Command(conditions, tuple(self._written.items()) if with_writes else ())
 
 
@@ -260,13 +262,13 @@ class Watch(Generic[K, V]):
         self._reads = reads
         self._keys = {reads.picture.encode_key(key): key for key in keys}
         self._seen = reads.picture if since is None else since
-        self._waiting: Iterator[Change[K, V]] = iter(())
+        self._pending: Iterator[Change[K, V]] = iter(())
 
     def poll(self) -> list[Change[K, V]]:
         """Return the changes since the previous poll, without blocking. Call it from one thread at a time."""
-        found = list(self._waiting)
-        self._look()
-        return found + list(self._waiting)
+        found = list(self._pending)
+        self._refresh()
+        return found + list(self._pending)
 
     def __aiter__(self) -> Watch[K, V]:
         return self
@@ -277,20 +279,20 @@ class Watch(Generic[K, V]):
             "a DictionaryThread's watch does not support async iteration; use poll()"
         )
         await trio.lowlevel.checkpoint_if_cancelled()
-        while (change := next(self._waiting, None)) is None:
-            await wait_until(self._reads.member, self._seen.hub, self._has_news)
-            self._look()
+        while (change := next(self._pending, None)) is None:
+            await wait_until(self._reads.member, self._seen.hub, self._has_changes)
+            self._refresh()
         return change
 
-    def _has_news(self) -> bool:
+    def _has_changes(self) -> bool:
         return self._reads.picture.tree is not self._seen.tree
 
-    def _look(self) -> None:
+    def _refresh(self) -> None:
         before, now = self._seen, self._reads.picture
         self._seen = now
-        self._waiting = self._some(before, now) if self._keys else now.changes_since(before)
+        self._pending = self._changes_for_keys(before, now) if self._keys else now.changes_since(before)
 
-    def _some(self, before: Picture[K, V], now: Picture[K, V]) -> Iterator[Change[K, V]]:
+    def _changes_for_keys(self, before: Picture[K, V], now: Picture[K, V]) -> Iterator[Change[K, V]]:
         for coded, key in sorted(self._keys.items(), key=lambda item: item[0]):
             old, new = before.tree.get(coded), now.tree.get(coded)
             if old != new:

@@ -14,9 +14,9 @@ from enum import Enum
 from typing import Generic, TypeVar, cast
 
 import failover
-from failover.machines.changes import DONE, FULL, MALFORMED, UNMET, Hub, reply
-from failover.machines.chunks import Chunks, in_pieces
-from failover.machines.coding import DEFAULT_KEYS, DEFAULT_VALUES, Codec, Reader, Sum, number, sized
+from failover.machines.changes import DONE, FULL, MALFORMED, UNMET, Listeners, reply
+from failover.machines.chunks import ChunkReader, in_chunks
+from failover.machines.coding import DEFAULT_KEYS, DEFAULT_VALUES, Codec, MultisetHash, Reader, number, sized
 from failover.machines.tree import Tree, differences
 
 K = TypeVar("K")
@@ -31,7 +31,7 @@ KEYS_MAX = 256
 ENTRY_COST = 100
 """Bytes charged per key in addition to its data, to account for Python's memory overhead."""
 SIZE_MAX = 64 * 1024 * 1024
-MARK_SIZE = 16
+VALUE_HASH_SIZE = 16
 
 _FORMAT = b"failover dictionary 1\n"
 
@@ -80,7 +80,7 @@ def decode_untrusted(data: bytes) -> Command:
     """Parse a dictionary command. Invalid input raises only MalformedBytes."""
     reader = Reader(data)
     conditions = tuple(
-        (reader.sized_untrusted(KEY_SIZE_MAX), reader.take_untrusted(MARK_SIZE))
+        (reader.sized_untrusted(KEY_SIZE_MAX), reader.take_untrusted(VALUE_HASH_SIZE))
         for _ in range(reader.number_untrusted(2, KEYS_MAX))
     )
     writes = tuple(
@@ -94,9 +94,11 @@ def decode_untrusted(data: bytes) -> Command:
     return Command(conditions, writes)
 
 
-def mark(value: bytes | None) -> bytes:
+def value_hash(value: bytes | None) -> bytes:
     """Return the hash that represents `value` in a condition. An absent key (None) is represented by zeros."""
-    return bytes(MARK_SIZE) if value is None else hashlib.blake2b(value, digest_size=MARK_SIZE).digest()
+    return (
+        bytes(VALUE_HASH_SIZE) if value is None else hashlib.blake2b(value, digest_size=VALUE_HASH_SIZE).digest()
+    )
 
 
 class Picture(Mapping[K, V], Generic[K, V]):
@@ -109,7 +111,7 @@ class Picture(Mapping[K, V], Generic[K, V]):
 
     __slots__ = ("_keys", "_values", "hub", "index", "tree")
 
-    def __init__(self, tree: Tree[bytes], index: int, keys: Codec[K], values: Codec[V], hub: Hub) -> None:
+    def __init__(self, tree: Tree[bytes], index: int, keys: Codec[K], values: Codec[V], hub: Listeners) -> None:
         self.tree = tree
         self.index = index
         """The log index of the last command included in this view."""
@@ -180,9 +182,9 @@ class DictionaryMachine(Generic[K, V]):
     ) -> None:
         self._keys, self._values = keys, values
         self._size_max = size_max
-        self._hub = Hub()
+        self._listeners = Listeners()
         self._tree: Tree[bytes] = Tree()
-        self._sum = Sum()
+        self._hash = MultisetHash()
         self._size = 0
         self._index = 0
 
@@ -193,7 +195,7 @@ class DictionaryMachine(Generic[K, V]):
             asked = decode_untrusted(command)
         except failover.MalformedBytes:
             return reply(MALFORMED, self._index)
-        if any(mark(self._tree.get(key)) != marked for key, marked in asked.conditions):
+        if any(value_hash(self._tree.get(key)) != marked for key, marked in asked.conditions):
             return reply(UNMET, self._index)
         writes = dict(asked.writes)  # if a key appears twice, the last write wins
         growth = sum(_cost(key, value) - _cost(key, self._tree.get(key)) for key, value in writes.items())
@@ -206,32 +208,32 @@ class DictionaryMachine(Generic[K, V]):
 
     def view(self) -> Picture[K, V]:
         """Notify the listeners and return the current view. The tree is immutable, so no data is copied."""
-        self._hub.tell()
-        return Picture(self._tree, self._index, self._keys, self._values, self._hub)
+        self._listeners.notify()
+        return Picture(self._tree, self._index, self._keys, self._values, self._listeners)
 
     def snapshot(self) -> Iterator[bytes]:
         """Yield a snapshot of all keys and values in chunks of about 64 KiB."""
-        return in_pieces(_parts(self._index, self._tree))
+        return in_chunks(_parts(self._index, self._tree))
 
     def restore(self, chunks: Iterable[bytes]) -> None:
         """Replace the state with a snapshot. Raises MalformedBytes, changing nothing, if it is invalid."""
-        entries = _Entries(chunks)
+        entries = _SnapshotReader(chunks)
         self._tree = Tree.from_sorted(entries.read())
-        self._sum, self._size, self._index = entries.sum, entries.size, entries.index
+        self._hash, self._size, self._index = entries.sum, entries.size, entries.index
 
     def digest(self) -> bytes:
         """Return a 16-byte digest of the contents and the log index, in constant time."""
-        return self._sum.digest(number(self._index))
+        return self._hash.digest(number(self._index))
 
     def _write(self, key: bytes, value: bytes | None) -> None:
         before = self._tree.get(key)
         if before is not None:
-            self._sum.take_away(key, before)
+            self._hash.remove(key, before)
         if value is None:
             self._tree = self._tree.without(key)
         else:
             self._tree = self._tree.put(key, value)
-            self._sum.add(key, value)
+            self._hash.add(key, value)
 
 
 def _cost(key: bytes, value: bytes | None) -> int:
@@ -247,14 +249,14 @@ def _parts(index: int, tree: Tree[bytes]) -> Iterator[bytes]:
         yield b"".join((len(key).to_bytes(2, "big"), len(value).to_bytes(2, "big"), key, value))
 
 
-class _Entries:
+class _SnapshotReader:
     """Parses a dictionary snapshot, accumulating the total size and the hash of its entries."""
 
     def __init__(self, chunks: Iterable[bytes]) -> None:
-        self._source = Chunks(chunks, _FORMAT)
+        self._source = ChunkReader(chunks, _FORMAT)
         self.index = self._source.number()
         self.size = 0
-        self.sum = Sum()
+        self.sum = MultisetHash()
 
     def read(self) -> Iterator[tuple[bytes, bytes]]:
         """Yield the snapshot's key-value pairs, checking that the keys are in ascending order."""

@@ -25,10 +25,10 @@ import failover
 from failover.machines import queue_machine
 from failover.machines.changes import (
     DONE,
+    EMPTY,
     FULL,
-    NO_TAKER,
+    NO_CONSUMER,
     NOT_HELD,
-    NOTHING,
     Full,
     NotHeld,
     read_reply,
@@ -38,16 +38,16 @@ from failover.machines.changes import (
 from failover.machines.coding import DEFAULT_VALUES, Codec, Reader, number, sized
 from failover.machines.queue_machine import BODY_SIZE_MAX, SIZE_MAX, TOPIC_SIZE_MAX, QueueMachine, encode
 from failover.machines.queue_state import QueuePicture
-from failover.node.runtime.trio_tools import open_hidden_nursery
+from failover.node.runtime.trio_tools import open_unwrapping_nursery
 
 T = TypeVar("T")
 
 HOLD_S = 30.0
-TEND_S = 1.0
+MAINTENANCE_INTERVAL_S = 1.0
 """Maximum interval between runs of the background task that renews holds and removes expired consumers."""
 OVERDUE_S = 2.0
 """How much longer other members wait before removing an expired consumer, so that the host can do it first."""
-BYE_S = 1.0
+RELEASE_TIMEOUT_S = 1.0
 """Maximum time to wait for held items to be returned to the queue when a `with` block exits."""
 MEMBER_ID_SIZE = 32
 
@@ -58,12 +58,12 @@ class Item:
     As an async context manager, the item calls `done` if the block succeeds and `nack` if it raises an exception.
     """
 
-    __slots__ = ("_is_over", "_queue", "_taker", "body", "number", "topic")
+    __slots__ = ("_consumer", "_is_settled", "_queue", "body", "number", "topic")
 
     def __init__(self, queue: Queue, taker: bytes, topic: str, item: int, body: bytes) -> None:
         self._queue = queue
-        self._taker = taker
-        self._is_over = False
+        self._consumer = taker
+        self._is_settled = False
         self.topic = topic
         self.number = item
         """The item's ID. Later items have higher numbers, and a redelivered item keeps its number."""
@@ -78,7 +78,7 @@ class Item:
     @property
     def is_held(self) -> bool:
         """True if this process still holds the item, according to the local view."""
-        return not self._is_over and self._queue.picture.holds(self._taker, self.number)
+        return not self._is_settled and self._queue.picture.holds(self._consumer, self.number)
 
     async def done(self) -> None:
         """Acknowledge the item, removing it from the queue permanently. Waits indefinitely for a host.
@@ -91,8 +91,8 @@ class Item:
             OutcomeUnknown: If the member was closed during the call.
         """
         self._check()
-        await self._queue.finish(self._taker, self.number)
-        self._is_over = True
+        await self._queue.finish(self._consumer, self.number)
+        self._is_settled = True
 
     async def give_back(self) -> None:
         """Return the item to its original position in the queue for redelivery.
@@ -100,11 +100,11 @@ class Item:
         Raises the same errors as `done`. The item is returned even if the call is canceled.
         """
         self._check()
-        self._is_over = True  # a redelivery to this process creates a new `Item`
-        await self._queue.give_back(self._taker, self.number)
+        self._is_settled = True  # a redelivery to this process creates a new `Item`
+        await self._queue.give_back(self._consumer, self.number)
 
     def _check(self) -> None:
-        if self._is_over:
+        if self._is_settled:
             raise NotHeld(f"item {self.number} was already acknowledged or returned to the queue")
 
     async def __aenter__(self) -> Item:
@@ -116,7 +116,11 @@ class Item:
         if error is None:
             await self.done()
             return
-        with trio.CancelScope(shield=True), trio.move_on_after(BYE_S), suppress(failover.FailoverError):
+        with (
+            trio.CancelScope(shield=True),
+            trio.move_on_after(RELEASE_TIMEOUT_S),
+            suppress(failover.FailoverError),
+        ):
             await self.give_back()
 
     def __repr__(self) -> str:
@@ -161,11 +165,11 @@ class Queue:
         self.member = member
         self._nursery = nursery
         self._hold_s = hold_s
-        self._taker: bytes | None = None
-        self._introducing = trio.Lock()
+        self._consumer: bytes | None = None
+        self._registration_lock = trio.Lock()
         self._renewed_at = -math.inf
         self._time_seen = (0, -math.inf)
-        self._is_left = False
+        self._is_closed = False
 
     @property
     def picture(self) -> QueuePicture:
@@ -198,7 +202,7 @@ class Queue:
         code, index, rest = read_reply(await self.member.request(command, timeout))
         if code == FULL:
             raise Full("the queue is full; consume and acknowledge some items first")
-        await self._seen(index)
+        await self._wait_applied(index)
         return rest.number_untrusted()
 
     async def get(self, topic: str) -> Item:
@@ -214,7 +218,7 @@ class Queue:
         coded = _topic(topic)
         while True:
             self._check()
-            await wait_until(self.member, self.picture.hub, lambda: self._is_left or self.picture.waiting(topic))
+            await wait_until(self.member, self.picture.hub, lambda: self._is_closed or self.picture.waiting(topic))
             self._check()
             item = await self._take(topic, coded)
             if item is not None:
@@ -222,42 +226,42 @@ class Queue:
 
     async def _take(self, topic: str, coded: bytes) -> Item | None:
         """Request an item in a background task, so that the reply is handled even if the caller is canceled."""
-        call = self._begin(partial(self._ask_as_taker, topic, coded))
+        call = self._start_background(partial(self._request_item, topic, coded))
         try:
             return await call.wait()
         except trio.Cancelled:
-            self._nursery.start_soon(self._return, call)
+            self._nursery.start_soon(self._nack_abandoned, call)
             raise
 
-    async def _return(self, call: _BackgroundCall[Item | None]) -> None:
+    async def _nack_abandoned(self, call: _BackgroundCall[Item | None]) -> None:
         await call.ended.wait()
         if call.result is not None:
             with suppress(failover.FailoverError):
                 await call.result.give_back()
 
-    def _begin(self, function: Callable[[], Awaitable[T]]) -> _BackgroundCall[T]:
+    def _start_background(self, function: Callable[[], Awaitable[T]]) -> _BackgroundCall[T]:
         self._check()
         call = _BackgroundCall[T]()
         self._nursery.start_soon(call.run, function)
         return call
 
-    async def _ask_as_taker(self, topic: str, coded: bytes) -> Item | None:
+    async def _request_item(self, topic: str, coded: bytes) -> Item | None:
         while True:
             try:
-                taker = await self._introduced()
-                code, index, rest = await self._ask(encode(queue_machine.TAKE, taker, coded))
+                taker = await self._ensure_registered()
+                code, index, rest = await self._request(encode(queue_machine.TAKE, taker, coded))
             except failover.OutcomeUnknown:
                 raise failover.Closed(
                     "this member is closed; any items that it held will be redelivered"
                 ) from None
-            if code == NO_TAKER:
-                self._forgotten(taker)
+            if code == NO_CONSUMER:
+                self._clear_registration(taker)
                 continue
             # Whether this consumer or a faster one got the item, wait until the local view stops showing it as
             # ready.
-            await self._seen(index)
+            await self._wait_applied(index)
             self.member.check_open()
-            if code == NOTHING:
+            if code == EMPTY:
                 return None
             self._renewed_at = trio.current_time()
             number_, body = rest.number_untrusted(), rest.rest()
@@ -265,51 +269,51 @@ class Queue:
 
     async def finish(self, taker: bytes, item: int) -> None:
         """Acknowledge an item by its consumer key and number. Applications should call `Item.done`."""
-        await self._let_go(queue_machine.FINISH, taker, item)
+        await self._settle(queue_machine.FINISH, taker, item)
 
     async def give_back(self, taker: bytes, item: int) -> None:
         """Return an item to the queue by its consumer key and number. Applications should call `Item.nack`."""
-        await self._begin(partial(self._let_go, queue_machine.BACK, taker, item)).wait()
+        await self._start_background(partial(self._settle, queue_machine.BACK, taker, item)).wait()
 
-    async def _let_go(self, kind: int, taker: bytes, item: int) -> None:
-        code, index, _ = await self._ask(encode(kind, taker, number(item)))
+    async def _settle(self, kind: int, taker: bytes, item: int) -> None:
+        code, index, _ = await self._request(encode(kind, taker, number(item)))
         if code == NOT_HELD:
             raise NotHeld(f"this process no longer holds item {item}")
-        await self._seen(index)
+        await self._wait_applied(index)
 
-    async def _seen(self, index: int) -> None:
+    async def _wait_applied(self, index: int) -> None:
         """Wait until the local view includes the log index that a reply reported."""
         await wait_for_index(self.member, self.picture.hub, lambda: self.picture.index, index)
 
-    async def _ask(self, command: bytes, timeout_s: float = math.inf) -> tuple[int, int, Reader]:
+    async def _request(self, command: bytes, timeout_s: float = math.inf) -> tuple[int, int, Reader]:
         return read_reply(await self.member.request(command, timeout_s))
 
     # --- consumer registration and keepalive ---
 
-    async def _introduced(self) -> bytes:
+    async def _ensure_registered(self) -> bytes:
         """Return this process's consumer key, registering first if needed.
 
         Registering removes any consumer that an earlier process of this member left behind.
         """
-        async with self._introducing:
+        async with self._registration_lock:
             self._check()
-            if self._taker is None:
+            if self._consumer is None:
                 hold_us = round(self._hold_s * 1_000_000)
-                code, index, rest = await self._ask(encode(queue_machine.HELLO, number(hold_us)))
+                code, index, rest = await self._request(encode(queue_machine.HELLO, number(hold_us)))
                 if code == FULL:
-                    most = queue_machine.TAKERS_MAX
+                    most = queue_machine.CONSUMERS_MAX
                     raise Full(f"the queue already has the maximum of {most} consumers; close one and try again")
-                await self._seen(index)
-                self._taker, self._renewed_at = rest.take_untrusted(8), trio.current_time()
-            return self._taker
+                await self._wait_applied(index)
+                self._consumer, self._renewed_at = rest.take_untrusted(8), trio.current_time()
+            return self._consumer
 
     def _check(self) -> None:
-        if self._is_left:
+        if self._is_closed:
             raise failover.Closed("this queue is closed; open it again")
 
-    def _forgotten(self, taker: bytes) -> None:
-        if self._taker == taker:
-            self._taker = None
+    def _clear_registration(self, taker: bytes) -> None:
+        if self._consumer == taker:
+            self._consumer = None
 
     async def tend(self) -> None:
         """Run the queue's background maintenance. `use_queue` starts this task automatically.
@@ -320,29 +324,29 @@ class Queue:
         with suppress(failover.FailoverError):
             await self.member.read_barrier()
             if any(taker.member == self.member.id for _, taker in self.picture.takers):
-                await self._introduced()
+                await self._ensure_registered()
         while True:
-            await trio.sleep(min(TEND_S, self._hold_s / 4))
+            await trio.sleep(min(MAINTENANCE_INTERVAL_S, self._hold_s / 4))
             try:
                 await self._renew()
-                await self._tidy()
+                await self._remove_dead_consumers()
             except failover.Closed:
                 return
             except failover.FailoverError:  # the cluster has no host at the moment
                 continue
 
     async def _renew(self) -> None:
-        taker = self._taker
+        taker = self._consumer
         if taker is None or trio.current_time() < self._renewed_at + self._hold_s / 3:
             return
         if self.picture.holds_any(taker):
-            code, _, _ = await self._ask(encode(queue_machine.RENEW, taker), self._hold_s / 3)
+            code, _, _ = await self._request(encode(queue_machine.RENEW, taker), self._hold_s / 3)
             if code == DONE:
                 self._renewed_at = trio.current_time()
             else:
-                self._forgotten(taker)
+                self._clear_registration(taker)
 
-    async def _tidy(self) -> None:
+    async def _remove_dead_consumers(self) -> None:
         """Remove consumers whose member has left, and trigger the expiry of others when the queue is idle."""
         picture, now = self.picture, trio.current_time()
         if picture.time_us != self._time_seen[0]:
@@ -358,16 +362,20 @@ class Queue:
         if not self.member.is_host:
             gone, due_s = [], due_s + OVERDUE_S
         if gone or time_s > due_s:
-            await self._ask(encode(queue_machine.TIDY, number(len(gone), 1), *gone), self._hold_s / 3)
+            await self._request(encode(queue_machine.TIDY, number(len(gone), 1), *gone), self._hold_s / 3)
 
     async def say_goodbye(self) -> None:
         """Close the handle and unregister its consumer, returning its held items if a host is reachable."""
-        self._is_left = True
-        self.picture.hub.tell()
-        taker = self._taker
+        self._is_closed = True
+        self.picture.hub.notify()
+        taker = self._consumer
         if taker is not None:
-            with trio.CancelScope(shield=True), trio.move_on_after(BYE_S), suppress(failover.FailoverError):
-                await self._ask(encode(queue_machine.BYE, taker))
+            with (
+                trio.CancelScope(shield=True),
+                trio.move_on_after(RELEASE_TIMEOUT_S),
+                suppress(failover.FailoverError),
+            ):
+                await self._request(encode(queue_machine.BYE, taker))
 
 
 def _is_member_id(taker: bytes) -> bool:
@@ -408,7 +416,7 @@ async def use_queue(member: failover.Member, *, hold_s: float = HOLD_S) -> Async
         raise failover.UsageError("this member already has an open Queue; share it among your tasks")
     picture.hub.is_used = True
     try:
-        async with open_hidden_nursery() as nursery:
+        async with open_unwrapping_nursery() as nursery:
             queue = Queue(member, nursery, hold_s)
             nursery.start_soon(queue.tend)
             try:

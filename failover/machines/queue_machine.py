@@ -12,10 +12,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 
 import failover
-from failover.machines.changes import DONE, FULL, MALFORMED, NO_TAKER, NOT_HELD, NOTHING, Hub, reply
-from failover.machines.coding import DEFAULT_VALUES, Codec, Reader, Sum, number
-from failover.machines.queue_snapshot import pieces, read
-from failover.machines.queue_state import Item, QueuePicture, State, Taker, place
+from failover.machines.changes import DONE, EMPTY, FULL, MALFORMED, NO_CONSUMER, NOT_HELD, Listeners, reply
+from failover.machines.coding import DEFAULT_VALUES, Codec, MultisetHash, Reader, number
+from failover.machines.queue_snapshot import read, snapshot_chunks
+from failover.machines.queue_state import Consumer, Item, QueuePicture, State, ready_key
 
 TOPIC_SIZE_MAX = 255
 """Maximum size of a topic name, in bytes of UTF-8."""
@@ -25,7 +25,7 @@ ITEM_COST = 300
 """Bytes charged per item in addition to its data, to account for Python's memory overhead."""
 SIZE_MAX = 64 * 1024 * 1024
 HOLD_MIN_S, HOLD_MAX_S = 1.0, 3_600.0
-TAKERS_MAX = 256
+CONSUMERS_MAX = 256
 GONE_MAX = 64
 """Maximum number of consumers that one `TIDY` command can remove."""
 
@@ -49,9 +49,9 @@ class QueueMachine:
     def __init__(self, values: Codec[object] = DEFAULT_VALUES, *, size_max: int = SIZE_MAX) -> None:
         self._values = values
         self._size_max = size_max
-        self._hub = Hub()
+        self._listeners = Listeners()
         self._state = State()
-        self._sum = Sum()
+        self._hash = MultisetHash()
         self._size = 0
         self._due_us = 0
         """Lower bound on the earliest consumer expiry. It only avoids scans and is not replicated state."""
@@ -71,7 +71,7 @@ class QueueMachine:
         state = self._state
         state.index = context.index
         state.time_us = max(state.time_us, round(context.time * 1_000_000))
-        self._forget_the_silent()
+        self._expire_consumers()
         reader = Reader(command)
         try:
             kind = reader.number_untrusted(1)
@@ -83,28 +83,28 @@ class QueueMachine:
 
     def view(self) -> QueuePicture:
         """Notify the listeners and return the current view. The trees are immutable, so no data is copied."""
-        self._hub.tell()
-        return QueuePicture(self._state, self._values, self._hub)
+        self._listeners.notify()
+        return QueuePicture(self._state, self._values, self._listeners)
 
     def snapshot(self) -> Iterator[bytes]:
         """Yield a snapshot of all items and consumers in chunks of about 64 KiB."""
-        return pieces(self._state.copy())
+        return snapshot_chunks(self._state.copy())
 
     def restore(self, chunks: Iterable[bytes]) -> None:
         """Replace the state with a snapshot. Raises MalformedBytes, changing nothing, if it is invalid."""
         self._state = read(chunks)
-        self._sum, self._size, self._due_us = Sum(), 0, 0
+        self._hash, self._size, self._due_us = MultisetHash(), 0, 0
         for _, item in self._state.ready.items():
-            self._count(item)
+            self._account_for(item)
         for key, item in self._state.held.items():
-            self._count(item)
-            self._sum.add(key)
+            self._account_for(item)
+            self._hash.add(key)
         for key, taker in self._state.takers.items():
-            self._sum.add(key, taker.encode())
+            self._hash.add(key, taker.encode())
 
     def digest(self) -> bytes:
         """Return a 16-byte digest of the contents, the log index and the cluster time, in constant time."""
-        return self._sum.digest(number(self._state.index), number(self._state.time_us))
+        return self._hash.digest(number(self._state.index), number(self._state.time_us))
 
     # --- command handlers: each parses its whole command before changing any state ---
 
@@ -115,7 +115,7 @@ class QueueMachine:
         item = Item(self._state.index, topic, body)
         if self._size + _cost(item) > self._size_max:
             return self._reply(FULL)
-        self._count(item)
+        self._account_for(item)
         self._make_ready(item)
         return self._reply(DONE, number(item.number))
 
@@ -125,38 +125,38 @@ class QueueMachine:
         state = self._state
         for key, taker in state.takers.items():  # the tree is immutable, so removals do not affect this loop
             if taker.member == sender:
-                self._forget(key)
-        if len(state.takers) >= TAKERS_MAX:
+                self._remove_consumer(key)
+        if len(state.takers) >= CONSUMERS_MAX:
             return self._reply(FULL)
         hold_us = max(hold_us, round(HOLD_MIN_S * 1_000_000))
         key = number(state.index)
-        self._set_taker(key, Taker(sender, hold_us, state.time_us + hold_us))
+        self._set_consumer(key, Consumer(sender, hold_us, state.time_us + hold_us))
         return self._reply(DONE, key)
 
     def _take(self, reader: Reader, sender: bytes) -> bytes:
         key, topic = reader.take_untrusted(8), _topic_untrusted(reader)
         reader.end_untrusted()
-        if not self._heard(key, sender):
-            return self._reply(NO_TAKER)
+        if not self._touch_consumer(key, sender):
+            return self._reply(NO_CONSUMER)
         item = self._state.first(topic)
         if item is None:
-            return self._reply(NOTHING)
-        self._state.unready(item)
+            return self._reply(EMPTY)
+        self._state.remove_ready(item)
         held = key + number(item.number)
         self._state.held = self._state.held.put(held, item)
-        self._sum.add(held)
+        self._hash.add(held)
         return self._reply(DONE, number(item.number) + item.body)
 
     def _finish(self, reader: Reader, sender: bytes) -> bytes:
-        item = self._let_go(reader, sender)
+        item = self._release_requested(reader, sender)
         if item is None:
             return self._reply(NOT_HELD)
         self._size -= _cost(item)
-        self._sum.take_away(*item.fact())
+        self._hash.remove(*item.digest_parts())
         return self._reply(DONE)
 
     def _give_back(self, reader: Reader, sender: bytes) -> bytes:
-        item = self._let_go(reader, sender)
+        item = self._release_requested(reader, sender)
         if item is None:
             return self._reply(NOT_HELD)
         self._make_ready(item)
@@ -165,7 +165,7 @@ class QueueMachine:
     def _renew(self, reader: Reader, sender: bytes) -> bytes:
         key = reader.take_untrusted(8)
         reader.end_untrusted()
-        return self._reply(DONE if self._heard(key, sender) else NO_TAKER)
+        return self._reply(DONE if self._touch_consumer(key, sender) else NO_CONSUMER)
 
     def _tidy(self, reader: Reader, sender: bytes) -> bytes:
         """Remove the listed consumers. The sender is trusted, since a malicious member could take every item
@@ -174,14 +174,14 @@ class QueueMachine:
         gone = [reader.take_untrusted(8) for _ in range(reader.number_untrusted(1, GONE_MAX))]
         reader.end_untrusted()
         for key in gone:
-            self._forget(key)
+            self._remove_consumer(key)
         return self._reply(DONE)
 
     def _bye(self, reader: Reader, sender: bytes) -> bytes:
         key = reader.take_untrusted(8)
         reader.end_untrusted()
-        if self._heard(key, sender):
-            self._forget(key)
+        if self._touch_consumer(key, sender):
+            self._remove_consumer(key)
         return self._reply(DONE)
 
     # --- helpers ---
@@ -189,20 +189,20 @@ class QueueMachine:
     def _reply(self, code: int, more: bytes = b"") -> bytes:
         return reply(code, self._state.index, more)
 
-    def _count(self, item: Item) -> None:
+    def _account_for(self, item: Item) -> None:
         self._size += _cost(item)
-        self._sum.add(*item.fact())
+        self._hash.add(*item.digest_parts())
 
     def _make_ready(self, item: Item) -> None:
         state = self._state
-        state.ready = state.ready.put(place(item.topic, item.number), item)
+        state.ready = state.ready.put(ready_key(item.topic, item.number), item)
         state.counts = state.counts.put(item.topic, (state.counts.get(item.topic) or 0) + 1)
 
-    def _let_go(self, reader: Reader, sender: bytes) -> Item | None:
+    def _release_requested(self, reader: Reader, sender: bytes) -> Item | None:
         """Release and return the item that the command names, or return None if the consumer does not hold it."""
         key, item_number = reader.take_untrusted(8), reader.take_untrusted(8)
         reader.end_untrusted()
-        if not self._heard(key, sender):
+        if not self._touch_consumer(key, sender):
             return None
         item = self._state.held.get(key + item_number)
         if item is not None:
@@ -211,39 +211,39 @@ class QueueMachine:
 
     def _release(self, held: bytes) -> None:
         self._state.held = self._state.held.without(held)
-        self._sum.take_away(held)
+        self._hash.remove(held)
 
-    def _heard(self, key: bytes, sender: bytes) -> bool:
+    def _touch_consumer(self, key: bytes, sender: bytes) -> bool:
         """Restart a consumer's timeout. Return False if the consumer does not exist or is not the sender's."""
         taker = self._state.takers.get(key)
         if taker is None or taker.member != sender:
             return False
-        self._sum.take_away(key, taker.encode())
-        self._set_taker(key, Taker(sender, taker.hold_us, self._state.time_us + taker.hold_us))
+        self._hash.remove(key, taker.encode())
+        self._set_consumer(key, Consumer(sender, taker.hold_us, self._state.time_us + taker.hold_us))
         return True
 
-    def _set_taker(self, key: bytes, taker: Taker) -> None:
+    def _set_consumer(self, key: bytes, taker: Consumer) -> None:
         self._state.takers = self._state.takers.put(key, taker)
-        self._sum.add(key, taker.encode())
+        self._hash.add(key, taker.encode())
         self._due_us = min(self._due_us, taker.until_us)
 
-    def _forget_the_silent(self) -> None:
+    def _expire_consumers(self) -> None:
         state = self._state
         if state.time_us < self._due_us:
             return
         for key, taker in state.takers.items():
             if taker.until_us <= state.time_us:
-                self._forget(key)
+                self._remove_consumer(key)
         # With no consumers this is 0, so the first one to register is included in the next scan.
         self._due_us = min((taker.until_us for _, taker in state.takers.items()), default=0)
 
-    def _forget(self, key: bytes) -> None:
+    def _remove_consumer(self, key: bytes) -> None:
         """Remove a consumer and make all of its held items ready again."""
         taker = self._state.takers.get(key)
         if taker is None:
             return
         self._state.takers = self._state.takers.without(key)
-        self._sum.take_away(key, taker.encode())
+        self._hash.remove(key, taker.encode())
         for held, item in self._state.held.items(key):
             if not held.startswith(key):
                 break

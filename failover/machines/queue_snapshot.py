@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import TypeVar
 
-from failover.machines.chunks import Chunks, in_pieces
+from failover.machines.chunks import ChunkReader, in_chunks
 from failover.machines.coding import number, sized
-from failover.machines.queue_state import Item, State, Taker, place
+from failover.machines.queue_state import Consumer, Item, State, ready_key
 from failover.machines.tree import Tree
 
 V = TypeVar("V")
@@ -15,9 +15,9 @@ V = TypeVar("V")
 _FORMAT = b"failover queue 1\n"
 
 
-def pieces(state: State) -> Iterator[bytes]:
+def snapshot_chunks(state: State) -> Iterator[bytes]:
     """Yield a snapshot of `state` in chunks. The caller must not modify `state` afterward."""
-    return in_pieces(_parts(state))
+    return in_chunks(_parts(state))
 
 
 def _parts(state: State) -> Iterator[bytes]:
@@ -38,12 +38,12 @@ def _coded(item: Item) -> bytes:
 
 def read(chunks: Iterable[bytes]) -> State:
     """Parse a snapshot written by `snapshot_chunks`. Raises MalformedBytes if it is invalid."""
-    source, state = Chunks(chunks, _FORMAT), State()
+    source, state = ChunkReader(chunks, _FORMAT), State()
     state.index, state.time_us = source.number(), source.number()
     takers, ready, held = source.number(), source.number(), source.number()
-    state.takers = Tree.from_sorted(_rising(_takers(source, takers), source))
-    state.ready = Tree.from_sorted(_rising(_ready(source, ready), source))
-    state.held = Tree.from_sorted(_rising(_held(source, held), source))
+    state.takers = Tree.from_sorted(_check_ascending(_consumers(source, takers), source))
+    state.ready = Tree.from_sorted(_check_ascending(_ready(source, ready), source))
+    state.held = Tree.from_sorted(_check_ascending(_held(source, held), source))
     source.end()
     counts: dict[bytes, int] = {}
     for _, item in state.ready.items():
@@ -52,29 +52,29 @@ def read(chunks: Iterable[bytes]) -> State:
     return state
 
 
-def _takers(source: Chunks, count: int) -> Iterator[tuple[bytes, Taker]]:
+def _consumers(source: ChunkReader, count: int) -> Iterator[tuple[bytes, Consumer]]:
     for _ in range(count):
         key = source.take(8)
-        yield key, Taker(source.take(source.number(1)), source.number(), source.number())
+        yield key, Consumer(source.take(source.number(1)), source.number(), source.number())
 
 
-def _ready(source: Chunks, count: int) -> Iterator[tuple[bytes, Item]]:
+def _ready(source: ChunkReader, count: int) -> Iterator[tuple[bytes, Item]]:
     for _ in range(count):
         item = _item(source)
-        yield place(item.topic, item.number), item
+        yield ready_key(item.topic, item.number), item
 
 
-def _held(source: Chunks, count: int) -> Iterator[tuple[bytes, Item]]:
+def _held(source: ChunkReader, count: int) -> Iterator[tuple[bytes, Item]]:
     for _ in range(count):
         key, item = source.take(8), _item(source)
         yield key + number(item.number), item
 
 
-def _item(source: Chunks) -> Item:
+def _item(source: ChunkReader) -> Item:
     return Item(source.number(), source.take(source.number(1)), source.take(source.number(2)))
 
 
-def _rising(pairs: Iterator[tuple[bytes, V]], source: Chunks) -> Iterator[tuple[bytes, V]]:
+def _check_ascending(pairs: Iterator[tuple[bytes, V]], source: ChunkReader) -> Iterator[tuple[bytes, V]]:
     last = b""
     for key, value in pairs:
         source.check(key > last, "keys are out of order")

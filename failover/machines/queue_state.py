@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from failover.machines.changes import Hub
+from failover.machines.changes import Listeners
 from failover.machines.coding import Codec, number, sized
 from failover.machines.tree import Tree
 
@@ -18,13 +18,13 @@ class Item:
     topic: bytes
     body: bytes
 
-    def fact(self) -> tuple[bytes, bytes, bytes]:
+    def digest_parts(self) -> tuple[bytes, bytes, bytes]:
         """Return the fields that represent this item in the state digest."""
         return number(self.number), self.topic, self.body
 
 
 @dataclass(frozen=True, slots=True)
-class Taker:
+class Consumer:
     """A member's process that consumes items. Its key is the log index of the command that registered it."""
 
     member: bytes
@@ -38,7 +38,7 @@ class Taker:
         return sized(self.member, 1) + number(self.hold_us) + number(self.until_us)
 
 
-def place(topic: bytes, item: int = 0) -> bytes:
+def ready_key(topic: bytes, item: int = 0) -> bytes:
     """Return an item's key in `State.ready`. Keys sort by topic, then in insertion order."""
     return sized(topic, 1) + number(item)
 
@@ -57,7 +57,7 @@ class State:
         """The number of ready items per topic. Topics with no ready items are omitted."""
         self.held: Tree[Item] = Tree()
         """Delivered but unacknowledged items, keyed by consumer key followed by item number."""
-        self.takers: Tree[Taker] = Tree()
+        self.takers: Tree[Consumer] = Tree()
 
     def copy(self) -> State:
         """Return a shallow copy that later commands do not affect."""
@@ -72,9 +72,9 @@ class State:
         key, item = next(self.ready.items(start), (b"", None))
         return item if key.startswith(start) else None
 
-    def unready(self, item: Item) -> None:
+    def remove_ready(self, item: Item) -> None:
         """Remove an item from the ready items and update its topic's count."""
-        self.ready = self.ready.without(place(item.topic, item.number))
+        self.ready = self.ready.without(ready_key(item.topic, item.number))
         count = self.counts.get(item.topic)
         assert count is not None
         self.counts = self.counts.put(item.topic, count - 1) if count > 1 else self.counts.without(item.topic)
@@ -85,7 +85,7 @@ class QueuePicture:
 
     __slots__ = ("_state", "hub", "values")
 
-    def __init__(self, state: State, values: Codec[object], hub: Hub) -> None:
+    def __init__(self, state: State, values: Codec[object], hub: Listeners) -> None:
         self._state = state.copy()
         self.values = values
         """The codec for item values."""
@@ -121,7 +121,7 @@ class QueuePicture:
         return len(self._state.held)
 
     @property
-    def takers(self) -> tuple[tuple[bytes, Taker], ...]:
+    def takers(self) -> tuple[tuple[bytes, Consumer], ...]:
         """The registered consumers, as pairs of consumer key and consumer."""
         return tuple(self._state.takers.items())
 

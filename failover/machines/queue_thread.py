@@ -18,7 +18,7 @@ import trio
 
 import failover
 from failover.machines.coding import DEFAULT_VALUES, Codec
-from failover.machines.queue import BYE_S, HOLD_S, Item, Queue, use_queue
+from failover.machines.queue import HOLD_S, RELEASE_TIMEOUT_S, Item, Queue, use_queue
 from failover.machines.queue_machine import SIZE_MAX, QueueMachine
 from failover.machines.queue_state import QueuePicture
 
@@ -98,4 +98,4 @@ def start_queue(
             yield QueueThread(member, opened.result())
         finally:
             member.run(close)
-            living.exception(2 * BYE_S)  # closing waits at most half this long for the host
+            living.exception(2 * RELEASE_TIMEOUT_S)  # closing waits at most half this long for the host

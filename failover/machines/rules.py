@@ -19,11 +19,11 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from failover import Context, MalformedBytes
-from failover.machines.coding import PLAIN, written
+from failover.machines.coding import PLAIN, round_trip
 
 log = logging.getLogger("failover")
 
-PIECE_SIZE = 60_000
+CHUNK_SIZE = 60_000
 
 
 class Rules:
@@ -36,7 +36,7 @@ class Rules:
 
     def __init__(self) -> None:
         self._state = self.first_state()
-        self._stored, self._state = written(self._state)
+        self._stored, self._state = round_trip(self._state)
 
     def first_state(self) -> dict[Any, Any]:
         """Return a new game's state. It may contain None, bool, int, float, str, bytes, and lists and dicts."""
@@ -58,7 +58,7 @@ class Rules:
         try:
             reply = PLAIN.encode(self.play(self._state, PLAIN.decode(command), context))
             # Round-trip the state so that it matches what a restored member would have: tuples become lists.
-            self._stored, self._state = written(self._state)
+            self._stored, self._state = round_trip(self._state)
         except (MemoryError, RecursionError):  # not deterministic across computers, so must not become a reply
             raise
         except Exception as error:
@@ -78,7 +78,7 @@ class Rules:
     def snapshot(self) -> Iterator[bytes]:
         """Yield the serialized state in chunks."""
         stored = self._stored
-        return (stored[at : at + PIECE_SIZE] for at in range(0, len(stored), PIECE_SIZE))
+        return (stored[at : at + CHUNK_SIZE] for at in range(0, len(stored), CHUNK_SIZE))
 
     def restore(self, chunks: Iterable[bytes]) -> None:
         """Replace the state with one that `snapshot` produced."""

@@ -16,9 +16,9 @@ from typing import Any, Generic, TypeVar
 
 V = TypeVar("V")
 
-FAN_MAX = 32
+FANOUT_MAX = 32
 """Maximum number of children or values in a node."""
-FAN_FEW = 8
+FANOUT_MIN = 8
 """A node with fewer entries than this is merged with a neighbor, so that deletions do not leave many tiny
 nodes.
 """
@@ -27,12 +27,12 @@ nodes.
 class _Node:
     """A tree node. A leaf (height 0) holds keys and values; an inner node holds children and their first keys."""
 
-    __slots__ = ("below", "height", "keys")
+    __slots__ = ("children", "height", "keys")
 
     def __init__(self, height: int, keys: tuple[bytes, ...], below: tuple[Any, ...]) -> None:
         self.height = height
         self.keys = keys
-        self.below = below
+        self.children = below
 
 
 class Tree(Generic[V]):
@@ -53,7 +53,7 @@ class Tree(Generic[V]):
         for key, value in pairs:
             keys.append(key)
             values.append(value)
-            if len(keys) == FAN_MAX:
+            if len(keys) == FANOUT_MAX:
                 nodes.append(_Node(0, tuple(keys), tuple(values)))
                 length += len(keys)
                 keys, values = [], []
@@ -61,8 +61,8 @@ class Tree(Generic[V]):
             nodes.append(_Node(0, tuple(keys), tuple(values)))
             length += len(keys)
         while len(nodes) > 1:
-            parts = (nodes[at : at + FAN_MAX] for at in range(0, len(nodes), FAN_MAX))
-            nodes = [_above(part) for part in parts]
+            parts = (nodes[at : at + FANOUT_MAX] for at in range(0, len(nodes), FANOUT_MAX))
+            nodes = [_parent_of(part) for part in parts]
         return cls(nodes[0] if nodes else None, length)
 
     def __len__(self) -> int:
@@ -72,10 +72,10 @@ class Tree(Generic[V]):
         """Return the value for `key`, or None if the key is absent."""
         node = self._root
         while node.height:
-            node = node.below[max(0, bisect_right(node.keys, key) - 1)]
+            node = node.children[max(0, bisect_right(node.keys, key) - 1)]
         at = bisect_left(node.keys, key)
         if at < len(node.keys) and node.keys[at] == key:
-            value: V = node.below[at]
+            value: V = node.children[at]
             return value
         return None
 
@@ -97,16 +97,16 @@ class Tree(Generic[V]):
             node = waiting.pop()
             if node.height:
                 first = max(0, bisect_right(node.keys, start) - 1)
-                waiting.extend(reversed(node.below[first:]))
+                waiting.extend(reversed(node.children[first:]))
             else:
                 for at in range(bisect_left(node.keys, start), len(node.keys)):
-                    yield node.keys[at], node.below[at]
+                    yield node.keys[at], node.children[at]
 
     def _changed(self, key: bytes, value: V | None, length: int) -> Tree[V]:
         nodes = _put(self._root, key, value)
-        root = _above(nodes) if len(nodes) > 1 else nodes[0] if nodes else None
-        while root is not None and root.height and len(root.below) == 1:
-            root = root.below[0]
+        root = _parent_of(nodes) if len(nodes) > 1 else nodes[0] if nodes else None
+        while root is not None and root.height and len(root.children) == 1:
+            root = root.children[0]
         return Tree(root, length)
 
 
@@ -124,9 +124,9 @@ def differences(before: Tree[V], after: Tree[V]) -> Iterator[tuple[bytes, V | No
             old.pop()
             new.pop()
         elif isinstance(one, _Node) and not (isinstance(two, _Node) and two.height > one.height):
-            _open(old)  # expand the taller node first, so that shared subtrees line up
+            _expand(old)  # expand the taller node first, so that shared subtrees line up
         elif isinstance(two, _Node):
-            _open(new)
+            _expand(new)
         elif two is None or (one is not None and one[0] < two[0]):
             old.pop()
             yield one[0], one[1], None
@@ -140,14 +140,14 @@ def differences(before: Tree[V], after: Tree[V]) -> Iterator[tuple[bytes, V | No
                 yield one[0], one[1], two[1]
 
 
-def _open(waiting: list[Any]) -> None:
+def _expand(waiting: list[Any]) -> None:
     """Replace the node on top of the stack with its children or key-value pairs."""
     node: _Node = waiting.pop()
-    inside = node.below if node.height else tuple(zip(node.keys, node.below, strict=True))
+    inside = node.children if node.height else tuple(zip(node.keys, node.children, strict=True))
     waiting.extend(reversed(inside))
 
 
-def _above(nodes: list[_Node]) -> _Node:
+def _parent_of(nodes: list[_Node]) -> _Node:
     return _Node(nodes[0].height + 1, tuple(node.keys[0] for node in nodes), tuple(nodes))
 
 
@@ -158,42 +158,44 @@ def _put(node: _Node, key: bytes, value: Any) -> list[_Node]:
     at = bisect_left(node.keys, key)
     end = at + (at < len(node.keys) and node.keys[at] == key)
     keys, below = ((), ()) if value is None else ((key,), (value,))
-    return _cut(_Node(0, node.keys[:at] + keys + node.keys[end:], node.below[:at] + below + node.below[end:]))
+    return _split(
+        _Node(0, node.keys[:at] + keys + node.keys[end:], node.children[:at] + below + node.children[end:])
+    )
 
 
 def _put_below(node: _Node, key: bytes, value: Any) -> list[_Node]:
     at = max(0, bisect_right(node.keys, key) - 1)
     end = at + 1
-    children = _put(node.below[at], key, value)
-    if value is None and len(children) == 1 and len(children[0].keys) < FAN_FEW and len(node.below) > 1:
+    children = _put(node.children[at], key, value)
+    if value is None and len(children) == 1 and len(children[0].keys) < FANOUT_MIN and len(node.children) > 1:
         if at:
             at -= 1
-            children = _cut(_joined(node.below[at], children[0]))
+            children = _split(_merge(node.children[at], children[0]))
         else:
             end += 1
-            children = _cut(_joined(children[0], node.below[at + 1]))
+            children = _split(_merge(children[0], node.children[at + 1]))
     firsts = tuple([child.keys[0] for child in children])
-    return _cut(
+    return _split(
         _Node(
             node.height,
             node.keys[:at] + firsts + node.keys[end:],
-            (*node.below[:at], *children, *node.below[end:]),
+            (*node.children[:at], *children, *node.children[end:]),
         )
     )
 
 
-def _joined(left: _Node, right: _Node) -> _Node:
-    return _Node(left.height, left.keys + right.keys, left.below + right.below)
+def _merge(left: _Node, right: _Node) -> _Node:
+    return _Node(left.height, left.keys + right.keys, left.children + right.children)
 
 
-def _cut(node: _Node) -> list[_Node]:
+def _split(node: _Node) -> list[_Node]:
     """Return the node as a list: split in two if it is too large, or omitted if it is empty."""
     size = len(node.keys)
-    if size <= FAN_MAX:
+    if size <= FANOUT_MAX:
         return [node] if size else []
     # Split unevenly, so that inserting keys in ascending order (the common case) leaves nodes mostly full.
-    at = FAN_MAX - FAN_FEW if size == FAN_MAX + 1 else size // 2
+    at = FANOUT_MAX - FANOUT_MIN if size == FANOUT_MAX + 1 else size // 2
     return [
-        _Node(node.height, node.keys[:at], node.below[:at]),
-        _Node(node.height, node.keys[at:], node.below[at:]),
+        _Node(node.height, node.keys[:at], node.children[:at]),
+        _Node(node.height, node.keys[at:], node.children[at:]),
     ]

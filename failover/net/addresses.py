@@ -129,7 +129,7 @@ class RelayedAddress(NamedTuple):
 AnyAddress = Address | RelayedAddress
 
 
-def is_in_anothers_name(source: AnyAddress, member: MemberId) -> bool:
+def has_wrong_relay_sender(source: AnyAddress, member: MemberId) -> bool:
     """Return whether a datagram from `member` arrived through a relay that names a different sender."""
     return type(source) is RelayedAddress and source.member != short_id(member)
 
@@ -143,7 +143,7 @@ def kind_of(place: AnyAddress | None) -> str:
     return "direct" if ipaddress.ip_address(place.ip).is_global else "lan"
 
 
-def is_fair(claimed: Address, own: Iterable[Address]) -> bool:
+def is_safe_target(claimed: Address, own: Iterable[Address]) -> bool:
     """Return whether it is safe to send to an unverified address that was reported for a member.
 
     Without this filter, one member could direct the others' traffic at a third party. Multicast and broadcast

@@ -125,7 +125,7 @@ class Addresses(NamedTuple):
     addresses: tuple[Address, ...]
 
 
-class Way(IntEnum):
+class Direction(IntEnum):
     """The kinds of sender and receiver of an unreliable message."""
 
     MEMBER = 0
@@ -139,7 +139,7 @@ class Way(IntEnum):
 class Unreliable(NamedTuple):
     """Carries an unreliable application message, with the generation and term of the sender's current host."""
 
-    way: Way
+    way: Direction
     generation: bytes
     term: int
     body: bytes
@@ -238,7 +238,7 @@ def candidate_addresses(candidates: tuple[Address, ...]) -> bytes:
     return bytes([ADDRESSES]) + addresses.pack_list(candidates)
 
 
-def unreliable(way: Way, generation: bytes, term: int, body: bytes) -> bytes:
+def unreliable(way: Direction, generation: bytes, term: int, body: bytes) -> bytes:
     """Encode an UNRELIABLE frame. `body` must be 1 to `UNRELIABLE_SIZE_MAX` bytes."""
     return _UNRELIABLE.pack(UNRELIABLE, way, generation, term, len(body)) + body
 
@@ -363,13 +363,13 @@ def _read_addresses(data: bytes, offset: int) -> tuple[Frame, int]:
 
 def _read_unreliable(data: bytes, offset: int) -> tuple[Frame, int]:
     _, way, generation, term, size = _UNRELIABLE.unpack_from(data, offset)
-    if way not in _WAYS or not 1 <= size <= UNRELIABLE_SIZE_MAX:
+    if way not in _DIRECTIONS or not 1 <= size <= UNRELIABLE_SIZE_MAX:
         raise MalformedBytes("UNRELIABLE")
     offset += _UNRELIABLE.size
-    return Unreliable(_WAYS[way], generation, term, _take(data, offset, size)), offset + size
+    return Unreliable(_DIRECTIONS[way], generation, term, _take(data, offset, size)), offset + size
 
 
-_WAYS = {way.value: way for way in Way}
+_DIRECTIONS = {way.value: way for way in Direction}
 
 
 def _read_relay(data: bytes, offset: int) -> tuple[Frame, int]:

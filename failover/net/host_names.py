@@ -67,7 +67,7 @@ def parse_claimed(text: str) -> Address | HostName | None:
         return None
 
 
-def is_worth_a_try(ip: str, *, allow_loopback: bool) -> bool:
+def is_usable_ip(ip: str, *, allow_loopback: bool) -> bool:
     """Return whether it is safe to send datagrams to an IP address that a DNS lookup returned."""
     try:
         address = ipaddress.ip_address(ip)

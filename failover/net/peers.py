@@ -15,7 +15,7 @@ from failover.ids import ClusterId, Generation, MemberId
 from failover.net import message_log
 from failover.net.addresses import ADDRESSES_MAX, Address, AnyAddress, RelayedAddress
 from failover.net.crypto import cookies, handshake, noise
-from failover.net.crypto.copy_detection import NONCE_SIZE, CopyDetector, Run, sealed_run
+from failover.net.crypto.copy_detection import NONCE_SIZE, CopyDetector, SealedIncarnation, sealed_run
 from failover.net.datagram import (
     DATAGRAM_SIZE_MAX,
     EXIT_NOTICE_HEADER,
@@ -77,7 +77,7 @@ class Peers:
         guest_kinds: frozenset[type] = frozenset(),
         open_sink: OpenSink = _memory_sink,
         note_key: Callable[[int, bytes], None] | None = None,
-        met: Mapping[MemberId, Run] = MappingProxyType({}),
+        met: Mapping[MemberId, SealedIncarnation] = MappingProxyType({}),
     ) -> None:
         newest = (secrets,) if isinstance(secrets, Secrets) else tuple(secrets[:SECRETS_MAX])
         assert newest and 0 <= previous_incarnation < incarnation < 2**64
@@ -86,7 +86,7 @@ class Peers:
             member=MemberId(noise.public_key(private_key)),
             prologue=handshake.prologue(cluster),
             cluster=cluster,
-            name=_cut(name, handshake.NAME_SIZE_MAX),
+            name=_truncate(name, handshake.NAME_SIZE_MAX),
             incarnation=incarnation,
             previous_incarnation=previous_incarnation,
             addresses=addresses[:ADDRESSES_MAX],
@@ -128,7 +128,7 @@ class Peers:
         """The secrets of exit notices from any source. Only the core can verify them."""
 
     @property
-    def has_news(self) -> bool:
+    def has_pending_input(self) -> bool:
         """Whether any of the lists above, other than `restarted`, has an item for the main loop."""
         return bool(
             self.inbox or self.guest_inbox or self.exit_notices or self.snapshot_inbox or self.snapshots_done
@@ -395,7 +395,7 @@ class Peers:
 
     # Status.
 
-    def outside_address(self) -> Address | None:
+    def public_address(self) -> Address | None:
         """Return this member's public address, as seen from outside its NAT, or None if it is not known.
 
         The address needs a majority of the peers that report a non-local one. Two peers thus outvote one that lies
@@ -425,7 +425,7 @@ class Peers:
         """Whether a batch or a snapshot is being received. A transfer times out if its sender stops responding."""
         return any(peer.receiver.active for peer in self._members.values())
 
-    def may_use(self, guest: MemberId, invite: bytes) -> bool:
+    def holds_invite(self, guest: MemberId, invite: bytes) -> bool:
         """Return whether a joiner has proved that it holds this invite's secret. A former member needs no
         invite.
         """
@@ -447,6 +447,6 @@ class Peers:
         return {member: link_status(peer, now) for member, peer in self._members.items()}
 
 
-def _cut(text: str, size: int) -> str:
+def _truncate(text: str, size: int) -> str:
     """Truncate a string to at most `size` bytes of UTF-8, without splitting a character."""
     return text.encode("utf-8", "replace")[:size].decode("utf-8", "ignore")

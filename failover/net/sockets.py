@@ -92,7 +92,7 @@ class UdpTransport:
         self.counters: Counter[str] = Counter()
         """The number of failed sends and receives, by operating system error name."""
         self._socket = _open_socket(bind, port)
-        inherited_files.keep_from_children(self._socket.fileno())
+        inherited_files.close_on_fork(self._socket.fileno())
         name = self._socket.getsockname()
         self.address = Address(name[0], name[1])
         """The address that the socket is bound to, including the port that the operating system chose."""
@@ -142,7 +142,7 @@ class UdpTransport:
     def close(self) -> None:
         """Close the socket. Calling this again has no effect."""
         if self._socket.fileno() != -1:
-            inherited_files.is_closed(self._socket.fileno())
+            inherited_files.unregister(self._socket.fileno())
             if trio.lowlevel.in_trio_run():
                 trio.lowlevel.notify_closing(self._socket)
             self._socket.close()

@@ -22,8 +22,8 @@ from failover.net.host_names import HostName
 
 PREFIX = "failover1-"
 _QUOTES = "\"'`<>\u2018\u2019\u201c\u201d\u201e\u00ab\u00bb"
-_UNSEEN = "\u00ad\u200b\u200c\u200d\u2060\ufeff"
-LEFT_OUT = dict.fromkeys(map(ord, _QUOTES + _UNSEEN))
+_INVISIBLE = "\u00ad\u200b\u200c\u200d\u2060\ufeff"
+IGNORED_CHARACTERS = dict.fromkeys(map(ord, _QUOTES + _INVISIBLE))
 """A translation table that removes quotes and the invisible characters that chat programs and editors insert."""
 FORMAT = 1
 CONTACTS_MAX = 4
@@ -118,7 +118,7 @@ class Ticket:
 
         Raises BadTicket with a one-line explanation if the ticket is invalid. The message contains no part of it.
         """
-        letters = "".join(text.translate(LEFT_OUT).split()).lower()
+        letters = "".join(text.translate(IGNORED_CHARACTERS).split()).lower()
         if len(letters) > TEXT_SIZE_MAX:
             raise BadTicket("this is not a ticket: it is too long")
         if not letters.startswith(PREFIX):

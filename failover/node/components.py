@@ -10,13 +10,13 @@ import trio
 from failover.encoding.bounds import INT_MAX
 from failover.errors import FailoverError, MalformedBytes, StorageCorrupt
 from failover.ids import LogIndex
-from failover.net.lan.zeroconf_board import ZeroconfBoard
+from failover.net.lan.mdns import ZeroconfMdns
 from failover.net.peers import Peers
 from failover.net.sockets import CountsLosses, UdpTransport
-from failover.node.bootstrap.startup import Opened
-from failover.node.bootstrap.storage_copies import RunNotes
+from failover.node.bootstrap.startup import StartupState
+from failover.node.bootstrap.storage_copies import IncarnationRecorder
 from failover.node.discovery.dns_cache import DnsCache
-from failover.node.discovery.lan_search import LanSearch, lan_side
+from failover.node.discovery.lan_search import LanSearch, lan_bind_address
 from failover.node.discovery.short_codes import OwnShortCode
 from failover.node.hosting.host_changes import HostChanges
 from failover.node.hosting.server_runner import Serve, ServerRunner
@@ -38,7 +38,7 @@ from failover.node.runtime.fitness import Fitness, FitnessWatch
 from failover.node.runtime.main_loop import MainLoop
 from failover.node.runtime.opened_transport import OpenedTransport
 from failover.node.runtime.surroundings import Surroundings
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.timing import Timing
 from failover.settings import Settings
@@ -49,14 +49,14 @@ from failover.storage.contract import Storage
 log = logging.getLogger("failover")
 
 
-@unbroken
+@ki_protected
 class Components:
     """The components of one member. `Node` starts and stops them, and `Dispatcher` feeds them."""
 
     def __init__(
         self,
         *,
-        opened: Opened,
+        opened: StartupState,
         storage: Storage,
         transport: OpenedTransport,
         machine: StateMachine,
@@ -91,9 +91,9 @@ class Components:
             me, loop, self.replica, storage, settings, surroundings, nursery, events, self.lifecycle
         )
         engine.writer = surroundings.open_writer(
-            storage, loop.on_stored, self.failed, self.lifecycle.disk_troubled
+            storage, loop.on_stored, self.fail, self.lifecycle.set_storage_error
         )
-        self.run_notes = RunNotes(context)
+        self.incarnation_recorder = IncarnationRecorder(context)
 
         # Membership and discovery.
         names = DnsCache(surroundings.resolve, clock, allow_loopback=transport.is_on_loopback)
@@ -101,7 +101,7 @@ class Components:
         self.directory = PeerDirectory(context, opened, stored.entries, names)
         self.own_address = OwnAddress(context, opened, real, self.requests)
         self.joiners = Joiners(context, self.requests)
-        self.own_short_code = OwnShortCode(surroundings, nursery, lan_side(real))
+        self.own_short_code = OwnShortCode(surroundings, nursery, lan_bind_address(real))
         self.lan_search = self._lan_search()
 
         # The replicated state.
@@ -122,23 +122,28 @@ class Components:
             round_trips_s=self.round_trips_s,
             set_hint=lambda hint: engine.with_core(lambda core, _: core.set_fitness(hint)),
         )
-        self.lifecycle.closed_first = (engine.stop, self.server.stop, self.requests.close, self.unreliable.stop)
+        self.lifecycle.shutdown_callbacks = (
+            engine.stop,
+            self.server.stop,
+            self.requests.close,
+            self.unreliable.stop,
+        )
 
     def _lan_search(self) -> LanSearch | None:
         """Create the mDNS search. Returns None if it is disabled, or by default if the transport is not UDP."""
         context = self.context
         open_board = context.surroundings.open_board
         if open_board is None and isinstance(self.transport.real, UdpTransport):
-            open_board = ZeroconfBoard
+            open_board = ZeroconfMdns
         if open_board is None or not context.settings.lan_discovery:
             return None
         lan_search = LanSearch(
             context, self.transport, open_board, lambda: self.directory.active, self.directory.retry
         )
-        self.directory.heard_at = lan_search.addresses_of
+        self.directory.lan_addresses = lan_search.addresses_of
         return lan_search
 
-    def failed(self, error: BaseException) -> None:
+    def fail(self, error: BaseException) -> None:
         """Stop the member because of a fatal error, and log the traceback if the error is unexpected."""
         if not isinstance(error, FailoverError):
             log.error(

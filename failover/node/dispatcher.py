@@ -20,15 +20,15 @@ from failover.messages import (
     Lineage,
 )
 from failover.node.components import Components
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.effects import Effects
 from failover.raft.messages import Entry
 from failover.raft.status import CoreView
 from failover.state.cluster_info import ClusterInfo
-from failover.state.log_records import Admit, AdmitWitness, Caller, Depart, SystemAction
+from failover.state.log_records import Admit, AdmitWitness, Caller, RemoveMember, SystemAction
 
 
-@unbroken
+@ki_protected
 class Dispatcher:
     """Implements the engine's `Listener`: applies committed entries, and routes messages to the components."""
 
@@ -121,7 +121,7 @@ class Dispatcher:
         if isinstance(action, Admit) and action.info.member in after.members:
             name = after.members[action.info.member].name
             self._emit(MemberJoined(action.info.member, name, isinstance(action, AdmitWitness)))
-        elif isinstance(action, Depart):
+        elif isinstance(action, RemoveMember):
             self._parts.lifecycle.was_removed |= action.member == self._me
             self._emit(MemberLeft(action.member, before.name_of(action.member), action.is_removal))
 
@@ -159,11 +159,11 @@ class Dispatcher:
             case Farewell():
                 self._on_removed(message.index)
             case AskIntroduction():
-                parts.loop.send(sender, parts.directory.introduction())
+                parts.loop.send(sender, parts.directory.peer_list())
                 if parts.server.changes is not None:
                     parts.server.changes.on_member_without_host(sender)
             case Introduction():
-                parts.directory.on_introduction(message.members)
+                parts.directory.on_peer_list(message.members)
 
     def on_joiner_message(self, sender: MemberId, message: object) -> None:
         """Route a join request, or the lineage of a member of another generation."""

@@ -22,13 +22,13 @@ from failover.node.runtime.frozen_heap import frozen_heap
 from failover.node.runtime.heartbeat_thread import HeartbeatThread, poll_interval_s
 from failover.node.runtime.process_timing import punctual_timers
 from failover.node.runtime.surroundings import system_clock
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.status import Role
-from failover.state.log_records import ACTIONS, ASKED, RECORDS, Depart
+from failover.state.log_records import ACTIONS, RECORDS, REQUESTED_ACTIONS, RemoveMember
 
 if TYPE_CHECKING:
-    from failover.node.bootstrap.group_contact import GroupLine
+    from failover.node.bootstrap.group_contact import BootstrapChannel
     from failover.node.group_members import GroupMembers
 
 CLOSE_S = 1.5
@@ -47,25 +47,25 @@ FIRST_STATE_S = 30.0
 FIRST_STATE_POLL_S = 1.0
 
 
-@unbroken
+@ki_protected
 async def _warm_up() -> None:
     """Do the work that startup skipped, so that a failover never waits for an import or for the compiler.
 
     The import takes a few milliseconds and each message class about one. Other tasks run in between.
     """
     importlib.import_module("failover.node.status")
-    for codec in (WIRE, RECORDS, ACTIONS, ASKED):
+    for codec in (WIRE, RECORDS, ACTIONS, REQUESTED_ACTIONS):
         for kind, cls in codec.kinds.items():
             await trio.lowlevel.checkpoint()
             compiler.encoder_of(cls, kind)
             compiler.decoder_of(cls)
 
 
-@unbroken
+@ki_protected
 class Node:
     """Starts and stops the components of one member."""
 
-    def __init__(self, parts: Components, line: GroupLine | None = None) -> None:
+    def __init__(self, parts: Components, line: BootstrapChannel | None = None) -> None:
         self.parts = parts
         self._nursery = parts.context.nursery
         self._loop_tasks: list[trio.CancelScope] = []
@@ -122,7 +122,7 @@ class Node:
         if self.parts.replica.is_witness or is_own or not isinstance(transport, UdpTransport):
             return None
         interval_s = poll_interval_s(settings.timing.heartbeat_s)
-        return HeartbeatThread(loop, interval_s, settings.serve_hang_s, self.parts.failed)
+        return HeartbeatThread(loop, interval_s, settings.serve_hang_s, self.parts.fail)
 
     # --- tasks ---
 
@@ -137,7 +137,7 @@ class Node:
                 self._loop_tasks.append(scope)
                 await task()
         except Exception as error:
-            self.parts.failed(error)
+            self.parts.fail(error)
 
     async def _run_background_tasks(self) -> None:
         """Run the background tasks until the member stops."""
@@ -146,10 +146,10 @@ class Node:
             nursery.start_soon(parts.server.watch)
             nursery.start_soon(parts.fitness.run)
             nursery.start_soon(run_watchdog, parts.context, parts.transport.real)
-            nursery.start_soon(parts.own_address.keep_known)
-            nursery.start_soon(others.look_for_host)
+            nursery.start_soon(parts.own_address.keep_published)
+            nursery.start_soon(others.search_for_host)
             nursery.start_soon(parts.generations.announce_lineage)
-            nursery.start_soon(others.names.keep_asking, others.names_of_missing, others.retry)
+            nursery.start_soon(others.names.keep_refreshing, others.names_of_missing, others.retry)
             if parts.lan_search is not None:
                 nursery.start_soon(parts.lan_search.run)
             if self._group_members is not None:
@@ -200,7 +200,7 @@ class Node:
         self.after_wake()
         self._count_leaving(1)
         self._asleep = trio.CancelScope(relative_deadline=SLEEP_EXPECTED_S)
-        self._nursery.start_soon(self._stay_away, self._asleep)
+        self._nursery.start_soon(self._remain_leaving, self._asleep)
         # The network may be gone within a millisecond, so release the others now if they can elect a host
         # without this member, rather than wait for one of them to catch up.
         self.parts.engine.with_core(Core.resign_if_replaceable)
@@ -211,7 +211,7 @@ class Node:
         """Make this member eligible to vote and host again."""
         self._asleep.cancel()
 
-    async def _stay_away(self, until_cancelled: trio.CancelScope) -> None:
+    async def _remain_leaving(self, until_cancelled: trio.CancelScope) -> None:
         with until_cancelled:
             await trio.sleep_forever()
         self._count_leaving(-1)
@@ -224,7 +224,7 @@ class Node:
         deadline = trio.current_time() + parts.context.settings.request_timeout_s
         self._count_leaving(1)  # give up the vote first, and stop being a target for hand-overs
         try:
-            await parts.requests.act(Depart(parts.context.me))
+            await parts.requests.act(RemoveMember(parts.context.me))
         except BaseException as error:
             if not (lifecycle.was_removed and isinstance(error, OutcomeUnknown)):  # the removal notice came first
                 self._count_leaving(-1)

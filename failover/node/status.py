@@ -123,7 +123,7 @@ class Status:
     """
 
 
-HEARD_S = 2.0
+CONNECTED_S = 2.0
 """A member counts as connected for this many seconds after its last valid datagram."""
 
 
@@ -156,7 +156,7 @@ def status_of(parts: Components, epoch: Epoch | None) -> Status:
         dropped=parts.dropped(),
         version=cluster_info.version if cluster_info else 0,
         level=cluster_info.level if cluster_info else 0,
-        trouble=parts.lifecycle.trouble,
+        trouble=parts.lifecycle.storage_error,
         slow_snapshot_ms=parts.snapshots.watch.slow_ms,
         inactive=parts.context.inactive_members(),
     )
@@ -185,7 +185,7 @@ def members_of(parts: Components, view: CoreView, core: CoreStatus) -> tuple[Mem
 
 def _reachable(parts: Components, members: Iterable[MemberId]) -> set[MemberId]:
     def find(peers: Peers, now: float) -> set[MemberId]:
-        return {m for m in members if (heard := peers.last_heard(m)) is not None and now - heard < HEARD_S}
+        return {m for m in members if (heard := peers.last_heard(m)) is not None and now - heard < CONNECTED_S}
 
     return parts.engine.with_peers(find) | {parts.context.me}
 

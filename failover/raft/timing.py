@@ -20,10 +20,14 @@ clock runs 10 % fast, it ends no earlier than s + P / 1.1. Even if the leader's 
 ends no later than s + L / 0.9. The lease must end first, which requires L < 0.818 P.
 """
 
-_A_MOMENT_S: Final = 0.001
+_DURATION_MIN_S: Final = 0.001
 _BOUNDS: Final = {
-    **dict.fromkeys(("heartbeat_s", "promise_s", "promise_ceiling_first_s", "margin_s"), (_A_MOMENT_S, math.inf)),
-    **dict.fromkeys(("repeat_min_s", "write_stall_s", "hand_over_s", "voter_grace_s"), (_A_MOMENT_S, math.inf)),
+    **dict.fromkeys(
+        ("heartbeat_s", "promise_s", "promise_ceiling_first_s", "margin_s"), (_DURATION_MIN_S, math.inf)
+    ),
+    **dict.fromkeys(
+        ("repeat_min_s", "write_stall_s", "hand_over_s", "voter_grace_s"), (_DURATION_MIN_S, math.inf)
+    ),
     **dict.fromkeys(("stagger_s", "notice_s", "swap_dwell_s", "fitter_dwell_s", "fitter_rest_s"), (0, math.inf)),
     **dict.fromkeys(("batch_bytes", "window_messages", "window_bytes", "uncommitted_bytes"), (1, math.inf)),
     **dict.fromkeys(("snapshot_entries", "snapshot_bytes"), (1, math.inf)),

@@ -13,20 +13,20 @@ import trio
 import failover
 from failover.service.command_runner import Check
 
-WITHIN_S = 5.0
+TIMEOUT_S = 5.0
 
 
 def check_command(command: list[str]) -> Check:
     """Return a health check that passes if `command` exits with status 0 within `TIMEOUT_S`."""
 
     async def check() -> str:
-        with trio.move_on_after(WITHIN_S):
+        with trio.move_on_after(TIMEOUT_S):
             try:
                 done = await trio.run_process(command, check=False, stdin=subprocess.DEVNULL, capture_stdout=True)
             except OSError as error:
                 return f"cannot run {command[0]}: {error.strerror}"
             return f"{command[0]} exited with status {done.returncode}" if done.returncode else ""
-        return f"{command[0]} timed out after {WITHIN_S:g} s"
+        return f"{command[0]} timed out after {TIMEOUT_S:g} s"
 
     return check
 
@@ -46,7 +46,7 @@ def check_http(url: str) -> Check:
 
     def ask() -> str:
         try:
-            with opener.open(url, timeout=WITHIN_S):
+            with opener.open(url, timeout=TIMEOUT_S):
                 return ""
         except (OSError, HTTPException, ValueError) as error:
             return f"{url}: {getattr(error, 'reason', error)}"

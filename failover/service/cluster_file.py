@@ -17,8 +17,8 @@ from failover.node.runtime.portability import decode_text
 
 SIZE_MAX = 64 * 1024
 SECRET_SIZE = 32
-VARIABLE = "FAILOVER_"
-_KNOWN = {"name", "members", "size", "secret", "token", "settings"}
+ENV_PREFIX = "FAILOVER_"
+_KNOWN_KEYS = {"name", "members", "size", "secret", "token", "settings"}
 
 
 def service_settings() -> failover.Settings:
@@ -56,9 +56,9 @@ class ClusterFile:
             values = tomllib.loads(decode_text(raw))
         except (ValueError, RecursionError) as error:
             raise failover.BadSettings(f"invalid cluster file: {error}") from None
-        if unknown := sorted(values.keys() - _KNOWN):
+        if unknown := sorted(values.keys() - _KNOWN_KEYS):
             raise failover.BadSettings(
-                f"unknown keys in the cluster file: {', '.join(unknown)}; valid keys are {', '.join(_KNOWN)}"
+                f"unknown keys in the cluster file: {', '.join(unknown)}; valid keys are {', '.join(_KNOWN_KEYS)}"
             )
         name, members, secret, token = (values.get(each) for each in ("name", "members", "secret", "token"))
         size, settings = values.get("size", 0), values.get("settings", {})
@@ -71,7 +71,7 @@ class ClusterFile:
         if type(size) is not int or not isinstance(settings, dict):
             raise failover.BadSettings("size must be an integer, and [settings] must be a table")
         try:
-            group = failover.Group(addresses=tuple(members), secret=_decoded(secret), size=size)
+            group = failover.Group(addresses=tuple(members), secret=_decode_secret(secret), size=size)
         except failover.BadAddress:
             raise
         except failover.UsageError as error:
@@ -96,7 +96,7 @@ class ClusterFile:
         )
 
 
-def _decoded(secret: str) -> bytes:
+def _decode_secret(secret: str) -> bytes:
     letters = "".join(secret.split()).upper()
     try:
         return base64.b32decode(letters + "=" * (-len(letters) % 8))
@@ -116,19 +116,19 @@ def _settings(table: Mapping[str, Any], environment: Mapping[str, str]) -> failo
         values[name] = values[name] | value if is_table else value
     for each in (values, values["timing"]):
         for name, before in list(each.items()):
-            said = environment.get(f"{VARIABLE}{name.upper()}")
-            if said is not None and not isinstance(before, dict):
-                each[name] = _value(name, said, before)
+            text = environment.get(f"{ENV_PREFIX}{name.upper()}")
+            if text is not None and not isinstance(before, dict):
+                each[name] = _parse_variable(name, text, before)
     return failover.Settings.from_toml(tomli_w.dumps(values))
 
 
-def _value(name: str, said: str, before: object) -> object:
-    if isinstance(before, str):
-        return said
+def _parse_variable(name: str, text: str, current: object) -> object:
+    if isinstance(current, str):
+        return text
     try:
-        value = tomllib.loads(f"value = {said.strip().lower()}")["value"]
+        value = tomllib.loads(f"value = {text.strip().lower()}")["value"]
     except ValueError:
         raise failover.BadSettings(
-            f"{VARIABLE}{name.upper()} must be a value such as {before}, got {said[:40]!r}"
+            f"{ENV_PREFIX}{name.upper()} must be a value such as {current}, got {text[:40]!r}"
         ) from None
-    return float(value) if type(before) is float and type(value) is int else value
+    return float(value) if type(current) is float and type(value) is int else value

@@ -19,7 +19,7 @@ LEVELS = {"trace": 5, "debug": 10, "info": 20, "warning": 30, "error": 40, "crit
 LINES_MAX = 2_000
 LINE_SIZE_MAX = 4_000
 """Maximum characters per line. Longer records, such as tracebacks, are truncated."""
-QUIET_S = 15.0
+KEEPALIVE_INTERVAL_S = 15.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +60,7 @@ class LogStream(logging.Handler):
         self.users = 0
         self._logger = logger
         self._own_level = logger.level
-        self._held_back: list[tuple[logging.Handler, int]] = []
+        self._raised_handlers: list[tuple[logging.Handler, int]] = []
         self._lines: deque[Line] = deque(maxlen=LINES_MAX)
         self._last = 0
         self._readers: list[_Reader] = []
@@ -74,7 +74,7 @@ class LogStream(logging.Handler):
             reader.wake()
         # Installing this handler disables logging's fallback to stderr, so invoke the fallback explicitly.
         last_resort = logging.lastResort
-        if last_resort and record.levelno >= last_resort.level and not any(self._others()):
+        if last_resort and record.levelno >= last_resort.level and not any(self._other_handlers()):
             last_resort.handle(record)
 
     async def follow(self, level: str) -> AsyncGenerator[list[Line]]:
@@ -83,17 +83,17 @@ class LogStream(logging.Handler):
         Yields an empty list after `KEEPALIVE_INTERVAL_S` without new lines.
         """
         reader, seen = _Reader(LEVELS[level]), 0
-        with self._read_by(reader):
+        with self._subscribed(reader):
             while True:
                 reader.arrived = trio.Event()
                 new = [line for line in tuple(self._lines) if line.number > seen]
                 seen = new[-1].number if new else seen
                 yield [line for line in new if LEVELS[line.level] >= reader.level]
-                with trio.move_on_after(QUIET_S):
+                with trio.move_on_after(KEEPALIVE_INTERVAL_S):
                     await reader.arrived.wait()
 
     @contextmanager
-    def _read_by(self, reader: _Reader) -> Iterator[None]:
+    def _subscribed(self, reader: _Reader) -> Iterator[None]:
         self._readers = [*self._readers, reader]
         self._set_levels()
         try:
@@ -104,21 +104,21 @@ class LogStream(logging.Handler):
 
     def _set_levels(self) -> None:
         """Lower the logger's level for the most verbose reader, and keep the extra records from other handlers."""
-        for handler, level in self._held_back:
+        for handler, level in self._raised_handlers:
             handler.setLevel(level)
-        self._held_back.clear()
+        self._raised_handlers.clear()
         self._logger.setLevel(self._own_level)
         usual = self._logger.getEffectiveLevel()
         wanted = min((reader.level for reader in self._readers), default=usual)
         if wanted >= usual:
             return
-        for handler in self._others():
+        for handler in self._other_handlers():
             if handler.level < usual:
-                self._held_back.append((handler, handler.level))
+                self._raised_handlers.append((handler, handler.level))
                 handler.setLevel(usual)
         self._logger.setLevel(wanted)
 
-    def _others(self) -> Iterator[logging.Handler]:
+    def _other_handlers(self) -> Iterator[logging.Handler]:
         """Yield the application's own handlers that receive this logger's records."""
         logger: logging.Logger | None = self._logger
         while logger is not None:

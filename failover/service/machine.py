@@ -14,8 +14,8 @@ import trio
 
 import failover
 from failover.node.runtime.portability import shutdown_signals
-from failover.node.runtime.trio_tools import open_hidden_nursery
-from failover.service import command_guard
+from failover.node.runtime.trio_tools import open_unwrapping_nursery
+from failover.service import command_supervisor
 from failover.service.cluster_file import ClusterFile
 from failover.service.command_runner import CommandRunner, check_lease
 from failover.service.http.server import serve_http
@@ -23,12 +23,12 @@ from failover.service.state import ServiceMachine
 
 log = logging.getLogger("failover")
 
-AGAIN_S = 2.0
+RETRY_DELAY_S = 2.0
 STORAGE = "member.db"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Place:
+class LocalConfig:
     """The configuration that is specific to one machine of a service."""
 
     name: str
@@ -41,7 +41,7 @@ class Place:
 
 
 async def run_machine(
-    cluster: ClusterFile, place: Place, make_runner: Callable[[Mapping[str, str]], CommandRunner] | None
+    cluster: ClusterFile, place: LocalConfig, make_runner: Callable[[Mapping[str, str]], CommandRunner] | None
 ) -> None:
     """Run this machine's member until a signal or `POST /stop` shuts it down.
 
@@ -56,25 +56,27 @@ async def run_machine(
     """
     if make_runner is not None and cluster.group.machines > 1:  # a single machine's lease never ends
         check_lease(cluster.settings.timing)
-    runner = make_runner(_told(cluster, place)) if make_runner is not None else None
+    runner = make_runner(_command_environment(cluster, place)) if make_runner is not None else None
     ending = trio.Event()
-    async with open_hidden_nursery() as nursery:
-        nursery.start_soon(_hear_signals, ending)
-        nursery.start_soon(_end, ending, runner, nursery.cancel_scope)
+    async with open_unwrapping_nursery() as nursery:
+        nursery.start_soon(_handle_signals, ending)
+        nursery.start_soon(_shut_down, ending, runner, nursery.cancel_scope)
         while True:
             try:
-                await _live(cluster, place, runner, ending)
+                await _run_member(cluster, place, runner, ending)
                 break
             except failover.FoundedElsewhere as error:
                 log.warning("%s", error)
-                _forget(place)
+                _delete_storage(place)
             except (failover.Unreachable, failover.NotAdmitted) as error:
                 log.warning("%s; retrying", error)
-            await trio.sleep(AGAIN_S)
+            await trio.sleep(RETRY_DELAY_S)
         nursery.cancel_scope.cancel()
 
 
-async def _live(cluster: ClusterFile, place: Place, runner: CommandRunner | None, ending: trio.Event) -> None:
+async def _run_member(
+    cluster: ClusterFile, place: LocalConfig, runner: CommandRunner | None, ending: trio.Event
+) -> None:
     """Open the member and serve HTTP until the member stops."""
     if place.folder is not None:
         try:
@@ -95,7 +97,7 @@ async def _live(cluster: ClusterFile, place: Place, runner: CommandRunner | None
             serve=runner.serve if runner is not None else None,
             settings=settings,
         ) as member,
-        open_hidden_nursery() as nursery,
+        open_unwrapping_nursery() as nursery,
     ):
         bind, port = place.http
         http = partial(serve_http, member, bind=bind, port=port, token=cluster.token, stop=ending.set)
@@ -110,14 +112,14 @@ async def _live(cluster: ClusterFile, place: Place, runner: CommandRunner | None
                 )
 
 
-async def _hear_signals(ending: trio.Event) -> None:
+async def _handle_signals(ending: trio.Event) -> None:
     with trio.open_signal_receiver(*shutdown_signals()) as signals:
         async for number in signals:
             log.info("received %s; shutting down", signal.Signals(number).name)
             ending.set()
 
 
-async def _end(ending: trio.Event, runner: CommandRunner | None, everything: trio.CancelScope) -> None:
+async def _shut_down(ending: trio.Event, runner: CommandRunner | None, everything: trio.CancelScope) -> None:
     """Wait for a shutdown request, stop the command while this member is still the host, then cancel all tasks."""
     await ending.wait()
     if runner is not None:
@@ -125,14 +127,14 @@ async def _end(ending: trio.Event, runner: CommandRunner | None, everything: tri
     everything.cancel()
 
 
-def _told(cluster: ClusterFile, place: Place) -> dict[str, str]:
+def _command_environment(cluster: ClusterFile, place: LocalConfig) -> dict[str, str]:
     bind, port = place.http
     here = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(bind, bind)  # noqa: S104
     here = f"[{here}]" if ":" in here else here
     # Keyed with the secret, because another cluster on this machine may use the same member name.
     mark = blake2s(f"{place.name}/{place.port}".encode(), key=cluster.group.secret[:32])
     return {
-        command_guard.MARK: mark.hexdigest(),
+        command_supervisor.MARK: mark.hexdigest(),
         "FAILOVER_CLUSTER": cluster.name,
         "FAILOVER_MEMBER": place.name,
         "FAILOVER_HTTP": f"http://{here}:{port}",
@@ -140,7 +142,7 @@ def _told(cluster: ClusterFile, place: Place) -> dict[str, str]:
     }
 
 
-def _forget(place: Place) -> None:
+def _delete_storage(place: LocalConfig) -> None:
     """Delete the storage file. Only called when the file holds no committed commands."""
     if place.folder is not None:
         for path in place.folder.glob(f"{STORAGE}*"):

@@ -32,11 +32,11 @@ from failover.machines import (
     use_queue,
 )
 from failover.machines.changes import MALFORMED, reply
-from failover.machines.chunks import Chunks
+from failover.machines.chunks import ChunkReader
 from failover.machines.coding import Reader, number, sized
 from failover.machines.queue import HOLD_S
-from failover.service.answered_keys import AnsweredKeys, read_once_untrusted
-from failover.service.lending import Lending
+from failover.service.idempotency_cache import IdempotencyCache, read_once_untrusted
+from failover.service.receipts import Receipts
 
 DICTIONARY, QUEUE, TOPICS = 1, 2, 3
 ONCE, MANY = 9, 10
@@ -99,14 +99,14 @@ class ServiceMachine:
         self._dictionary = DictionaryMachine(TEXT, RAW, size_max=SIZE_MAX)
         self._queue = QueueMachine(JSON, size_max=SIZE_MAX)
         self._topics = DictionaryMachine(TEXT, RAW, size_max=TOPICS_SIZE_MAX)
-        self._lending = Lending(self._queue)
-        self._answered = AnsweredKeys()
+        self._receipts = Receipts(self._queue)
+        self._idempotency = IdempotencyCache()
         self._by_kind: dict[int, _Part] = {
             DICTIONARY: self._dictionary,
             QUEUE: self._queue,
             TOPICS: self._topics,
         }
-        self._stored = (self._dictionary, self._queue, self._topics, self._answered)
+        self._stored = (self._dictionary, self._queue, self._topics, self._idempotency)
         """The parts of the state, in the order in which they appear in a snapshot."""
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
@@ -138,19 +138,19 @@ class ServiceMachine:
 
     def _apply_untrusted(self, command: bytes, context: failover.Context) -> bytes:
         if command[:1] != number(ONCE, 1):
-            return self._carry_out_untrusted(command, context)
+            return self._dispatch_untrusted(command, context)
         key, inner = read_once_untrusted(command[1:])
         if not inner or inner[0] not in self._by_kind:
             raise failover.MalformedBytes("this kind of command does not support an idempotency key")
-        answer = self._answered.find(key, inner, context.index)
+        answer = self._idempotency.find(key, inner, context.index)
         if answer is None:
-            answer = self._carry_out_untrusted(inner, context)
-            self._answered.keep(key, inner, answer)
+            answer = self._dispatch_untrusted(inner, context)
+            self._idempotency.add(key, inner, answer)
         return answer
 
-    def _carry_out_untrusted(self, command: bytes, context: failover.Context) -> bytes:
+    def _dispatch_untrusted(self, command: bytes, context: failover.Context) -> bytes:
         part = self._by_kind.get(command[0]) if command else None
-        return part.apply(command[1:], context) if part else self._lending.apply_untrusted(command, context)
+        return part.apply(command[1:], context) if part else self._receipts.apply_untrusted(command, context)
 
     def view(self) -> ServicePicture:
         """Return an immutable view of the current state, without copying the data."""
@@ -165,7 +165,7 @@ class ServiceMachine:
 
         Raises MalformedBytes if the data is invalid. The state machine must not be used after that.
         """
-        source = Chunks(chunks, _FORMAT)
+        source = ChunkReader(chunks, _FORMAT)
         for part in self._stored:
             part.restore(frames(source))
         source.end()
@@ -188,7 +188,7 @@ def framed(form: bytes, parts: list[Iterator[bytes]]) -> Iterator[bytes]:
         yield number(0, 4)
 
 
-def frames(source: Chunks) -> Iterator[bytes]:
+def frames(source: ChunkReader) -> Iterator[bytes]:
     """Yield the chunks of the next snapshot in a stream that `framed` wrote."""
     while size := source.number(4):
         source.check(size <= _FRAME_SIZE_MAX, "a chunk exceeds the size limit")
@@ -262,7 +262,7 @@ def many(commands: list[bytes]) -> bytes:
     return number(MANY, 1) + _sized_parts(commands)
 
 
-def answers_to_many(answer: bytes) -> list[bytes]:
+def split_batch_reply(answer: bytes) -> list[bytes]:
     """Split the reply to a `many` command into one reply per write."""
     return _sized_parts_untrusted(answer)
 

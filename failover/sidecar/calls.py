@@ -30,9 +30,9 @@ class Call:
     function: Callable[..., Any]
     parameters: Mapping[str, str]
     """Maps each parameter name to its annotation."""
-    needed: frozenset[str]
+    required: frozenset[str]
     """Names of the parameters that have no default."""
-    waits: bool
+    is_async: bool
     """Whether the handler is a coroutine function."""
 
 
@@ -69,7 +69,7 @@ def read_untrusted(calls: Mapping[str, Call], message: Any) -> tuple[Call, dict[
     fields = {name: value for name, value in message.items() if name != "type"}
     if "id" not in call.parameters:
         fields.pop("id", None)
-    if missing := call.needed - fields.keys():
+    if missing := call.required - fields.keys():
         raise failover.UsageError(f"the {kind} message is missing required fields: {', '.join(sorted(missing))}")
     for name, value in fields.items():
         if name not in call.parameters:
@@ -78,9 +78,9 @@ def read_untrusted(calls: Mapping[str, Call], message: Any) -> tuple[Call, dict[
                 f"{', '.join(call.parameters) or 'no fields'}"
             )
         annotation = call.parameters[name]
-        types, words = _KINDS[annotation.removesuffix(" | None")]
+        types, expected = _KINDS[annotation.removesuffix(" | None")]
         if value is None and annotation.endswith(" | None"):
             continue
         if not isinstance(value, types) or (isinstance(value, bool) and int in types):
-            raise failover.UsageError(f'field "{name}" of the {kind} message must be {words}')
+            raise failover.UsageError(f'field "{name}" of the {kind} message must be {expected}')
     return call, fields

@@ -15,7 +15,7 @@ from wsproto.events import AcceptConnection, CloseConnection, Message, Ping, Tex
 from wsproto.utilities import ProtocolError
 
 from failover import MalformedBytes
-from failover.service.http.messages import Refusal, Request
+from failover.service.http.messages import HttpError, Request
 
 LINE_SIZE_MAX = 256 * 1024
 RECEIVE_SIZE = 65_536
@@ -38,7 +38,7 @@ class _Lines:
     """Splits incoming bytes into nonempty lines."""
 
     def __init__(self) -> None:
-        self.whole: deque[bytes] = deque()
+        self.complete: deque[bytes] = deque()
         self._rest = bytearray()
 
     def feed_untrusted(self, data: bytes | bytearray) -> None:
@@ -47,7 +47,7 @@ class _Lines:
         if lines:
             lines[0] = bytes(self._rest) + lines[0]
             self._rest.clear()
-            self.whole.extend(line for line in lines if line.strip())
+            self.complete.extend(line for line in lines if line.strip())
         self._rest += rest
         if len(self._rest) > LINE_SIZE_MAX or any(len(line) > LINE_SIZE_MAX for line in lines):
             raise MalformedBytes(f"a message must be at most {LINE_SIZE_MAX} bytes")
@@ -56,28 +56,28 @@ class _Lines:
 class TcpConnection:
     """A `Connection` over plain TCP, with one message per line."""
 
-    def __init__(self, stream: trio.abc.Stream, begun: bytes = b"") -> None:
+    def __init__(self, stream: trio.abc.Stream, received: bytes = b"") -> None:
         """`received` holds bytes that were already read from the stream."""
         self._stream = stream
-        self._begun = begun
+        self._received = received
         self._lines = _Lines()
 
     async def receive_untrusted(self) -> bytes | None:
         """Return the next nonempty line, or None if the game has disconnected."""
-        while not self._lines.whole:
-            data = self._begun or await self._stream.receive_some(RECEIVE_SIZE)
-            self._begun = b""
+        while not self._lines.complete:
+            data = self._received or await self._stream.receive_some(RECEIVE_SIZE)
+            self._received = b""
             if not data:
                 return None
             self._lines.feed_untrusted(data)
-        return self._lines.whole.popleft()
+        return self._lines.complete.popleft()
 
     async def send(self, lines: list[bytes]) -> None:
         """Send the given lines in one write, each followed by a newline."""
         await self._stream.send_all(b"\n".join([*lines, b""]))
 
 
-def upgraded(request: Request) -> tuple[WSConnection, bytes]:
+def accept_websocket(request: Request) -> tuple[WSConnection, bytes]:
     """Accept a WebSocket upgrade, and return the WebSocket and the handshake response to send.
 
     Raises HttpError (426) if the request is not a valid WebSocket handshake.
@@ -87,7 +87,7 @@ def upgraded(request: Request) -> tuple[WSConnection, bytes]:
         socket.initiate_upgrade_connection(list(request.headers.items()), request.path)
         return socket, socket.send(AcceptConnection())
     except (ProtocolError, h11.ProtocolError, ValueError):
-        raise Refusal(426, "this path requires a WebSocket connection", ("upgrade", "websocket")) from None
+        raise HttpError(426, "this path requires a WebSocket connection", ("upgrade", "websocket")) from None
 
 
 class WebSocketConnection:
@@ -100,7 +100,7 @@ class WebSocketConnection:
 
     async def receive_untrusted(self) -> bytes | None:
         """Return the next nonempty line, or None if the game has disconnected. Also replies to WebSocket pings."""
-        while not self._lines.whole:
+        while not self._lines.complete:
             data = await self._stream.receive_some(RECEIVE_SIZE)
             try:
                 self._ws.receive_data(bytes(data) or None)
@@ -118,7 +118,7 @@ class WebSocketConnection:
                         await self._stream.send_all(self._ws.send(event.response()))
                     case CloseConnection():
                         return None
-        return self._lines.whole.popleft()
+        return self._lines.complete.popleft()
 
     async def send(self, lines: list[bytes]) -> None:
         """Send the given lines as one WebSocket text message."""

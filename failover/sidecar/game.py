@@ -9,13 +9,13 @@ from typing import Any, Final
 import trio
 
 import failover
-from failover.node.runtime.trio_tools import open_hidden_nursery
+from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.sidecar import json_text
 from failover.sidecar.calls import Call, Object, is_id, read_untrusted
 from failover.sidecar.connections import Connection
 
 NONCE_SIZE = 8
-UNDER_WAY_MAX = 256
+IN_FLIGHT_MAX = 256
 """Maximum number of a game's messages that may be awaiting a response at the same time."""
 ANSWERED: Final = object()
 """A handler returns this to suppress the `answer` message, when the committed `command` serves as the response."""
@@ -28,17 +28,17 @@ class Game:
         """`nonce` is `NONCE_SIZE` random bytes that identify this connection's requests in the log."""
         self.calls: Mapping[str, Call] = {}
         """The handlers for the messages that the game may currently send, keyed by message type."""
-        self.said = trio.Event()
+        self.received = trio.Event()
         """Set, and replaced with a new event, whenever a message arrives from the game."""
         self._nonce = nonce
         self._connection = connection
         self._sending = trio.StrictFIFOLock()
-        self._under_way = 0
+        self._in_flight = 0
 
-    async def tell(self, *messages: Object) -> None:
+    async def send(self, *messages: Object) -> None:
         """Send messages to the game, blocking if it is not reading. Does nothing if the game has disconnected."""
         if messages:
-            lines = [json_text.written(message) for message in messages]
+            lines = [json_text.encode(message) for message in messages]
             with suppress(trio.BrokenResourceError, trio.ClosedResourceError):
                 async with self._sending:
                     await self._connection.send(lines)
@@ -58,45 +58,47 @@ class Game:
         Synchronous handlers run in arrival order. Asynchronous handlers start in that order and run concurrently.
         Raises MalformedBytes on a protocol violation that makes the connection unusable.
         """
-        async with open_hidden_nursery() as nursery:
+        async with open_unwrapping_nursery() as nursery:
             while (line := await self._connection.receive_untrusted()) is not None:
                 message: Any = None
-                self.said.set()
-                self.said = trio.Event()
+                self.received.set()
+                self.received = trio.Event()
                 try:
                     message = json_text.read_untrusted(line)
                     call, fields = read_untrusted(self.calls, message)
-                    if not call.waits:
+                    if not call.is_async:
                         await self._answer(message, call.function(**fields))
                         continue
-                    if self._under_way >= UNDER_WAY_MAX:
+                    if self._in_flight >= IN_FLIGHT_MAX:
                         raise failover.UsageError(
-                            f"the limit of {UNDER_WAY_MAX} messages awaiting a response has been reached"
+                            f"the limit of {IN_FLIGHT_MAX} messages awaiting a response has been reached"
                         )
                 except failover.FailoverError as error:
-                    await self.refuse(message, error)
+                    await self.send_error(message, error)
                     continue
-                self._under_way += 1
-                nursery.start_soon(self._carry_out, message, call, fields)
+                self._in_flight += 1
+                nursery.start_soon(self._run_handler, message, call, fields)
                 await trio.lowlevel.checkpoint()  # let the handler start before the next message is read
             nursery.cancel_scope.cancel()
 
-    async def _carry_out(self, message: Object, call: Call, fields: dict[str, Any]) -> None:
+    async def _run_handler(self, message: Object, call: Call, fields: dict[str, Any]) -> None:
         try:
             await self._answer(message, await call.function(**fields))
         except failover.FailoverError as error:
-            await self.refuse(message, error)
+            await self.send_error(message, error)
         finally:
-            self._under_way -= 1
+            self._in_flight -= 1
 
     async def _answer(self, message: Object, value: object) -> None:
         if "id" in message and value is not ANSWERED:
-            await self.tell({"type": "answer", "id": message["id"], "value": value})
+            await self.send({"type": "answer", "id": message["id"], "value": value})
 
-    async def refuse(self, message: Any, error: failover.FailoverError) -> None:
+    async def send_error(self, message: Any, error: failover.FailoverError) -> None:
         """Report an error to the game: as the `answer` to `message` if that has an ID, and otherwise as an
         `error`.
         """
-        told = {"error": type(error).__name__, "words": str(error)}
+        fields = {"error": type(error).__name__, "words": str(error)}
         number = message.get("id") if isinstance(message, dict) else None
-        await self.tell({"type": "answer", "id": number, **told} if is_id(number) else {"type": "error", **told})
+        await self.send(
+            {"type": "answer", "id": number, **fields} if is_id(number) else {"type": "error", **fields}
+        )

@@ -17,7 +17,7 @@ log = logging.getLogger("failover")
 
 GRACE_S = 5.0
 """Seconds that a disconnected game has to reconnect, for example while a browser page reloads."""
-FIRST_S = 60.0
+FIRST_CONNECT_TIMEOUT_S = 60.0
 """Seconds to wait for the first game to connect. There is no limit if the sidecar was started from a terminal."""
 
 
@@ -29,16 +29,16 @@ class GameWatch:
         """Set when the sidecar should shut down."""
         self._changed = trio.Event()
         self._has_game = self._had_game = False
-        self._has_starter = True
+        self._has_parent = True
         self.is_at_terminal = stdin_is_terminal()
         """Whether standard input is a terminal, which suggests that a person started the sidecar."""
 
-    def game_came(self) -> None:
+    def on_connect(self) -> None:
         """Record that a game has connected."""
         self._has_game = self._had_game = True
         self._change()
 
-    def game_went(self) -> None:
+    def on_disconnect(self) -> None:
         """Record that the game has disconnected. It may still reconnect."""
         self._has_game = False
         self._change()
@@ -49,15 +49,15 @@ class GameWatch:
         self.ending.set()
 
     @property
-    def _patience_s(self) -> float:
+    def _timeout_s(self) -> float:
         """Seconds to wait for a game to connect before shutting down.
 
         Standard input may be closed from the start, if the sidecar inherited it from the game's own launcher. The
         first game therefore gets a grace period even if the parent process seems to be gone.
         """
         if self._had_game:
-            return GRACE_S if self._has_starter else 0.0
-        return math.inf if self.is_at_terminal else FIRST_S if self._has_starter else GRACE_S
+            return GRACE_S if self._has_parent else 0.0
+        return math.inf if self.is_at_terminal else FIRST_CONNECT_TIMEOUT_S if self._has_parent else GRACE_S
 
     def _change(self) -> None:
         self._changed.set()
@@ -70,13 +70,13 @@ class GameWatch:
             if self._has_game:
                 await changed.wait()
                 continue
-            with trio.move_on_after(self._patience_s):
+            with trio.move_on_after(self._timeout_s):
                 await changed.wait()
                 continue
             self.end("no game is connected")
             return
 
-    async def watch_starter(self) -> None:
+    async def watch_parent(self) -> None:
         """Detect that the parent process has exited by waiting for EOF, if standard input is a pipe or a
         socket.
         """
@@ -86,10 +86,10 @@ class GameWatch:
             return
         if is_pipe:
             await trio.to_thread.run_sync(_read_to_end, abandon_on_cancel=True)
-            self._has_starter = False
+            self._has_parent = False
             self._change()
 
-    async def hear_signals(self, task_status: trio.TaskStatus[None]) -> None:
+    async def handle_signals(self, task_status: trio.TaskStatus[None]) -> None:
         """Request a graceful shutdown on a termination signal. Reports `started` once the handlers are
         installed.
         """

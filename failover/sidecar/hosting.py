@@ -9,13 +9,13 @@ from typing import Any
 import trio
 
 import failover
-from failover.node.runtime.trio_tools import open_hidden_nursery
-from failover.sidecar.follower import GATHER_S, unreliable_message, value_of
+from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.sidecar.game import Game
 from failover.sidecar.machine import COMMAND, GameLog, command, parts_untrusted
 from failover.sidecar.session import epoch_text
+from failover.sidecar.state_streamer import BATCH_INTERVAL_S, unreliable_message, value_of
 
-PING_S = 0.5
+PING_INTERVAL_S = 0.5
 """Seconds between pings to a game that set `decides`. Without a reply within `Settings.alive_s`, the host
 migrates.
 """
@@ -31,23 +31,23 @@ class Hosting:
         """The server function's `Host` handle, or None while this member is not the host."""
         self._game: Game | None = None
         self._decides = False
-        self._said = trio.Event()
+        self._first_connected = trio.Event()
         """Set once the first game has connected, and so has declared whether it decides requests."""
-        self._asked: dict[int, failover.Request] = {}
+        self._pending: dict[int, failover.Request] = {}
         """Requests awaiting the game's decision, keyed by the number that was sent to the game."""
         self._last = 0
 
-    def game_came(self, game: Game, *, decides: bool) -> None:
+    def on_connect(self, game: Game, *, decides: bool) -> None:
         """Record a newly connected game, and whether it decides requests itself."""
         self._game, self._decides = game, decides
-        self._said.set()
+        self._first_connected.set()
 
-    async def ask_again(self) -> None:
+    async def resend_pending(self) -> None:
         """Send the connected game the requests that a previous connection left undecided."""
-        for number in list(self._asked):
-            await self._ask(number)
+        for number in list(self._pending):
+            await self._forward_request(number)
 
-    def game_went(self) -> None:
+    def on_disconnect(self) -> None:
         """Record that the game has disconnected. Undecided requests wait for the next connection."""
         self._game = None
 
@@ -55,11 +55,11 @@ class Hosting:
         """Handle requests while this member is the host. This is the member's server function."""
         self.host = host
         try:
-            await self._said.wait()  # do not propose requests that the game may want to decide
-            async with open_hidden_nursery() as nursery:
+            await self._first_connected.wait()  # do not propose requests that the game may want to decide
+            async with open_unwrapping_nursery() as nursery:
                 if self._decides:
                     nursery.start_soon(self._ping, host)
-                nursery.start_soon(self._tell_unreliable, host)
+                nursery.start_soon(self._forward_unreliable, host)
                 async for request in host.requests():
                     if request.body[0] != COMMAND:
                         await request.propose()
@@ -69,15 +69,15 @@ class Hosting:
                         )
                     elif self._decides:
                         self._last += 1
-                        self._asked[self._last] = request
-                        await self._ask(self._last)
+                        self._pending[self._last] = request
+                        await self._forward_request(self._last)
                     else:
                         await request.propose()
         finally:
             self.host = None
-            self._asked.clear()
+            self._pending.clear()
 
-    def is_alive(self) -> None:
+    def on_pong(self) -> None:
         """Report to the member that the game is responsive. Called when the game replies to a ping."""
         if self.host is not None and self._decides and self.host.is_running():
             self.host.alive()
@@ -92,7 +92,7 @@ class Hosting:
         if request is not None:
             tag, _ = parts_untrusted(request.body[1:])
         host.propose(command(tag, body), request)
-        self._asked.pop(number or 0, None)
+        self._pending.pop(number or 0, None)
 
     def refuse(self, epoch: str, number: int, why: str) -> None:
         """Refuse a pending request. Raises NotHost if the epoch has ended, or UsageError if the request is
@@ -101,7 +101,7 @@ class Hosting:
         _, request = self._find(epoch, number)
         assert request is not None
         request.refuse(why)
-        del self._asked[number]
+        del self._pending[number]
 
     def send_unreliable(self, epoch: str, body: bytes, to: Any) -> None:
         """Send an unreliable message as the host. Raises NotHost if the epoch has ended."""
@@ -113,12 +113,12 @@ class Hosting:
         """
         if self.host is None or epoch != epoch_text(self.host.epoch):
             raise failover.NotHost("this member is not the host in the given epoch; the message had no effect")
-        if number is not None and number not in self._asked:
+        if number is not None and number not in self._pending:
             raise failover.UsageError(f"request {number} is unknown or has already been decided")
-        return self.host, None if number is None else self._asked[number]
+        return self.host, None if number is None else self._pending[number]
 
-    async def _ask(self, number: int) -> None:
-        request = self._asked.get(number)
+    async def _forward_request(self, number: int) -> None:
+        request = self._pending.get(number)
         if request is None or self.host is None or self._game is None:
             return  # `resend_pending` sends the request when a game connects
         try:
@@ -126,7 +126,7 @@ class Hosting:
         except failover.MalformedBytes:
             request.refuse("malformed command")
             return
-        await self._game.tell(
+        await self._game.send(
             {
                 "type": "request",
                 "number": number,
@@ -140,12 +140,12 @@ class Hosting:
         host.alive()
         while self._decides:
             if self._game is not None:
-                await self._game.tell({"type": "ping"})
-            await trio.sleep(PING_S)
+                await self._game.send({"type": "ping"})
+            await trio.sleep(PING_INTERVAL_S)
 
-    async def _tell_unreliable(self, host: failover.Host) -> None:
+    async def _forward_unreliable(self, host: failover.Host) -> None:
         async for first in host.unreliable():
             messages = [first, *host.poll_unreliable()]
             if self._game is not None:
-                await self._game.tell(*({**unreliable_message(each), "to_host": True} for each in messages))
-            await trio.sleep(GATHER_S)
+                await self._game.send(*({**unreliable_message(each), "to_host": True} for each in messages))
+            await trio.sleep(BATCH_INTERVAL_S)

@@ -20,13 +20,13 @@ def read_untrusted(text: bytes) -> Any:
     try:
         value = json.loads(text, parse_float=_number, parse_constant=_refuse)
         if b"\\ud" in text or b"\\uD" in text:
-            written(value)
+            encode(value)
         return value
     except (ValueError, RecursionError) as error:
         raise MalformedBytes(f"invalid JSON: {error}") from None
 
 
-def written(value: Any) -> bytes:
+def encode(value: Any) -> bytes:
     """Encode `value` as compact JSON with sorted keys, in UTF-8 and on one line."""
     return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"), sort_keys=True).encode()
 

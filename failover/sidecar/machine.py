@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 import failover
 from failover.machines.changes import DONE, MALFORMED, reply
-from failover.machines.chunks import Chunks, in_pieces
+from failover.machines.chunks import ChunkReader, in_chunks
 from failover.machines.coding import Reader, number, sized
 from failover.service.state import ServiceMachine, ServicePicture, framed, frames
 
@@ -63,9 +63,9 @@ def command(tag: bytes, body: bytes) -> bytes:
     return number(COMMAND, 1) + sized(tag, 1) + body
 
 
-def parts_untrusted(asked: bytes) -> tuple[bytes, bytes]:
+def parts_untrusted(data: bytes) -> tuple[bytes, bytes]:
     """Parse a `command`, without its first byte, into (tag, body). Raises MalformedBytes if it is invalid."""
-    reader = Reader(asked)
+    reader = Reader(data)
     return reader.sized_untrusted(TAG_SIZE_MAX, 1), reader.rest()
 
 
@@ -91,17 +91,17 @@ class GameLog:
         """Total number of commands since the beginning, including compacted ones."""
         return self.first + len(self.records)
 
-    def apply(self, asked: bytes, context: failover.Context) -> bytes:
+    def apply(self, data: bytes, context: failover.Context) -> bytes:
         """Append a command for the game to apply, and return the reply."""
         try:
-            tag, body = parts_untrusted(asked)
+            tag, body = parts_untrusted(data)
         except failover.MalformedBytes:
             return reply(MALFORMED, context.index)
         time_us = round(context.time * 1_000_000)
-        self._keep(GameCommand(context.index, time_us, context.sender or b"", tag, body).encode())
+        self._append(GameCommand(context.index, time_us, context.sender or b"", tag, body).encode())
         return reply(DONE, context.index)
 
-    def _keep(self, record: bytes) -> None:
+    def _append(self, record: bytes) -> None:
         self.records.append(record)
         self.size += len(record) + ENTRY_COST
         self._chain = hashlib.blake2b(self._chain + record, digest_size=_HASH_SIZE).digest()
@@ -116,17 +116,17 @@ class GameLog:
     def snapshot(self) -> Iterator[bytes]:
         """Serialize the game's snapshot and the later commands, as of this call, as a sequence of chunks."""
         head = self._chain + number(self.first) + number(self.state_index)
-        return in_pieces(_parts(head, self.state, tuple(self.records)))
+        return in_chunks(_parts(head, self.state, tuple(self.records)))
 
     def restore(self, chunks: Iterable[bytes]) -> None:
         """Replace the log with the output of `snapshot`."""
-        source = Chunks(chunks, b"")
+        source = ChunkReader(chunks, b"")
         chain = source.take(_HASH_SIZE)
         self.first, self.state_index = source.number(), source.number()
         self.state = tuple(source.take(source.number(4)) for _ in range(source.number()))
         self.records, self.size = [], 0
         for _ in range(source.number()):
-            self._keep(source.take(source.number(4)))
+            self._append(source.take(source.number(4)))
         source.end()
         self._chain = chain
         self.restores += 1
@@ -144,7 +144,7 @@ def _parts(head: bytes, state: tuple[bytes, ...], records: tuple[bytes, ...]) ->
             yield sized(part, 4)
 
 
-class Comparison:
+class DigestComparison:
     """Collects the state digests that the games report for the latest log index, to detect divergence.
 
     The digests do not affect the replicated state, so snapshots omit them. A member that joins late just has fewer
@@ -155,9 +155,9 @@ class Comparison:
         self.index = 0
         self._digests: dict[failover.MemberId, bytes] = {}
 
-    def apply(self, asked: bytes, context: failover.Context) -> bytes:
+    def apply(self, data: bytes, context: failover.Context) -> bytes:
         """Record a game's digest for a log index. A report for a newer index discards the older reports."""
-        index, digest = int.from_bytes(asked[:8], "big"), asked[8:]
+        index, digest = int.from_bytes(data[:8], "big"), data[8:]
         if index > self.index:
             self.index, self._digests = index, {}
         if index == self.index and context.sender is not None:
@@ -180,7 +180,7 @@ class SidecarMachine:
 
     def __init__(self) -> None:
         self.game = GameLog()
-        self.comparison = Comparison()
+        self.comparison = DigestComparison()
         self._service = ServiceMachine()
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
@@ -204,7 +204,7 @@ class SidecarMachine:
 
         Raises MalformedBytes if the data is invalid. The state machine must not be used after that.
         """
-        source = Chunks(chunks, _FORMAT)
+        source = ChunkReader(chunks, _FORMAT)
         self._service.restore(frames(source))
         self.game.restore(frames(source))
         source.end()

@@ -13,41 +13,41 @@ from typing import Any
 import failover
 from failover.machines import ABSENT, Absent
 from failover.machines.coding import number
-from failover.service.http.member_calls import plain
+from failover.service.http.member_handlers import to_json_value
 from failover.sidecar import json_text
 from failover.sidecar.calls import Object
-from failover.sidecar.follower import Follower
 from failover.sidecar.game import ANSWERED, Game
 from failover.sidecar.hosting import Hosting
 from failover.sidecar.machine import BODY_SIZE_MAX, DIGEST, command
 from failover.sidecar.session import Session
+from failover.sidecar.state_streamer import StateStreamer
 
 
 class Messages:
     """The message handlers for one connected game, valid while the member is open."""
 
-    def __init__(self, session: Session, game: Game, follower: Follower, hosting: Hosting) -> None:
+    def __init__(self, session: Session, game: Game, streamer: StateStreamer, hosting: Hosting) -> None:
         self._member = session.member
-        self._session, self._game, self._follower, self._hosting = session, game, follower, hosting
+        self._session, self._game, self._streamer, self._hosting = session, game, streamer, hosting
 
     # --- replicated state ---
 
     async def request(self, id: int, body: Any) -> object:  # noqa: A002 - the field's name in the protocol
         """Submit a command for every game to apply. The resulting `command` message serves as the response."""
-        await self._member.request(command(self._game.tag(id), _written(body, BODY_SIZE_MAX)))
+        await self._member.request(command(self._game.tag(id), _encode_body(body, BODY_SIZE_MAX)))
         return ANSWERED
 
     def snapshot(self, index: int, part: str, more: bool = False) -> None:
         """Accept one part of the snapshot that the sidecar requested at `index`. `more` is false for the last
         part.
         """
-        self._follower.snapshot_part(index, part, more=more)
+        self._streamer.snapshot_part(index, part, more=more)
 
     async def digest(self, index: int, digest: str) -> None:
         """Report a digest of the game's state after the command at `index`. Equal states must have equal
         digests.
         """
-        short = hashlib.blake2b(json_text.written(digest), digest_size=16).digest()
+        short = hashlib.blake2b(json_text.encode(digest), digest_size=16).digest()
         await self._member.request(number(DIGEST, 1) + number(index) + short)
 
     async def write(self, write: Object, expect: Object | None = None) -> bool:
@@ -63,7 +63,7 @@ class Messages:
     def propose(self, epoch: str, body: Any, request: int | None = None, id: int | None = None) -> object:  # noqa: A002
         """Propose a command for every game to apply, optionally in response to the pending request `request`."""
         tag = b"" if id is None else self._game.tag(id)
-        self._hosting.propose(epoch, _written(body, BODY_SIZE_MAX), request, tag)
+        self._hosting.propose(epoch, _encode_body(body, BODY_SIZE_MAX), request, tag)
         return ANSWERED
 
     def refuse(self, epoch: str, request: int, why: str = "") -> None:
@@ -76,8 +76,8 @@ class Messages:
         """Send an unreliable message to "all" others, the "host" or a member ID. With `epoch`, send it as the
         host.
         """
-        text = json_text.written(body)
-        receiver: Any = to if to in ("all", "host") else _member(to)
+        text = json_text.encode(body)
+        receiver: Any = to if to in ("all", "host") else _parse_member_id(to)
         if epoch is None:
             self._member.send_unreliable(text, receiver)
         else:
@@ -105,15 +105,15 @@ class Messages:
 
     def admit(self, member: str) -> None:
         """Approve the join request that a `join_requested` event reported."""
-        self._member.admit(_member(member))
+        self._member.admit(_parse_member_id(member))
 
     def reject(self, member: str, why: str = "") -> None:
         """Reject the join request that a `join_requested` event reported."""
-        self._member.refuse(_member(member), why)
+        self._member.refuse(_parse_member_id(member), why)
 
     async def remove(self, member: str) -> None:
         """Remove a member from the cluster permanently."""
-        await self._member.remove(_member(member))
+        await self._member.remove(_parse_member_id(member))
 
     async def leave(self) -> None:
         """Leave the cluster permanently."""
@@ -121,7 +121,7 @@ class Messages:
 
     async def hand_over(self, to: str | None = None) -> None:
         """Transfer the host role to another member, or to the member `to` if given."""
-        await self._member.hand_over(_member(to) if to else None)
+        await self._member.hand_over(_parse_member_id(to) if to else None)
 
     def loss(self) -> Mapping[str, Any]:
         """Report what `continue_alone` might lose."""
@@ -135,21 +135,21 @@ class Messages:
 
     def status(self) -> Any:
         """Return `Member.status()` as JSON."""
-        return plain(self._member.status())
+        return to_json_value(self._member.status())
 
 
-def _written(value: Any, size_max: int) -> bytes:
-    text = json_text.written(value)
+def _encode_body(value: Any, size_max: int) -> bytes:
+    text = json_text.encode(value)
     if len(text) > size_max:
         raise failover.UsageError(f"the body must be at most {size_max} bytes as JSON, got {len(text)}")
     return text
 
 
 def _values(fields: Object) -> dict[str, bytes | Absent]:
-    return {key: ABSENT if value is None else json_text.written(value) for key, value in fields.items()}
+    return {key: ABSENT if value is None else json_text.encode(value) for key, value in fields.items()}
 
 
-def _member(text: str) -> failover.MemberId:
+def _parse_member_id(text: str) -> failover.MemberId:
     try:
         return failover.MemberId(bytes.fromhex(text))
     except ValueError:
@@ -159,4 +159,4 @@ def _member(text: str) -> failover.MemberId:
 
 
 def _loss(loss: failover.Loss) -> Mapping[str, Any]:
-    return {**plain(loss), "entries": loss.entries}
+    return {**to_json_value(loss), "entries": loss.entries}

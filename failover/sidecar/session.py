@@ -12,7 +12,7 @@ import trio
 
 import failover
 from failover.machines import Dictionary
-from failover.service.http.member_calls import plain
+from failover.service.http.member_handlers import to_json_value
 from failover.service.state import dictionary_of
 from failover.sidecar.calls import Object
 from failover.sidecar.machine import SidecarMachine
@@ -39,7 +39,7 @@ class Session:
         """Create the handle for the replicated dictionary."""
         self.dictionary = dictionary_of(self.member)
 
-    def tell(self, message: Object) -> None:
+    def queue_event(self, message: Object) -> None:
         """Queue an event message for the connected game."""
         self.events.append(message)
         self.wake()
@@ -56,5 +56,5 @@ def event_message(event: failover.Event) -> dict[str, Any]:
     message: dict[str, Any] = {"type": name.lstrip("_")}
     for each in dataclasses.fields(event):
         value = getattr(event, each.name)
-        message[each.name] = epoch_text(value) if isinstance(value, failover.Epoch) else plain(value)
+        message[each.name] = epoch_text(value) if isinstance(value, failover.Epoch) else to_json_value(value)
     return message

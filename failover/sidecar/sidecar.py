@@ -12,26 +12,26 @@ from typing import Any
 import trio
 
 import failover
-from failover.node.runtime.trio_tools import open_hidden_nursery
-from failover.service.http.guard import Guard
-from failover.service.http.queue_calls import return_overdue
-from failover.service.http.served import Served
+from failover.node.runtime.trio_tools import open_unwrapping_nursery
+from failover.service.http.app_state import AppState
+from failover.service.http.auth import Auth
+from failover.service.http.queue_handlers import requeue_expired
+from failover.service.http.router import Router
 from failover.service.http.server import listen
-from failover.service.http.site import Site
 from failover.service.log_stream import LogStream, open_log
 from failover.sidecar.calls import calls_of
-from failover.sidecar.entrance import Entrance
-from failover.sidecar.follower import Follower
 from failover.sidecar.game import Game
 from failover.sidecar.game_watch import GRACE_S, GameWatch
 from failover.sidecar.hosting import Hosting
+from failover.sidecar.listener import Listener
 from failover.sidecar.machine import SidecarMachine
 from failover.sidecar.messages import Messages
 from failover.sidecar.session import Session, event_message
+from failover.sidecar.state_streamer import StateStreamer
 
 log = logging.getLogger("failover")
 
-LAST_WORDS_S = 1.0
+FINAL_MESSAGE_TIMEOUT_S = 1.0
 """Seconds allowed for delivering a final message to the game before the sidecar exits."""
 
 
@@ -54,7 +54,7 @@ class SidecarOptions:
     settings: failover.Settings = field(default_factory=failover.Settings)
 
     @property
-    def say_what_to_open(self) -> bool:
+    def opens_at_startup(self) -> bool:
         """Whether the options identify a cluster to open at startup. If not, the game must send `open`."""
         return self.found or self.ticket is not None or (self.storage is not None and self.storage.exists())
 
@@ -67,7 +67,7 @@ class Sidecar:
         self._storage = options.storage or failover.MemoryStorage()
         self._watch = GameWatch()
         self.hosting = Hosting()
-        self._entrance = Entrance(options.token, self._game_came, self._game_went)
+        self._listener = Listener(options.token, self._on_connect, self._on_disconnect)
         self._session: Session | None = None
         self._is_open = False
         """Whether a member has been opened or is being opened."""
@@ -75,9 +75,9 @@ class Sidecar:
         """Set once opening the member at startup has succeeded, failed or been skipped."""
         self._failure: failover.FailoverError | None = None
         """The error that prevented opening the member at startup, if any."""
-        self._was_told = trio.Event()
+        self._failure_reported = trio.Event()
         """Set once `_failure` has been reported to a game."""
-        self._following = trio.CancelScope()
+        self._streaming = trio.CancelScope()
         """Covers the task that streams state to the game. Cancelled when the game disconnects."""
         self._nursery: trio.Nursery
 
@@ -91,23 +91,23 @@ class Sidecar:
             FailoverError: The member failed and the sidecar cannot continue.
         """
         listeners = await listen("127.0.0.1", self._options.port)
-        async with open_hidden_nursery() as self._nursery:
-            self._nursery.start_soon(trio.serve_listeners, self._entrance.enter, listeners)
+        async with open_unwrapping_nursery() as self._nursery:
+            self._nursery.start_soon(trio.serve_listeners, self._listener.serve, listeners)
             self._nursery.start_soon(self._watch.watch)
-            self._nursery.start_soon(self._watch.watch_starter)
-            await self._nursery.start(self._watch.hear_signals)
+            self._nursery.start_soon(self._watch.watch_parent)
+            await self._nursery.start(self._watch.handle_signals)
             ready(listeners[0].socket.getsockname()[1])
-            self._nursery.start_soon(self._open_as_told)
+            self._nursery.start_soon(self._open_from_options)
             await self._watch.ending.wait()
             self._nursery.cancel_scope.cancel()
 
-    async def _open_as_told(self) -> None:
+    async def _open_from_options(self) -> None:
         """Open the member if the options identify a cluster. On failure, report the error to the game before
         raising.
         """
         options = self._options
         try:
-            if options.say_what_to_open:
+            if options.opens_at_startup:
                 await self.open(options.ticket, options.name, found=options.found)
         except failover.StorageMissing:
             pass  # the file is left over from a failed attempt, so wait for the game's `open`
@@ -115,8 +115,8 @@ class Sidecar:
             self._failure = error
             self._settled.set()
             with trio.move_on_after(0 if self._watch.is_at_terminal else GRACE_S):
-                await self._was_told.wait()
-                await trio.sleep(LAST_WORDS_S)
+                await self._failure_reported.wait()
+                await trio.sleep(FINAL_MESSAGE_TIMEOUT_S)
             raise
         self._settled.set()
 
@@ -126,7 +126,7 @@ class Sidecar:
             raise failover.UsageError("a member is already open; start another sidecar for another game")
         self._is_open = True
         try:
-            await self._nursery.start(partial(self._live, ticket, name, found=found))
+            await self._nursery.start(partial(self._run_member, ticket, name, found=found))
         except BaseException:
             self._is_open = False
             raise
@@ -137,7 +137,7 @@ class Sidecar:
 
     # --- the member ---
 
-    async def _live(
+    async def _run_member(
         self,
         ticket: str | None,
         name: str,
@@ -162,7 +162,7 @@ class Sidecar:
                     serve=partial(self.hosting.serve, machine.game),
                 )
                 try:
-                    async with opening as member, open_hidden_nursery() as nursery:
+                    async with opening as member, open_unwrapping_nursery() as nursery:
                         await self._serve(Session(member, machine, nursery), logs, task_status)
                         nursery.cancel_scope.cancel()
                     break
@@ -175,59 +175,59 @@ class Sidecar:
         """Forward the member's events to the game until it leaves the cluster. Raises any error that stops the
         member.
         """
-        served = Served(session.member, logs, self.end)
-        self._entrance.site = Site(served, Guard("0.0.0.0", self._options.token))  # noqa: S104 - always require the token
+        served = AppState(session.member, logs, self.end)
+        self._listener.router = Router(served, Auth("0.0.0.0", self._options.token))  # noqa: S104 - always require the token
         self._session = session
-        session.nursery.start_soon(return_overdue, served)
+        session.nursery.start_soon(requeue_expired, served)
         try:
             await self._attach()
             task_status.started()
             async for event in session.member.events():
                 if not isinstance(event, failover.Stopped):
-                    session.tell(event_message(event))
+                    session.queue_event(event_message(event))
                 elif isinstance(event.error, failover.Superseded):
                     raise event.error
                 else:
-                    with trio.move_on_after(LAST_WORDS_S):
-                        if self._entrance.game is not None:
-                            await self._entrance.game.tell(event_message(event))
+                    with trio.move_on_after(FINAL_MESSAGE_TIMEOUT_S):
+                        if self._listener.game is not None:
+                            await self._listener.game.send(event_message(event))
                     if event.error is not None:
                         raise event.error
         finally:
-            self._session = self._entrance.site = None
+            self._session = self._listener.router = None
 
     # --- the game ---
 
-    async def _game_came(self, game: Game, decides: bool) -> None:
-        self._watch.game_came()
-        self.hosting.game_came(game, decides=decides)
+    async def _on_connect(self, game: Game, decides: bool) -> None:
+        self._watch.on_connect()
+        self.hosting.on_connect(game, decides=decides)
         game.calls = calls_of(Lobby(self))
         await self._attach()
         await self._settled.wait()
         if self._failure is not None:
-            self._was_told.set()
+            self._failure_reported.set()
             raise self._failure
 
-    def _game_went(self) -> None:
-        self._following.cancel()
-        self.hosting.game_went()
-        self._watch.game_went()
+    def _on_disconnect(self) -> None:
+        self._streaming.cancel()
+        self.hosting.on_disconnect()
+        self._watch.on_disconnect()
 
     async def _attach(self) -> None:
         """Start streaming state to the game, if a member is open and a game is connected."""
-        session, game = self._session, self._entrance.game
+        session, game = self._session, self._listener.game
         if session is not None and game is not None:
-            follower = Follower(session, game)
-            messages = Messages(session, game, follower, self.hosting)
+            streamer = StateStreamer(session, game)
+            messages = Messages(session, game, streamer, self.hosting)
             game.calls = calls_of(Lobby(self)) | calls_of(messages)
-            self._following = trio.CancelScope()
-            session.nursery.start_soon(self._follow, follower, self._following)
-            await follower.greet()
+            self._streaming = trio.CancelScope()
+            session.nursery.start_soon(self._stream, streamer, self._streaming)
+            await streamer.send_opened()
 
-    async def _follow(self, follower: Follower, scope: trio.CancelScope) -> None:
+    async def _stream(self, streamer: StateStreamer, scope: trio.CancelScope) -> None:
         with scope:
-            await self.hosting.ask_again()
-            await follower.run()
+            await self.hosting.resend_pending()
+            await streamer.run()
 
 
 class Lobby:
@@ -247,7 +247,7 @@ class Lobby:
 
     def pong(self) -> None:
         """Record the game's reply to a `ping`."""
-        self._sidecar.hosting.is_alive()
+        self._sidecar.hosting.on_pong()
 
     def close(self) -> None:
         """Shut the sidecar down, handing over first if its member is the host."""

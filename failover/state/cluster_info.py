@@ -17,15 +17,15 @@ from failover.state.log_records import (
     Admit,
     Ancestor,
     CloseInvite,
-    Depart,
     Founding,
     MemberInfo,
-    Moved,
     NewGeneration,
     NewSecrets,
     OpenInvite,
-    Raise,
+    RemoveMember,
     SystemAction,
+    UpdateAddresses,
+    UpgradeVersion,
 )
 
 MEMBERS_MAX = 28
@@ -72,7 +72,7 @@ class ClusterInfo:
     @classmethod
     def founded(cls, record: Founding) -> ClusterInfo:
         """Return the initial metadata of a cluster, given its first log record."""
-        founder, versions = {record.founder.member: record.founder.shown()}, record.founder.versions
+        founder, versions = {record.founder.member: record.founder.sanitized()}, record.founder.versions
         return cls(
             record.cluster,
             record.generation,
@@ -101,36 +101,36 @@ class ClusterInfo:
             case OpenInvite():
                 if action.invite in self.invites:  # a duplicate must not reset the remaining uses
                     return self, DONE
-                return replace(self, invites=self._with_room() | {action.invite: action}), DONE
+                return replace(self, invites=self._invites_with_free_slot() | {action.invite: action}), DONE
             case CloseInvite():
                 return replace(self, invites=_without(self.invites, action.invite)), DONE
             case Admit():
                 return self._after_admitting(action)
-            case Depart():
+            case RemoveMember():
                 return self._after_departing(action), DONE
             case NewSecrets():
-                return self._after_beginning(action.secrets), DONE
-            case Moved():
+                return self._after_rotating(action.secrets), DONE
+            case UpdateAddresses():
                 if action.info.member not in self.members:
                     return self, DONE
-                return replace(self, members=self.members | {action.info.member: action.info.shown()}), DONE
+                return replace(self, members=self.members | {action.info.member: action.info.sanitized()}), DONE
 
-            case Raise():
+            case UpgradeVersion():
                 # A member may have restarted with an older program since the host proposed this upgrade.
-                known = self.known_to_all()
+                known = self.supported_by_all()
                 version = max(self.version, min(action.version, known.version))
                 return replace(self, version=version, level=max(self.level, min(action.level, known.level))), DONE
 
-    def known_to_all(self) -> Raise:
+    def supported_by_all(self) -> UpgradeVersion:
         """Return the highest version and level that all members, even offline ones, support. Never a downgrade."""
         versions = [info.versions for info in self.members.values()]
         version = min((each.newest for each in versions), default=self.version)
         if any(each.oldest > version for each in versions):
             version = self.version
         level = min((each.level for each in versions), default=self.level)
-        return Raise(max(self.version, version), max(self.level, level))
+        return UpgradeVersion(max(self.version, version), max(self.level, level))
 
-    def after_parting(self, record: NewGeneration) -> ClusterInfo:
+    def after_fork(self, record: NewGeneration) -> ClusterInfo:
         """Return the metadata of a new generation, whose only member is the one that called `continue_alone`."""
         stayed = {member: info for member, info in self.members.items() if member != record.founder}
         former = {**_without(self.former, record.founder), **stayed}
@@ -142,7 +142,7 @@ class ClusterInfo:
             former=dict(list(former.items())[-FORMER_MAX:]),
         )
 
-    def _after_departing(self, action: Depart) -> ClusterInfo:
+    def _after_departing(self, action: RemoveMember) -> ClusterInfo:
         """Remove a member. It still knows the secrets, so mark them for rotation; a removal also closes all
         invites.
         """
@@ -154,13 +154,13 @@ class ClusterInfo:
             are_new_secrets_due=True,
         )
 
-    def _after_beginning(self, secrets: Secrets) -> ClusterInfo:
+    def _after_rotating(self, secrets: Secrets) -> ClusterInfo:
         """Rotate the secrets. If two successive hosts both proposed secrets for one departure, the first wins."""
         if not self.are_new_secrets_due or secrets.version != self.secrets[0].version + 1:
             return self
         return replace(self, secrets=(secrets, *self.secrets)[:SECRETS_MAX], are_new_secrets_due=False)
 
-    def _with_room(self) -> dict[bytes, OpenInvite]:
+    def _invites_with_free_slot(self) -> dict[bytes, OpenInvite]:
         if len(self.invites) < INVITES_MAX:
             return self.invites
         used_up = (key for key, invite in self.invites.items() if invite.uses == 0)
@@ -171,7 +171,7 @@ class ClusterInfo:
         if action.info.member in self.members:
             return self, ADMITTED
         # The host checked the invite, and this entry has already changed the Raft membership, so it cannot fail.
-        members, invites = self.members | {action.info.member: action.info.shown()}, self.invites
+        members, invites = self.members | {action.info.member: action.info.sanitized()}, self.invites
         former = _without(self.former, action.info.member)
         if (invite := invites.get(action.invite)) is not None:
             # Keep a used-up invite, so that a joiner whose response was lost can retry with it.

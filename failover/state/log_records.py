@@ -68,7 +68,7 @@ class MemberInfo:
     addresses: Addresses
     versions: Versions = Versions()
 
-    def shown(self) -> MemberInfo:
+    def sanitized(self) -> MemberInfo:
         """Return a copy whose name is sanitized for display, since names are untrusted."""
         return replace(self, name=displayed_name(self.name))
 
@@ -151,7 +151,7 @@ class AppCommand:
 
 
 @immutable
-class Mark:
+class IdempotencyKey:
     """Identifies a request across restarts of its sender."""
 
     key: RequestKey
@@ -166,7 +166,7 @@ class KeyedCommand:
 
     time_us: int
     caller: Caller
-    mark: Mark
+    mark: IdempotencyKey
     body: Command
 
 
@@ -227,7 +227,7 @@ class AdmitWitness(Admit):
 
 
 @immutable
-class Depart:
+class RemoveMember:
     """Ends a membership and marks the secrets for rotation. The same log entry changes the Raft membership.
 
     The new secrets come in a later entry, because a departing voter still receives this one: the change needs its
@@ -242,7 +242,7 @@ class Depart:
 
 
 @immutable
-class Moved:
+class UpdateAddresses:
     """Updates a member's metadata after its addresses or its program's versions have changed."""
 
     info: MemberInfo
@@ -258,7 +258,7 @@ class NewSecrets:
 
 
 @immutable
-class Raise:
+class UpgradeVersion:
     """Upgrades the cluster's rules version and feature level, capped at what all members support when it is
     applied.
     """
@@ -267,7 +267,7 @@ class Raise:
     level: Level
 
 
-SystemAction = OpenInvite | Admit | Depart | Moved | CloseInvite | NewSecrets | Raise
+SystemAction = OpenInvite | Admit | RemoveMember | UpdateAddresses | CloseInvite | NewSecrets | UpgradeVersion
 
 
 @immutable
@@ -306,7 +306,7 @@ def decode_host_command_untrusted(record: bytes) -> AppCommand | None:
     return AppCommand(time_us, None, body) if len(body) == length and time_us <= INT_MAX else None
 
 
-def is_of_application(record: bytes) -> bool:
+def is_app_command(record: bytes) -> bool:
     """Return True if the first two bytes identify `record` as an `AppCommand`: a short CBOR array starting with 2.
 
     False is inconclusive, because CBOR has longer encodings of the same value. This shortcut matters because
@@ -316,24 +316,33 @@ def is_of_application(record: bytes) -> bool:
 
 
 ACTIONS = Codec(
-    {1: OpenInvite, 2: Admit, 3: Depart, 4: Moved, 5: CloseInvite, 6: NewSecrets, 7: AdmitWitness, 8: Raise}
+    {
+        1: OpenInvite,
+        2: Admit,
+        3: RemoveMember,
+        4: UpdateAddresses,
+        5: CloseInvite,
+        6: NewSecrets,
+        7: AdmitWitness,
+        8: UpgradeVersion,
+    }
 )
 
-ASKED = Codec({**ACTIONS.kinds, 1_000: OpenInviteFor})
+REQUESTED_ACTIONS = Codec({**ACTIONS.kinds, 1_000: OpenInviteFor})
 """The actions that a member can request. The host converts kinds from 1,000 up to another action before
 appending.
 """
 
-SINCE: Mapping[type, int] = {
+MIN_LEVEL: Mapping[type, int] = {
     Founding: 0,
     AppCommand: 0,
     SystemCommand: 0,
     NewGeneration: 0,
     OpenInvite: 0,
     Admit: 0,
-    Depart: 0,
-    Moved: 0,
-    Raise: 0,
+    RemoveMember: 0,
+    UpdateAddresses: 0,
+    UpgradeVersion: 0,
     CloseInvite: 1,
     NewSecrets: 1,
     KeyedCommand: 1,

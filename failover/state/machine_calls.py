@@ -16,15 +16,15 @@ from failover.ids import LogIndex
 
 log = logging.getLogger("failover")
 
-PIECE_S = 0.005
+CHUNK_BUDGET_S = 0.005
 """The time budget for one chunk of `StateMachine.snapshot`, chosen so that a 20 ms heartbeat is not delayed."""
-IN_A_ROW = 5
+SLOW_CHUNKS_TO_WARN = 5
 """Warn after this many consecutive chunks over budget. Fewer could just mean that the computer is busy."""
-ONCE_S = 0.05
+VERY_SLOW_CHUNK_S = 0.05
 """Warn if a single chunk takes longer than this, which is most of a short lease."""
 
 
-class blaming:  # noqa: N801  # used like a function
+class wrap_machine_errors:  # noqa: N801  # used like a function
     """A context manager that converts exceptions from a state machine call into `MachineFailed`."""
 
     __slots__ = ("_index", "_method")
@@ -45,12 +45,12 @@ class blaming:  # noqa: N801  # used like a function
             raise MachineFailed(self._method, self._index, f"{type(error).__name__}: {error}") from error
 
 
-def blamed(pieces: Iterator[bytes], index: LogIndex) -> Iterator[bytes]:
+def checked_chunks(pieces: Iterator[bytes], index: LogIndex) -> Iterator[bytes]:
     """Yield the chunks of a state machine's snapshot, raising MachineFailed if it raises or yields a non-bytes
     value.
     """
     while True:
-        with blaming("snapshot", index):
+        with wrap_machine_errors("snapshot", index):
             piece = next(pieces, None)
             if piece is not None and not isinstance(piece, bytes | bytearray | memoryview):
                 raise TypeError(f"snapshot must yield bytes, got {type(piece).__name__}")
@@ -59,7 +59,7 @@ def blamed(pieces: Iterator[bytes], index: LogIndex) -> Iterator[bytes]:
         yield bytes(piece)
 
 
-class PieceWatch:
+class ChunkTimer:
     """Times the chunks of a state machine's snapshots, and warns once if they are too slow."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
@@ -74,30 +74,30 @@ class PieceWatch:
         return self._longest_s * 1_000 if self._is_slow else 0.0
 
     @contextmanager
-    def piece(self) -> Iterator[None]:
+    def chunk(self) -> Iterator[None]:
         """Time the `with` block as one chunk."""
         began = self._clock()
         yield
-        self._took(self._clock() - began)
+        self._record(self._clock() - began)
 
     def timed(self, pieces: Iterator[bytes]) -> Iterator[bytes]:
         """Yield the given chunks, timing how long each takes to produce."""
         while True:
-            with self.piece():
+            with self.chunk():
                 piece = next(pieces, None)
             if piece is None:
                 return
             yield piece
 
-    def _took(self, seconds: float) -> None:
+    def _record(self, seconds: float) -> None:
         self._longest_s = max(self._longest_s, seconds)
-        self._late_in_a_row = self._late_in_a_row + 1 if seconds > PIECE_S else 0
-        if self._is_slow or (self._late_in_a_row < IN_A_ROW and seconds <= ONCE_S):
+        self._late_in_a_row = self._late_in_a_row + 1 if seconds > CHUNK_BUDGET_S else 0
+        if self._is_slow or (self._late_in_a_row < SLOW_CHUNKS_TO_WARN and seconds <= VERY_SLOW_CHUNK_S):
             return
         self._is_slow = True
         log.warning(
             "StateMachine.snapshot took %.0f ms to produce one chunk, but the budget is %.0f ms; the game "
             "stalls meanwhile, so yield smaller chunks",
             seconds * 1_000,
-            PIECE_S * 1_000,
+            CHUNK_BUDGET_S * 1_000,
         )

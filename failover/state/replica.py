@@ -39,21 +39,21 @@ from failover.errors import ApplyFailed
 from failover.ids import NO_GENERATION, Epoch, LogIndex, Term
 from failover.raft.messages import Entry
 from failover.state import versions
-from failover.state.answered_requests import AnsweredKeys, AnsweredRequests, Fate
 from failover.state.cluster_info import ClusterInfo
+from failover.state.deduplication import ClientSessions, IdempotencyTable, KeyStatus
 from failover.state.log_records import (
     COMMAND_SIZE_MAX,
     FEATURE_LEVEL,
     AppCommand,
     Caller,
-    Depart,
     Founding,
     KeyedCommand,
     NewGeneration,
+    RemoveMember,
     SystemAction,
     SystemCommand,
 )
-from failover.state.machine_calls import blamed, blaming
+from failover.state.machine_calls import checked_chunks, wrap_machine_errors
 from failover.state.snapshot_format import chained, framed, unframed_untrusted
 from failover.state.snapshot_tables import dump_cluster_info, read_untrusted, versions_in_untrusted
 from failover.state.state_machine import Context, StateMachine, WitnessMachine
@@ -73,12 +73,12 @@ class Replica:
         self.versions = versions.versions_of(machine, level)
         """The rules versions and the feature level that this program supports."""
         self.kinds = versions.kinds_of(level)
-        self.answered_requests = AnsweredRequests()
-        self.answered_keys = AnsweredKeys()
+        self.answered_requests = ClientSessions()
+        self.answered_keys = IdempotencyTable()
         self.cluster_info: ClusterInfo | None = None
         self.time_us = 0
         """Cluster time in microseconds: the greatest timestamp applied so far."""
-        self.only_made_room = False
+        self.only_evictions_since_rotation = False
         """Whether every departure since the last secret rotation was the host evicting an absent member to free a
         slot.
 
@@ -89,7 +89,7 @@ class Replica:
         self._epoch = Epoch(NO_GENERATION, Term(0))
         """The epoch of the last applied command, cached because it rarely changes."""
         self._cached_digest: tuple[LogIndex, bytes] | None = None
-        with blaming("view", self.applied_index):
+        with wrap_machine_errors("view", self.applied_index):
             self.view: object = machine.view()
 
     def apply(self, entry: Entry, record: object = None) -> bytes | None:
@@ -114,23 +114,23 @@ class Replica:
             return self._apply_once(entry, record)
         if isinstance(record, NewGeneration):
             assert self.cluster_info is not None
-            self.cluster_info = self.cluster_info.after_parting(record)
+            self.cluster_info = self.cluster_info.after_fork(record)
         elif isinstance(record, Founding):
             founded = ClusterInfo.founded(record)
-            self._play(entry.index, self.versions.oldest, founded)
+            self._adopt_version(entry.index, self.versions.oldest, founded)
             self.cluster_info = founded
         return None
 
     def refresh_view(self) -> None:
         """Replace `view` with a new view of the state machine. Call this once after each batch of entries."""
-        with blaming("view", self.applied_index):
+        with wrap_machine_errors("view", self.applied_index):
             self.view = self.machine.view()
 
     def digest(self) -> bytes:
         """Return the state machine's digest. Raises MachineFailed if the call fails or returns an invalid
         value.
         """
-        with blaming("digest", self.applied_index):
+        with wrap_machine_errors("digest", self.applied_index):
             digest = self.machine.digest()
             if not isinstance(digest, bytes) or len(digest) > DIGEST_SIZE_MAX:
                 raise TypeError(f"digest must return 4 to {DIGEST_SIZE_MAX} bytes, got {digest!r:.80}")
@@ -161,8 +161,8 @@ class Replica:
             dump_cluster_info(self.cluster_info),
             self.answered_keys.dump(),
         ]
-        with blaming("snapshot", self.applied_index):
-            pieces = blamed(iter(self.machine.snapshot()), self.applied_index)
+        with wrap_machine_errors("snapshot", self.applied_index):
+            pieces = checked_chunks(iter(self.machine.snapshot()), self.applied_index)
         # A generator runs no code until it is first advanced. Fetch the first chunk here, so that the state
         # machine captures its state before any more entries are applied.
         return framed(tables, next(pieces, b""), pieces)
@@ -179,12 +179,12 @@ class Replica:
         values, first = unframed_untrusted(rest)
         versions.check(self.versions, *versions_in_untrusted(values))
         tables = read_untrusted(values)  # validate before changing any state
-        with blaming("restore", index):
+        with wrap_machine_errors("restore", index):
             self.machine.restore(chained(first, rest))
         self.time_us, self.cluster_info = tables.time_us, tables.cluster_info
         self.answered_requests.load(tables.sessions, with_replies=not self.is_witness)
         self.answered_keys.load(tables.keys)
-        self.only_made_room = False  # snapshots do not record this, so assume the safer value
+        self.only_evictions_since_rotation = False  # snapshots do not record this, so assume the safer value
         self.applied_index, self._cached_digest = index, None
         self.refresh_view()
 
@@ -208,9 +208,9 @@ class Replica:
     def _apply_keyed(self, entry: Entry, record: KeyedCommand) -> bytes | None:
         """Apply a command with an idempotency key, or return the reply that an earlier use of the key got."""
         member, mark = record.caller.member, record.mark
-        fate = self.answered_keys.fate(member, mark)
-        if fate is not Fate.NEW:  # if there is no reply, the sender retries and the host explains why
-            return self.answered_keys.reply(member, mark.key) if fate is Fate.DONE else None
+        fate = self.answered_keys.status(member, mark)
+        if fate is not KeyStatus.NEW:  # if there is no reply, the sender retries and the host explains why
+            return self.answered_keys.reply(member, mark.key) if fate is KeyStatus.DONE else None
         reply = self._apply_to_machine(entry, record)
         self.answered_keys.add(member, mark, reply)
         return reply
@@ -243,21 +243,23 @@ class Replica:
         action, before = self.kinds.action(record.action), self.cluster_info
         assert before is not None
         after, reply = before.after(action)
-        self._play(index, before.version, after)
+        self._adopt_version(index, before.version, after)
         self.cluster_info = after
-        if isinstance(action, Depart):
-            self.only_made_room = record.caller is None and (self.only_made_room or not before.are_new_secrets_due)
+        if isinstance(action, RemoveMember):
+            self.only_evictions_since_rotation = record.caller is None and (
+                self.only_evictions_since_rotation or not before.are_new_secrets_due
+            )
             self.answered_requests.forget(action.member)
             self.answered_keys.forget(action.member)
         self.on_action(action, before, after)
         return reply
 
-    def _play(self, index: LogIndex, before: int, cluster_info: ClusterInfo) -> None:
+    def _adopt_version(self, index: LogIndex, before: int, cluster_info: ClusterInfo) -> None:
         """Migrate the state machine from version `before` to the cluster's. Raises WrongVersion if unsupported."""
         versions.check(self.versions, cluster_info.version, cluster_info.level)
         migrate = getattr(self.machine, "migrate", None)
         if migrate is None:
             return
         for version in range(before + 1, cluster_info.version + 1):
-            with blaming(f"migrate({version})", index):
+            with wrap_machine_errors(f"migrate({version})", index):
                 migrate(version)

@@ -15,9 +15,9 @@ from failover.encoding.codec import load_untrusted
 from failover.errors import MalformedBytes
 
 LENGTH_SIZE = 4
-CODED_AT_ONCE = 256 * 1024
+BYTES_PER_STEP = 256 * 1024
 """Yield to the main loop after encoding this many bytes."""
-ITEMS_AT_ONCE = 200
+ITEMS_PER_STEP = 200
 """Yield to the main loop after encoding this many values, which takes about a millisecond."""
 
 
@@ -28,10 +28,10 @@ def framed(tables: list[Any], first: bytes, rest: Iterator[bytes]) -> Iterator[b
     """
     blocks: list[bytes] = []
     block, items = bytearray(), 0
-    for part in _coded(tables):
+    for part in _encode_incrementally(tables):
         block += part
         items += 1
-        if len(block) >= CODED_AT_ONCE or items == ITEMS_AT_ONCE:
+        if len(block) >= BYTES_PER_STEP or items == ITEMS_PER_STEP:
             blocks.append(bytes(block))
             block, items = bytearray(), 0
             yield b""
@@ -74,12 +74,12 @@ def chained(first: bytes, rest: Iterator[bytes]) -> Iterator[bytes]:
     yield from rest
 
 
-def _coded(value: object) -> Iterator[bytes]:
+def _encode_incrementally(value: object) -> Iterator[bytes]:
     """Yield the CBOR encoding (RFC 8949) of `value` incrementally, one array header or scalar at a time."""
     if isinstance(value, list):
         yield _array_head(len(value))
         for each in value:
-            yield from _coded(each)
+            yield from _encode_incrementally(each)
     else:
         yield cbor2.dumps(value)
 

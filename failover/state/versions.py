@@ -15,10 +15,10 @@ from failover.raft.messages import Entry
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import (
     ACTIONS,
-    ASKED,
     FEATURE_LEVEL,
+    MIN_LEVEL,
     RECORDS,
-    SINCE,
+    REQUESTED_ACTIONS,
     VERSION_MAX,
     SystemAction,
     Versions,
@@ -39,7 +39,7 @@ def versions_of(machine: StateMachine, level: int) -> Versions:
     return Versions(newest, oldest, level)
 
 
-def why_not(versions: Versions, version: int, level: int) -> str | None:
+def incompatibility(versions: Versions, version: int, level: int) -> str | None:
     """Return why a program cannot join a cluster at this version and level, or None if it can."""
     known = f"version {versions.newest}"
     if versions.oldest < versions.newest:
@@ -61,17 +61,17 @@ def why_not(versions: Versions, version: int, level: int) -> str | None:
 
 def check(versions: Versions, version: int, level: int) -> None:
     """Raise WrongVersion unless `versions` supports this rules version and feature level."""
-    reason = why_not(versions, version, level)
+    reason = incompatibility(versions, version, level)
     if reason is not None:
         raise WrongVersion(f"{reason} (the storage file is unchanged)")
 
 
-def why_not_yet(kind: type, cluster_info: ClusterInfo) -> str | None:
+def feature_gate_error(kind: type, cluster_info: ClusterInfo) -> str | None:
     """Return why the cluster's feature level does not allow this kind of record or action, or None if it does.
 
     Check this before appending, because a member stops when it finds an unknown kind in the log.
     """
-    needed = SINCE[kind]
+    needed = MIN_LEVEL[kind]
     if needed <= cluster_info.level:
         return None
     behind = [info.name for info in cluster_info.members.values() if info.versions.level < needed]
@@ -84,7 +84,7 @@ class Kinds:
 
     def __init__(self, level: int) -> None:
         self.records, self.actions = _up_to(RECORDS, level), _up_to(ACTIONS, level)
-        self.asked = ASKED if level == FEATURE_LEVEL else self.actions
+        self.requested_actions = REQUESTED_ACTIONS if level == FEATURE_LEVEL else self.actions
         """The codec for the actions that a member can request from a host at this level."""
 
     def record(self, data: bytes) -> object:
@@ -116,7 +116,7 @@ def kinds_of(level: int) -> Kinds:
 
 
 def _up_to(codec: Codec, level: int) -> Codec:
-    known = {number: kind for number, kind in codec.kinds.items() if SINCE[kind] <= level}
+    known = {number: kind for number, kind in codec.kinds.items() if MIN_LEVEL[kind] <= level}
     return codec if len(known) == len(codec.kinds) else Codec(known)
 
 

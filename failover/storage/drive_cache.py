@@ -19,7 +19,7 @@ _F_FULLFSYNC = 51
 _SYNC_NORMAL = 1
 
 
-def is_of_apple(connection: sqlite3.Connection) -> bool:
+def is_apple_build(connection: sqlite3.Connection) -> bool:
     """Return whether this is Apple's build of SQLite, whose source id ends with "aapl"."""
     (source,) = connection.execute("SELECT sqlite_source_id()").fetchone()
     return str(source).endswith("aapl")

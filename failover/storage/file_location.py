@@ -25,7 +25,7 @@ _UNKNOWN = bytes(_HASH_SIZE)
 _LOCATION = Struct(f">{_SALT_SIZE}s{_HASH_SIZE}sQQ16s")
 _MASK = 2**64 - 1
 
-LASTING = frozenset({
+STABLE_INODE_FILE_SYSTEMS = frozenset({
     "ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "jfs", "zfs", "bcachefs", "apfs", "hfs", "ntfs", "refs",
 })  # fmt: skip
 """File systems whose inode numbers are stable and unique. FAT and FUSE assign new numbers on each mount, overlay
@@ -46,15 +46,15 @@ class FileLocation:
     file: int
     """The inode number; 0 if the file system has no stable inode numbers."""
 
-    def is_copy_of(self, noted: FileLocation) -> bool:
+    def is_copy_of(self, recorded: FileLocation) -> bool:
         """Return whether this is certainly a different file from the one whose location `noted` recorded."""
-        is_known = _UNKNOWN not in (self.machine, noted.machine) and 0 not in (self.file, noted.file)
+        is_known = _UNKNOWN not in (self.machine, recorded.machine) and 0 not in (self.file, recorded.file)
         is_same_disk = (self.machine, self.device, self.file_system) == (
-            noted.machine,
-            noted.device,
-            noted.file_system,
+            recorded.machine,
+            recorded.device,
+            recorded.file_system,
         )
-        return is_known and is_same_disk and self.file != noted.file
+        return is_known and is_same_disk and self.file != recorded.file
 
 
 def location_of(path: Path, machine: bytes | None, salt: bytes | None = None) -> FileLocation:
@@ -68,7 +68,7 @@ def location_of(path: Path, machine: bytes | None, salt: bytes | None = None) ->
     salt = secrets.token_bytes(_SALT_SIZE) if salt is None else salt
     hashed = _UNKNOWN if machine is None else blake2s(machine, key=salt, digest_size=_HASH_SIZE).digest()
     found = path.stat()
-    file = found.st_ino if file_system_name(path) in LASTING else 0
+    file = found.st_ino if file_system_name(path) in STABLE_INODE_FILE_SYSTEMS else 0
     disk = os.statvfs(path).f_fsid & _MASK if sys.platform != "win32" else 0
     return FileLocation(salt, hashed, found.st_dev & _MASK, disk, file)
 

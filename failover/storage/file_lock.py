@@ -29,18 +29,18 @@ class FileLock:
     """
 
     def __init__(self, path: Path) -> None:
-        self._place = path.absolute().with_name(f"{path.name}-lock")
+        self._path = path.absolute().with_name(f"{path.name}-lock")
         self._descriptor: int | None = None
         if sys.platform == "win32":
             return
         while self._descriptor is None:
-            descriptor = os.open(self._place, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC, 0o600)
+            descriptor = os.open(self._path, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC, 0o600)
             try:
                 if not _lock(descriptor):
                     raise StorageInUse(f"{path} is open in another process; close it there, or use another file")
-                if _is_at(descriptor, self._place):  # otherwise the previous holder just deleted it; retry
+                if _is_at(descriptor, self._path):  # otherwise the previous holder just deleted it; retry
                     self._descriptor = descriptor
-                    inherited_files.keep_from_children(descriptor)
+                    inherited_files.close_on_fork(descriptor)
             finally:
                 if self._descriptor is None:
                     os.close(descriptor)
@@ -54,10 +54,10 @@ class FileLock:
         """Release the lock and delete the lock file. Idempotent."""
         descriptor, self._descriptor = self._descriptor, None
         if descriptor is not None:
-            if _is_at(descriptor, self._place):
+            if _is_at(descriptor, self._path):
                 with suppress(OSError):
-                    self._place.unlink()
-            inherited_files.is_closed(descriptor)
+                    self._path.unlink()
+            inherited_files.unregister(descriptor)
             os.close(descriptor)
 
 

@@ -14,7 +14,7 @@ from failover.raft.membership import Membership
 from failover.storage import record_format as records
 from failover.storage.file_location import location_of, unpack_location_untrusted
 from failover.storage.machine_id import machine_id
-from failover.storage.sqlite_file import open_read_only, translated
+from failover.storage.sqlite_file import open_read_only, translate_errors
 from failover.storage.sqlite_reader import check_records, find_log_range, load_entries, read_record
 
 
@@ -58,7 +58,7 @@ def inspect_storage(path: str | os.PathLike[str]) -> Inspection:
         StorageFailed: the file does not exist or cannot be read.
     """
     file = Path(path)
-    with closing(open_read_only(file)) as connection, translated(file):
+    with closing(open_read_only(file)) as connection, translate_errors(file):
         check_records(connection, file)
         identity = read_record(connection, file, "identity", records.unpack_identity_untrusted)
         snapshot = read_record(connection, file, "snapshot", records.unpack_snapshot_untrusted)

@@ -31,7 +31,7 @@ INDEX_FACTOR = 2654435761
 """Mixes an entry's index into its checksum. It is odd, so multiplying by it is invertible modulo 2**32."""
 
 
-def term_mark(term: int) -> int:
+def term_seed(term: int) -> int:
     """Return the term's contribution to an entry's checksum seed, folding the upper 32 bits into the lower."""
     return (term ^ term >> 32) * 40503
 
@@ -41,7 +41,7 @@ def entry_checksum(index: int, term: int, command: bytes, membership: bytes | No
 
     The seed depends on the index and the term, so an intact row at the wrong position also fails the check.
     """
-    checksum = crc32(command, (index * INDEX_FACTOR + term_mark(term)) & 0xFFFFFFFF)
+    checksum = crc32(command, (index * INDEX_FACTOR + term_seed(term)) & 0xFFFFFFFF)
     return checksum if membership is None else crc32(membership, checksum)
 
 

@@ -12,17 +12,17 @@ from typing import TypeVar
 
 _T = TypeVar("_T")
 
-PATIENCE_S = 2.0
-PAUSE_S = 0.02
+RETRY_TIMEOUT_S = 2.0
+RETRY_DELAY_S = 0.02
 
 
-def when_free(action: Callable[[], _T]) -> _T:
+def retry_if_locked(action: Callable[[], _T]) -> _T:
     """Call `action`. On Windows, retry on PermissionError for up to `RETRY_TIMEOUT_S`."""
-    until = time.monotonic() + PATIENCE_S
+    until = time.monotonic() + RETRY_TIMEOUT_S
     while True:
         try:
             return action()
         except PermissionError:
             if sys.platform != "win32" or time.monotonic() > until:
                 raise
-            time.sleep(PAUSE_S)
+            time.sleep(RETRY_DELAY_S)

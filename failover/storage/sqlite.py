@@ -27,7 +27,7 @@ from failover.storage.contract import Identity, SnapshotWriter, Stored
 from failover.storage.file_location import location_of, pack_location, unpack_location_untrusted
 from failover.storage.log_range import LogRange
 from failover.storage.machine_id import machine_id
-from failover.storage.sqlite_file import LockedConnection, corrupt, open_exclusive, translated
+from failover.storage.sqlite_file import LockedConnection, corrupt, open_exclusive, translate_errors
 from failover.storage.sqlite_reader import check_records, find_log_range, load_entries, read_record
 
 CHUNK_SIZE = 256 * 1024
@@ -77,11 +77,11 @@ class SqliteStorage:
         self._open: LockedConnection | None = open_exclusive(self.path)
         self.file = self.path.absolute()
         """The absolute path of the storage file, which stays valid if the working directory changes."""
-        self._place = self.file.stat()
+        self._file_stat = self.file.stat()
         self._writer: _SqliteSnapshotWriter | None = None
         self._garbage: list[int] = []  # numbers of unreferenced chunks that are waiting to be deleted
         try:
-            with translated(self.path):
+            with translate_errors(self.path):
                 check_records(self._connection(), self.path)
                 self._log_range = find_log_range(self._connection(), self.path)
                 self._oldest = self._find_oldest()
@@ -116,7 +116,7 @@ class SqliteStorage:
         entries = load_entries(self._connection(), self.path, self._log_range, meta)
         if self._writer is None and not self._garbage:
             # Delete chunks left by a crash, but only after validation, so that a damaged file is not modified.
-            self._remove_chunks_of_nobody()
+            self._delete_unreferenced_chunks()
         return Stored(hard_state, meta, entries)
 
     def write(self, batch: tuple[Write, ...]) -> None:
@@ -140,7 +140,7 @@ class SqliteStorage:
         """See `Storage.snapshot_writer`."""
         if self._writer is not None:
             self._writer.abandon()
-        with translated(self.path):
+        with translate_errors(self.path):
             last = self._connection().execute("SELECT max(number) FROM chunk").fetchone()[0]
         self._writer = _SqliteSnapshotWriter(self, (last or 0) + 1)
         return self._writer
@@ -227,8 +227,8 @@ class SqliteStorage:
     def _transaction(self) -> Iterator[sqlite3.Connection]:
         """Run the block in a transaction: commit if it succeeds, and roll back if it raises."""
         connection = self._connection()
-        self._look_at_place()
-        with translated(self.path):
+        self._check_not_moved()
+        with translate_errors(self.path):
             try:
                 connection.execute("BEGIN IMMEDIATE")
                 yield connection
@@ -239,12 +239,12 @@ class SqliteStorage:
                         connection.execute("ROLLBACK")
                 raise
 
-    def _look_at_place(self) -> None:
+    def _check_not_moved(self) -> None:
         """Raise StorageFailed if the file is no longer at its path. Writes to a deleted file would be lost
         silently.
         """
         try:
-            is_there = os.path.samestat(self._place, self.file.stat())
+            is_there = os.path.samestat(self._file_stat, self.file.stat())
         except OSError:
             is_there = False
         if not is_there:
@@ -275,7 +275,7 @@ class SqliteStorage:
         """Return the lowest index in the `entry` table, including compacted rows, or the log's start if it is
         empty.
         """
-        with translated(self.path):
+        with translate_errors(self.path):
             (oldest,) = self._connection().execute("SELECT min(log_index) FROM entry").fetchone()
         return self._log_range.first if oldest is None else int(oldest)
 
@@ -310,7 +310,7 @@ class SqliteStorage:
 
     def _read_chunk(self, number: int) -> bytes:
         query = "SELECT data, checksum FROM chunk WHERE number = ?"
-        with translated(self.path):
+        with translate_errors(self.path):
             row = self._connection().execute(query, (number,)).fetchone()
         if row is None or not isinstance(row[0], bytes) or row[1] != crc32(row[0], number & 0xFFFFFFFF):
             raise corrupt(self.path, f"damaged (snapshot chunk {number} is missing or has the wrong checksum)")
@@ -336,7 +336,7 @@ class SqliteStorage:
         if stored and stored.last_index > meta.last_index and not replaces_log:
             writer.abandon()
             return
-        matches = self._holds(meta, stored)
+        matches = self._log_matches(meta, stored)
         log_range = self._log_range.after_snapshot(meta, replaces_log=replaces_log, log_matches=matches)
         with self._transaction() as connection:
             self._put("snapshot", records.pack_snapshot(meta, chunks.start, len(chunks)))
@@ -346,11 +346,11 @@ class SqliteStorage:
         self._log_range, self._writer = log_range, None
         self._garbage += range(old_first, old_first + old_count)
 
-    def _holds(self, meta: SnapshotMeta, stored: SnapshotMeta | None) -> bool:
+    def _log_matches(self, meta: SnapshotMeta, stored: SnapshotMeta | None) -> bool:
         if stored and (stored.last_index, stored.last_term) == (meta.last_index, meta.last_term):
             return True
         query = "SELECT term FROM entry WHERE log_index = ?"
-        with translated(self.path):
+        with translate_errors(self.path):
             row = self._connection().execute(query, (meta.last_index,)).fetchone()
         return row is not None and row[0] == meta.last_term
 
@@ -363,7 +363,7 @@ class SqliteStorage:
             self._writer = None
             self._garbage += chunks
 
-    def _remove_chunks_of_nobody(self) -> None:
+    def _delete_unreferenced_chunks(self) -> None:
         """Delete the chunks of obsolete and unfinished snapshots, a few per transaction."""
         snapshot = self._read("snapshot", records.unpack_snapshot_untrusted)
         first, count = snapshot[1:] if snapshot else (0, 0)

@@ -15,9 +15,9 @@ from functools import partial
 from pathlib import Path, PurePath
 
 from failover.errors import FailoverError, StorageCorrupt, StorageFailed, StorageInUse
-from failover.storage.drive_cache import flush_after_commit, is_of_apple
+from failover.storage.drive_cache import flush_after_commit, is_apple_build
 from failover.storage.file_lock import FileLock
-from failover.storage.scanned_files import when_free
+from failover.storage.scanned_files import retry_if_locked
 
 APPLICATION_ID = 0x464F5652
 """The ASCII bytes "FOVR" in the SQLite header, which distinguish storage files from other programs' databases."""
@@ -92,7 +92,7 @@ def corrupt(path: Path, found: str) -> StorageCorrupt:
 
 
 @contextmanager
-def translated(path: Path) -> Iterator[None]:
+def translate_errors(path: Path) -> Iterator[None]:
     """Convert SQLite and OS errors in the block to StorageInUse, StorageFailed or StorageCorrupt."""
     try:
         yield
@@ -139,7 +139,7 @@ def open_exclusive(path: Path) -> LockedConnection:
         StorageCorrupt: the file is damaged or was not written by this library.
         StorageFailed: the operating system reported an error.
     """
-    with translated(path):
+    with translate_errors(path):
         if not path.exists():
             _create(path)
         check_is_ours(path)
@@ -161,7 +161,7 @@ def open_exclusive(path: Path) -> LockedConnection:
             # No query may run before the locking mode is set. Recent versions of SQLite read the schema for every
             # SELECT, which would map a -shm file that Windows then refuses to delete.
             _lock_and_check(path, connection)
-            connection.flushes_drive = is_of_apple(connection)
+            connection.flushes_drive = is_apple_build(connection)
         except BaseException:
             connection.close()
             raise
@@ -170,7 +170,7 @@ def open_exclusive(path: Path) -> LockedConnection:
 
 def open_read_only(path: Path) -> sqlite3.Connection:
     """Open an existing storage file read-only. Raises the same exceptions as `open_exclusive`."""
-    with translated(path):
+    with translate_errors(path):
         if not path.exists():
             raise StorageFailed(f"{path}: there is no such file")
         check_is_ours(path)
@@ -254,7 +254,7 @@ def _lock_and_check(path: Path, connection: sqlite3.Connection) -> None:
             raise corrupt(path, f"damaged ({' '.join(verdict.split())})")
     # Inspecting a file after a crash can leave a -shm file behind. It is unused, since this connection has the
     # lock.
-    when_free(partial(path.with_name(path.name + "-shm").unlink, missing_ok=True))
+    retry_if_locked(partial(path.with_name(path.name + "-shm").unlink, missing_ok=True))
 
 
 def _check_version(path: Path, connection: sqlite3.Connection) -> None:
@@ -278,33 +278,33 @@ def _create(path: Path) -> None:
             raise corrupt(left_over, f"this journal belongs to {path.name}, which is missing")
     new_directories = [parent for parent in path.parents if not parent.exists()]
     path.parent.mkdir(parents=True, exist_ok=True)
-    unborn = path.with_name(f"{path.name}.{secrets.token_hex(4)}.new")
+    temporary = path.with_name(f"{path.name}.{secrets.token_hex(4)}.new")
     try:
         # Only the owner may read the file, because it holds the private key. SQLite gives its write-ahead log the
         # same mode. Windows ignores the mode, and the directory's permissions apply instead.
-        os.close(os.open(unborn, os.O_CREAT | os.O_EXCL | os.O_RDWR, 0o600))
-        with closing(_connect(unborn, "mode=rw")) as connection:
+        os.close(os.open(temporary, os.O_CREAT | os.O_EXCL | os.O_RDWR, 0o600))
+        with closing(_connect(temporary, "mode=rw")) as connection:
             _set_pragmas(connection)
             connection.executescript(_SCHEMA)
         try:
-            _name_it(unborn, path)
+            _link_into_place(temporary, path)
         except FileExistsError:
             return  # another process created it first; the caller opens that file or finds it in use
     finally:
         for suffix in ("", "-wal", "-journal"):
-            when_free(partial(unborn.with_name(unborn.name + suffix).unlink, missing_ok=True))
+            retry_if_locked(partial(temporary.with_name(temporary.name + suffix).unlink, missing_ok=True))
     for directory in [path.parent, *(parent.parent for parent in new_directories)]:
         sync_directory(directory)
 
 
-def _name_it(unborn: Path, path: Path) -> None:
+def _link_into_place(temporary: Path, path: Path) -> None:
     try:
         # Unlike a POSIX rename, a hard link never replaces a file that was created in the meantime.
-        when_free(partial(os.link, unborn, path))
+        retry_if_locked(partial(os.link, temporary, path))
     except FileExistsError:
         raise
     except OSError:  # the file system does not support hard links
-        when_free(partial(unborn.rename, path))
+        retry_if_locked(partial(temporary.rename, path))
 
 
 def sync_directory(directory: Path) -> None:

@@ -16,15 +16,15 @@ from failover.raft.effects import SnapshotMeta
 from failover.raft.messages import Entry
 from failover.storage import record_format as records
 from failover.storage.log_range import LogRange
-from failover.storage.sqlite_file import corrupt, translated
+from failover.storage.sqlite_file import corrupt, translate_errors
 
 _RECORD_NAMES = {"identity", "hard_state", "incarnation", "snapshot", "log_first", "place"}
 _T = TypeVar("_T")
 
 
 @contextmanager
-def _damage_named(path: Path) -> Iterator[None]:
-    with translated(path):
+def _report_corruption(path: Path) -> Iterator[None]:
+    with translate_errors(path):
         try:
             yield
         except MalformedBytes as error:
@@ -35,7 +35,7 @@ def read_record(
     connection: sqlite3.Connection, path: Path, name: str, unpack_untrusted: Callable[[bytes], _T]
 ) -> _T | None:
     """Verify and decode the record called `name`, or return None if it does not exist."""
-    with _damage_named(path):
+    with _report_corruption(path):
         row = connection.execute("SELECT sealed FROM record WHERE name = ?", (name,)).fetchone()
         return None if row is None else unpack_untrusted(records.unseal_untrusted(row[0], name))
 
@@ -44,7 +44,7 @@ def check_records(connection: sqlite3.Connection, path: Path) -> None:
     """Validate all records. Otherwise, a record with a corrupted name would look as if it had never been
     written.
     """
-    with _damage_named(path):
+    with _report_corruption(path):
         names = set()
         for name, sealed in connection.execute("SELECT name, sealed FROM record").fetchall():
             if not isinstance(name, str) or not (name in _RECORD_NAMES or name.startswith("note/")):
@@ -65,16 +65,16 @@ def find_log_range(connection: sqlite3.Connection, path: Path) -> LogRange:
     """Return the range of the stored log, checking only its ends. Compacted rows awaiting deletion are
     excluded.
     """
-    with _damage_named(path):
-        said = read_record(connection, path, "log_first", records.unpack_number_untrusted)
+    with _report_corruption(path):
+        recorded_first = read_record(connection, path, "log_first", records.unpack_number_untrusted)
         query = "SELECT min(log_index), max(log_index) FROM entry WHERE log_index >= ?"
-        first, last = connection.execute(query, (said or 0,)).fetchone()
+        first, last = connection.execute(query, (recorded_first or 0,)).fetchone()
         snapshot = read_record(connection, path, "snapshot", records.unpack_snapshot_untrusted)
         snapshot_index = snapshot[0].last_index if snapshot else 0
         if first is None:
             first, last = snapshot_index + 1, snapshot_index
-        if said is not None and said != first:
-            raise MalformedBytes(f"the log starts at index {first}, expected {said}")
+        if recorded_first is not None and recorded_first != first:
+            raise MalformedBytes(f"the log starts at index {first}, expected {recorded_first}")
         try:
             return LogRange(first, last, snapshot_index)
         except AssertionError as error:
@@ -90,7 +90,7 @@ def load_entries(
     Raises:
         StorageCorrupt: the log has a gap, an invalid value or a wrong checksum, or does not match the snapshot.
     """
-    with _damage_named(path), _without_collector():
+    with _report_corruption(path), _without_collector():
         try:
             entries = tuple(_entries_untrusted(connection, log_range.first))
         except TypeError as error:
@@ -123,7 +123,7 @@ def _entries_untrusted(connection: sqlite3.Connection, first: int) -> list[Entry
         if term != term_before:
             if term < term_before:
                 raise MalformedBytes(f"entry {index} has a lower term than the previous entry")
-            term_before, mark = term, records.term_mark(term)
+            term_before, mark = term, records.term_seed(term)
         found = crc32(command, (index * records.INDEX_FACTOR + mark) & 0xFFFFFFFF)
         membership = None
         if packed is not None:

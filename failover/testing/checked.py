@@ -13,7 +13,7 @@ from typing import Any, Generic
 
 from failover.state.state_machine import Context, StateMachine, View
 from failover.testing.checkers import Violation
-from failover.testing.determinism.check import WHAT_MAKES_STATES_DIFFER
+from failover.testing.determinism.check import DETERMINISM_HINT
 
 log = logging.getLogger("failover")
 
@@ -67,13 +67,12 @@ class Checked(Generic[View]):
         other = self._copy.apply(command, replace(context))  # the new context has its own RNG with the same seed
         if reply != other:
             raise Violation(
-                f"{what} returned {reply!r:.80} on one copy and {other!r:.80} on the other. "
-                f"{WHAT_MAKES_STATES_DIFFER}"
+                f"{what} returned {reply!r:.80} on one copy and {other!r:.80} on the other. {DETERMINISM_HINT}"
             )
         self._digest = self._machine.digest()
         if self._digest != self._copy.digest():
             where = difference(self._machine, self._copy) or "the digests differ"
-            raise Violation(f"{what} left the two copies in different states: {where}. {WHAT_MAKES_STATES_DIFFER}")
+            raise Violation(f"{what} left the two copies in different states: {where}. {DETERMINISM_HINT}")
         if self._applied % self._restore_every == 0:
             self._copy = self._restored(what)
         return reply

@@ -114,14 +114,14 @@ class OneVotePerTerm:
     def __init__(self) -> None:
         self._votes: dict[tuple[MemberId, Term], MemberId] = {}
 
-    def says(self, sender: MemberId, to: MemberId, message: Message) -> None:
+    def on_send(self, sender: MemberId, to: MemberId, message: Message) -> None:
         """Inspect an outgoing message and record the vote that it grants, if any."""
         if isinstance(message, VoteResponse) and message.granted:
-            self._gives(sender, message.request_term, to)
+            self._record_vote(sender, message.request_term, to)
 
     def leads(self, member: MemberId, term: Term) -> None:
         """Record the vote for itself that `member` counted when it won `term`."""
-        self._gives(member, term, member)
+        self._record_vote(member, term, member)
 
     def is_elected(self, member: MemberId, term: Term, membership: Membership) -> None:
         """Check that a quorum of `membership` voted for `member` in `term`."""
@@ -131,7 +131,7 @@ class OneVotePerTerm:
                 f"{member!r} won term {term} without a quorum: votes from {sorted(voters)} in {membership}"
             )
 
-    def _gives(self, voter: MemberId, term: Term, candidate: MemberId) -> None:
+    def _record_vote(self, voter: MemberId, term: Term, candidate: MemberId) -> None:
         known = self._votes.setdefault((voter, term), candidate)
         if known != candidate:
             raise Violation(f"{voter!r} voted for both {candidate!r} and {known!r} in term {term}")
@@ -202,13 +202,13 @@ class OneHistory:
             )
 
 
-class OnlyForwards:
+class MonotonicIndexes:
     """Checks that term, commit index and applied index never decrease in one process (Raft paper, figure 2)."""
 
     def __init__(self) -> None:
         self._seen: dict[tuple[MemberId, int], tuple[int, int, int]] = {}
 
-    def shows(self, member: MemberId, life: int, term: Term, commit: LogIndex, applied: LogIndex) -> None:
+    def observe(self, member: MemberId, life: int, term: Term, commit: LogIndex, applied: LogIndex) -> None:
         """Record the current term and indexes of `member`. `life` counts the member's process starts."""
         key, now = (member, life), (term, commit, applied)
         before = self._seen.get(key)
@@ -219,13 +219,13 @@ class OnlyForwards:
         self._seen[key] = now
 
 
-class HeldByQuorum:
+class DurableOnQuorum:
     """Checks that an entry is durable on a quorum at the moment the leader commits it."""
 
     def __init__(self) -> None:
         self._checked = LogIndex(0)
 
-    def is_news(self, index: LogIndex) -> bool:
+    def is_unchecked(self, index: LogIndex) -> bool:
         """Return True if `index` is higher than every commit index checked so far."""
         return index > self._checked
 

@@ -6,7 +6,7 @@ import time
 
 from failover.settings import Settings
 from failover.testing.simulation.cluster import SimulatedCluster
-from failover.testing.simulation.example_game import ExampleGame, Habits, ItemList
+from failover.testing.simulation.example_game import ExampleGame, ItemList, Workload
 from failover.testing.simulation.faults import Faults
 from failover.testing.simulation.schedule import FaultSchedule
 from failover.testing.simulation.world import Program
@@ -35,14 +35,14 @@ def simulators(bench: Bench) -> list[Row]:
 
 def _whole(faults: Faults) -> float:
     """Encryption and default timings; each member asks for something twice a second."""
-    game = ExampleGame(Habits(every_s=0.5))
+    game = ExampleGame(Workload(every_s=0.5))
     program = Program(machine=ItemList, serve=game.serve, play=game.play, settings=Settings())
     with SimulatedCluster(0, program, link=faults.link, clock_rates=faults.clock_rates) as world:
         game.world = world
         for _ in range(MEMBERS):
             world.add_computer()
-        world.found()
-        world.bring_in(world.computers[1:])
+        world.create_cluster()
+        world.join_computers(world.computers[1:])
         began = time.process_time()
         FaultSchedule(world, 0, faults, world.time.now + SIMULATED_S)
         world.run(SIMULATED_S)

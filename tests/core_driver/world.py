@@ -16,12 +16,12 @@ from failover.raft.membership import Membership
 from failover.raft.messages import Entry
 from failover.raft.timing import Timing
 from failover.testing.checkers import (
-    HeldByQuorum,
+    DurableOnQuorum,
+    MonotonicIndexes,
     OneHistory,
     OneHost,
     OneLeaderPerTerm,
     OneVotePerTerm,
-    OnlyForwards,
     Violation,
     WitnessesNeverHost,
 )
@@ -119,7 +119,11 @@ class CoreWorld(VirtualTime, Generic[P]):
         self.timing = timing
         self.members: dict[MemberId, P] = {}
         self.one_host, self.one_leader, self.one_history = OneHost(), OneLeaderPerTerm(), OneHistory()
-        self.one_vote, self.only_forwards, self.held_by_quorum = OneVotePerTerm(), OnlyForwards(), HeldByQuorum()
+        self.one_vote, self.only_forwards, self.held_by_quorum = (
+            OneVotePerTerm(),
+            MonotonicIndexes(),
+            DurableOnQuorum(),
+        )
         self.witnesses_never_host = WitnessesNeverHost()
         self.leaderships: set[tuple[MemberId, Term]] = set()
 
@@ -144,7 +148,7 @@ class CoreWorld(VirtualTime, Generic[P]):
         self.one_history.applies(member.me, effects.apply)
         if effects.become_host is not None:
             self.one_history.hosts(member.me, effects.become_host, core.applied_index)
-        self.only_forwards.shows(member.me, member.life, core.term, core.commit_index, core.applied_index)
+        self.only_forwards.observe(member.me, member.life, core.term, core.commit_index, core.applied_index)
         if not (  # the invariant that failover/raft/log.py documents
             log.base_index <= log.snapshot_index <= core.applied_index <= core.commit_index <= log.last_index
             or (log.base_index == 0 and log.snapshot is None)
@@ -173,7 +177,7 @@ class CoreWorld(VirtualTime, Generic[P]):
             self.one_vote.is_elected(member.me, core.term, log.membership)
             tail = log.between(log.base_index, log.last_index)
             self.one_history.leads(member.me, core.term, log.last_index, tail)
-        if self.held_by_quorum.is_news(core.commit_index):
+        if self.held_by_quorum.is_unchecked(core.commit_index):
             index, term = core.commit_index, log.term_at(core.commit_index)
             assert term is not None
             holders = [each.me for each in self.members.values() if each.disk.holds(index, term)]

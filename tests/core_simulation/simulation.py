@@ -112,7 +112,7 @@ class CoreSimulation(CoreWorld[SimulatedMember]):
     def send(self, sender: MemberId, to: MemberId, message: Message) -> bool:
         """Put a message on the network: it arrives once, twice, late or never; returns whether it ever will."""
         self.sent[sender] += 1
-        self.one_vote.says(sender, to, message)
+        self.one_vote.on_send(sender, to, message)
         self.rules.sends(self.members[sender], to, message)
         if self.faults.crash_after_vote and isinstance(message, VoteResponse) and message.granted:
             self._perhaps_crash(self.members[sender])

@@ -188,7 +188,7 @@ def seeds() -> list[bytes]:
         frames.join(message), frames.open_batch(1, 2_000), frames.accept(1, 0, 0),
         frames.open_snapshot(2, 2_000, bytes(32), WIRE.encode(ANNOUNCED)), frames.chunk(1, 0, bytes(CHUNK_SIZE)),
         frames.ack(1, 0, 5), frames.end(1, True), frames.candidate_addresses((HOME["alice"], ELSEWHERE[1])),
-        frames.unreliable(frames.Way.MEMBER, b"n" * 16, 1, b"here"),
+        frames.unreliable(frames.Direction.MEMBER, b"n" * 16, 1, b"here"),
         frames.relay(frames.PASS_ON, short_id(IDS["carol"]), bytes(40)),
         frames.relay(frames.PASSED_ON, short_id(IDS["dave"]), bytes(40)),
         frames.relay_refused(short_id(IDS["dave"])), bytes(20), b"\x0d", b"\xff",

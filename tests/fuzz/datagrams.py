@@ -39,7 +39,7 @@ def strangers(data: bytes) -> None:
         world.arrive(datagram, source)
         world.check()
         assert len(world.sent) == before, "a stranger got an answer"
-        assert not world.bob.has_news
+        assert not world.bob.has_pending_input
     world.works("alice")
     world.works("dave")
 

@@ -10,7 +10,8 @@ from failover.errors import MalformedBytes
 from failover.net import addresses
 from failover.net.addresses import Address
 from failover.net.lan import announcements as discovery
-from failover.net.lan import short_code_exchange, short_code_giver, short_code_text
+from failover.net.lan import short_code_exchange, short_code_server, short_code_text
+from failover.net.lan.short_code_client import TRIALS_MAX, CodeClient
 from failover.net.lan.short_code_exchange import (
     ANSWER,
     CONFIRM,
@@ -26,9 +27,8 @@ from failover.net.lan.short_code_exchange import (
     listing,
     split_untrusted,
 )
-from failover.net.lan.short_code_giver import CodeGiver
 from failover.net.lan.short_code_list import ANSWERS_MAX, CodeLister
-from failover.net.lan.short_code_seeker import TRIALS_MAX, CodeSeeker
+from failover.net.lan.short_code_server import CodeServer
 from tests.fuzz.feed import Feed, Row
 from tests.fuzz.parsers import TICKET as REAL_TICKET
 from tests.fuzz.world import IDS, NOW
@@ -69,7 +69,7 @@ def giver(data: bytes) -> None:
     feed, line, now = Feed(data), OpenedTransport(), NOW
     dice = random.Random(1)
     title = "Ada" if len(data) % 2 else ""
-    side = CodeGiver(code=CODE, ticket=REAL_TICKET.text(), uses=2, valid_until=NOW + 600, entropy=dice.randbytes,
+    side = CodeServer(code=CODE, ticket=REAL_TICKET.text(), uses=2, valid_until=NOW + 600, entropy=dice.randbytes,
                  transmit=line.transmit, title=title)  # fmt: skip
     for _ in range(24):
         if feed.is_over:
@@ -86,7 +86,7 @@ def giver(data: bytes) -> None:
         check_giver(side, line)
 
 
-def _for_giver(feed: Feed, side: CodeGiver, source: Address, now: float, *, is_raw: bool) -> bytes:
+def _for_giver(feed: Feed, side: CodeServer, source: Address, now: float, *, is_raw: bool) -> bytes:
     if is_raw:
         return feed.piece(1_300)
     kind, nonce, body = feed.choice((SEEK, OPEN, CONFIRM, LIST)), bytes([feed.byte() % 4]) * 16, feed.piece(64)
@@ -95,10 +95,10 @@ def _for_giver(feed: Feed, side: CodeGiver, source: Address, now: float, *, is_r
     return formed(kind, nonce, body)
 
 
-def check_giver(side: CodeGiver, line: OpenedTransport) -> None:
+def check_giver(side: CodeServer, line: OpenedTransport) -> None:
     """Bounds, and who got how much."""
-    assert len(side._exchanges) <= short_code_giver.EXCHANGES_MAX + 2
-    assert len(side._failures) <= short_code_giver.SOURCES_MAX
+    assert len(side._exchanges) <= short_code_server.EXCHANGES_MAX + 2
+    assert len(side._failures) <= short_code_server.SOURCES_MAX
     assert len(side.counters) <= COUNTERS_MAX
     assert side.uses == 2, "nobody here knows the code"
     assert not any(raw[4] == TICKET for raw, _ in line.sent)
@@ -111,9 +111,9 @@ def seeker(data: bytes) -> None:
     """Datagrams for who looks for a code: it asks 8 at most, and takes no ticket but the one for its code."""
     feed, line, now, calls = Feed(data), OpenedTransport(), NOW, []
     dice = random.Random(2)
-    side = CodeSeeker(code=CODE, entropy=dice.randbytes, transmit=line.transmit, call=calls.append, now=now)
+    side = CodeClient(code=CODE, entropy=dice.randbytes, transmit=line.transmit, call=calls.append, now=now)
     other = random.Random(3)
-    elses = CodeGiver(code="0000-0000", ticket="failover1-not", uses=9, valid_until=NOW + 600,
+    elses = CodeServer(code="0000-0000", ticket="failover1-not", uses=9, valid_until=NOW + 600,
                       entropy=other.randbytes, transmit=line.transmit)  # fmt: skip
     assert elses.uses == 9
     for _ in range(24):
@@ -133,7 +133,7 @@ def seeker(data: bytes) -> None:
             trial = side._trials.get(source)
             nonce = side._nonce if kind == HERE or trial is None else trial.nonce
             side.datagram_received(formed(kind, nonce, body), source, now)
-        assert side.met <= TRIALS_MAX and len(side.counters) <= COUNTERS_MAX
+        assert side.server_count <= TRIALS_MAX and len(side.counters) <= COUNTERS_MAX
         assert side.ticket is None
         assert {target for _, target in line.sent} <= set(PLACES)
         assert len(calls) <= 7
@@ -155,7 +155,7 @@ def lister(data: bytes) -> None:
             side.datagram_received(feed.piece(200), source, now)
         else:
             side.datagram_received(formed(LISTED, side._nonce, feed.piece(120)), source, now)
-        assert len(side._heard) <= ANSWERS_MAX and len(side.counters) <= COUNTERS_MAX and len(calls) <= 3
+        assert len(side._games) <= ANSWERS_MAX and len(side.counters) <= COUNTERS_MAX and len(calls) <= 3
     games = side.games
     assert games == tuple(sorted(games)) and len({(game.title, game.code) for game in games}) == len(games)
     for game in games:
@@ -181,14 +181,14 @@ def announcements(data: bytes) -> None:
             raw = bytes([discovery.VERSION]) + random_part + packed
             raw += discovery._mac(ENTRY_KEY, random_part, packed, whose)
             _check_split(raw)
-        found = recogniser.heard(raw, now)
+        found = recogniser.on_announcement(raw, now)
         assert found is None or (found == whose and found in members)
         assert len(recogniser._seen) <= discovery.SEEN_MAX and len(recogniser._found) <= len(members)
         assert len(recogniser.counters) <= COUNTERS_MAX
         for member in members:
             near = recogniser.addresses_of(member)
             assert len(near) <= discovery.ADDRESSES_MAX
-            assert all(discovery.is_near(each, allow_loopback=True) for each in near)
+            assert all(discovery.is_lan_address(each, allow_loopback=True) for each in near)
 
 
 def _check_split(raw: bytes) -> None:

@@ -10,7 +10,7 @@ import math
 from collections.abc import Callable
 
 from failover.ids import ClusterId
-from failover.messages import GUEST_KINDS, WIRE
+from failover.messages import JOINER_KINDS, WIRE
 from failover.net.addresses import Address
 from failover.net.peers import Peers
 from failover.net.secrets import Secrets
@@ -58,8 +58,8 @@ class Outsider:
         self._socket.arrived = lambda: self.does(self._take_in)
         self.peers = Peers(
             private_key=private_key, cluster=cluster, secrets=secrets, name="outsider", incarnation=runs[1],
-            previous_incarnation=runs[0], codec=WIRE, transmit=self._transmit, entropy=world.dice.randbytes,
-            addresses=(self._socket.address,), guest_kinds=GUEST_KINDS,
+            previous_incarnation=runs[0], codec=WIRE, transmit=self._transmit, entropy=world.rng.randbytes,
+            addresses=(self._socket.address,), guest_kinds=JOINER_KINDS,
         )  # fmt: skip
         self.heard: list[object] = []
         """All messages that came back."""

@@ -10,11 +10,11 @@ from collections.abc import Sequence
 
 from failover.errors import MalformedBytes
 from failover.ids import MemberId
-from failover.messages import GUEST_KINDS, WIRE, JoinAccepted, JoinPending, JoinRefused
+from failover.messages import JOINER_KINDS, WIRE, JoinAccepted, JoinPending, JoinRefused
 from failover.net import frames
 from failover.net.tickets import Ticket
 from failover.net.transfers.protocol import MemorySource
-from failover.node.bootstrap.newcomer import guest_secrets
+from failover.node.bootstrap.join_client import joiner_secrets
 from failover.raft.membership import Membership
 from failover.raft.messages import Heartbeat, InstallSnapshot
 from failover.state.log_records import VERSION_MAX
@@ -29,7 +29,7 @@ from tests.simulation.stories import ask, host_of, log_of, quiet
 STEPS_MAX = 60
 WAITS_S = (0.0, 0.0, 0.001, 0.05, 0.3, 2.0)
 KEY = b"\x77" * 32
-GUEST_WORDS = sorted(GUEST_KINDS, key=lambda kind: kind.__name__)
+GUEST_WORDS = sorted(JOINER_KINDS, key=lambda kind: kind.__name__)
 NEXT_TERM = 6
 """Its place among the numbers that they know."""
 ANSWERS = (JoinAccepted, JoinPending, JoinRefused)
@@ -40,8 +40,8 @@ UNUSABLE = MemberId(bytes(32))
 def met(world: SimulatedCluster, players: int) -> list[Computer]:
     """So many members that all vote, without the seconds in which nothing would happen."""
     computers = [world.add_computer() for _ in range(players)]
-    world.found()
-    world.bring_in(computers[1:])
+    world.create_cluster()
+    world.join_computers(computers[1:])
     world.run_until(lambda: len(log_of(computers[0]).membership.voters) >= min(players, 3), 20.0)
     world.run_until(lambda: not log_of(computers[0]).membership.is_joint, 20.0)
     world.run(0.2)
@@ -76,11 +76,11 @@ def guests(data: bytes) -> None:
         here = players if has_host else players[1:]
         if not has_host:
             players[0].crash()
-        guest = Outsider(world, private_key=KEY, cluster=ticket.cluster, secrets=(guest_secrets(ticket),))
-        tenures = world.observer.one_tenure.tenures
+        guest = Outsider(world, private_key=KEY, cluster=ticket.cluster, secrets=(joiner_secrets(ticket),))
+        tenures = world.observer.one_host_session.tenures
         untaken = talk_as_guest(world, feed, guest, here, ticket)
         check_members(here, generation)
-        assert world.observer.one_tenure.tenures == tenures, "the host stays host"
+        assert world.observer.one_host_session.tenures == tenures, "the host stays host"
         assert dropped(here, "guest: message not allowed") >= untaken, "what is not taken is counted"
         guest.check_traffic(len(here))
         if not has_host:
@@ -147,10 +147,10 @@ def removed(data: bytes) -> None:
         if not has_sleeper:
             dismiss(world, players, goes)
             generation = parts_of(players[0]).engine._peers.generation
-            tenures = world.observer.one_tenure.tenures
+            tenures = world.observer.one_host_session.tenures
             restarts = talk_as_former(world, feed, former, players)
             check_members(players, generation)
-            assert restarts or world.observer.one_tenure.tenures == tenures, "the host stays host"
+            assert restarts or world.observer.one_host_session.tenures == tenures, "the host stays host"
             former.check_traffic(len(players))
             go_on(world, players, generation)
             return
@@ -227,7 +227,7 @@ def say(feed: Feed, former: Outsider, to: MemberId | None, known: Known, what: i
             source = MemorySource(feed.choice(known.bodies))
             former.does(lambda now: peers.send_snapshot(to, message, source, now))
         elif what == 2:
-            frame = frames.unreliable(frames.Way.MEMBER, peers.generation, 1, WIRE.encode(message)[:1_000])
+            frame = frames.unreliable(frames.Direction.MEMBER, peers.generation, 1, WIRE.encode(message)[:1_000])
             former.does(lambda now: peers.send_unreliable([to], frame, now))
         elif what == 3:
             former.does(lambda now: peers.send_to_guest(to, message, now))

@@ -31,7 +31,7 @@ from failover.net.datagram import VERSION
 from failover.net.diagnostics import keylog, pcap
 from failover.net.diagnostics.tapped_transport import TYPE_OPENED
 from failover.net.lan import short_code_exchange, short_code_text
-from failover.net.lan.zeroconf_board import read_untrusted as read_note
+from failover.net.lan.mdns import read_untrusted as read_note
 from failover.net.tickets import Contact, Ticket
 from failover.settings import Settings
 from failover.state.log_records import ACTIONS, RECORDS

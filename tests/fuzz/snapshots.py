@@ -56,7 +56,7 @@ class Unseen:
 @contextmanager
 def any_named_error() -> Iterator[None]:
     """A member may stop with each error that this library raises on purpose; or if it is told contradictions."""
-    with patch.object(computers, "EXPECTED", FailoverError):
+    with patch.object(computers, "EXPECTED_ERRORS", FailoverError):
         try:
             yield
         except Violation as found:
@@ -120,7 +120,7 @@ def header(feed: Feed, meta: SnapshotMeta, term: int, size: int) -> InstallSnaps
 def table(world: SimulatedCluster) -> Computer:
     """One member with a snapshot, and without the log before it."""
     host = world.add_computer()
-    world.found()
+    world.create_cluster()
     for _ in range(REQUESTS):
         ask(host, lambda member: member.request(b"a move"))
         world.run(0.02)

@@ -46,7 +46,7 @@ ENDS = {
     frames.End: st.builds(frames.End, u32, st.booleans()),
     frames.Addresses: st.builds(frames.Addresses, lists_of_places),
     frames.Unreliable: st.builds(
-        frames.Unreliable, st.sampled_from(frames.Way), st.binary(min_size=16, max_size=16), u64,
+        frames.Unreliable, st.sampled_from(frames.Direction), st.binary(min_size=16, max_size=16), u64,
         st.binary(min_size=1, max_size=99),
     ),
     frames.Relay: st.builds(frames.Relay, st.integers(0, 1), short_ids, bodies),
@@ -193,7 +193,7 @@ def test_a_damaged_announcement_is_of_nobody(listed, damage, other):
     heard = discovery.AnnouncementListener(me, lambda: (b"g" * 32,), lambda: [member], allow_loopback=True)
     raw = discovery.announcement(b"g" * 32, member, listed, b"r" * 16)
     spoilt = damaged(raw, damage, other)
-    assert heard.heard(spoilt, 0.0) is None or spoilt == raw
+    assert heard.on_announcement(spoilt, 0.0) is None or spoilt == raw
 
 
 @given(st.binary(max_size=300))

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
 
 from failover.ids import MemberId
-from failover.messages import GUEST_KINDS, WIRE
+from failover.messages import JOINER_KINDS, WIRE
 from failover.net.addresses import Address
 from failover.net.peers import Peers
 from failover.net.secrets import Secrets
@@ -56,7 +56,7 @@ class Player:
         self.peers = Peers(
             private_key=self.key, cluster=CLUSTER, secrets=self.secrets(), name=f"player {self.number}",
             incarnation=self.incarnation, previous_incarnation=previous, codec=WIRE, transmit=self.transmit,
-            entropy=self.dice.randbytes, guest_kinds=GUEST_KINDS, addresses=(self.address,),
+            entropy=self.dice.randbytes, guest_kinds=JOINER_KINDS, addresses=(self.address,),
         )  # fmt: skip
         self.peers.set_members(self.world.hints)
 

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from failover.ids import ClusterId, Generation, LogIndex, MemberId, Term
-from failover.messages import GUEST_KINDS, WIRE
+from failover.messages import JOINER_KINDS, WIRE
 from failover.net import frames
 from failover.net.addresses import Address, short_id
 from failover.net.crypto import handshake_limits as limits
@@ -23,15 +23,15 @@ from failover.net.crypto.cookies import KEPT_MAX
 from failover.net.datagram import HEADER_SIZE, TYPE_DATA
 from failover.net.peer import initiator, relay, responder
 from failover.net.peer.channels import CHANNELS_MAX, PROVISIONAL_MAX
-from failover.net.peer.complaint_log import PEERS_MAX
 from failover.net.peer.context import INBOX_MAX, PeerRole
 from failover.net.peer.paths import PATHS_MAX, PINGS_MAX
 from failover.net.peer.peer import QUEUE_MAX, Peer
+from failover.net.peer.rate_limited_log import PEERS_MAX
 from failover.net.peers import Peers
 from failover.net.secrets import Secrets
 from failover.net.transfers import receiver as receiving
 from failover.net.transfers.incoming import IncomingBatch, IncomingSnapshot
-from failover.net.transfers.protocol import BATCHES_AT_ONCE, SNAPSHOTS_AT_ONCE, MemorySink
+from failover.net.transfers.protocol import CONCURRENT_BATCHES_MAX, CONCURRENT_SNAPSHOTS_MAX, MemorySink
 from failover.raft.messages import CommitNotice
 
 CLUSTER = ClusterId(b"c" * 16)
@@ -87,7 +87,8 @@ class World:
         self.bob = Peers(
             private_key=KEYS["bob"], cluster=CLUSTER, secrets=SECRETS, name="bob", incarnation=20,
             previous_incarnation=10, codec=WIRE, transmit=self._transmit, entropy=self._dice.randbytes,
-            addresses=(HOME["bob"],), guest_kinds=GUEST_KINDS, open_sink=lambda member, header, size: MemorySink(),
+            addresses=(HOME["bob"],), guest_kinds=JOINER_KINDS,
+            open_sink=lambda member, header, size: MemorySink(),
         )  # fmt: skip
         self.bob.unreliable.received = lambda member, item: self.unreliable.append(item)
         self.bob.set_invites({INVITE: INVITE_SECRET})
@@ -217,7 +218,7 @@ class World:
 
 
 def may_be_tried(claimed: Address) -> bool:
-    """What `is_fair` must say where this member has an address of the LAN and a high port, in other words."""
+    """Reference implementation of `is_safe_target`, for a member with a LAN address and a high port."""
     ip = ipaddress.ip_address(claimed.ip)
     plain = getattr(ip, "ipv4_mapped", None) or ip
     nobody = plain.is_loopback or plain.is_multicast or plain.is_unspecified or str(plain) == "255.255.255.255"
@@ -237,7 +238,7 @@ def check_tables(peers: Peers) -> None:
     _at_most(INBOX_MAX, context.inbox)
     _at_most(INBOX_MAX, context.guest_inbox)
     _at_most(COUNTERS_MAX, context.counters)
-    _at_most(PEERS_MAX, context.complaints._noted)
+    _at_most(PEERS_MAX, context.unreadable_log._noted)
     _at_most(len(everybody), context.observed)
     _at_most(len(peers._members), context.rolled_back)
     _at_most(len(peers._members), context.unreliable._buckets)
@@ -251,7 +252,7 @@ def check_tables(peers: Peers) -> None:
     held = sum(each.held for each in arriving if isinstance(each, IncomingBatch))
     assert context.budget.used == held <= context.budget.limit
     assert set(context.unfinished.arriving) == {each for each in arriving if isinstance(each, IncomingSnapshot)}
-    _at_most(SNAPSHOTS_AT_ONCE, context.unfinished.arriving)
+    _at_most(CONCURRENT_SNAPSHOTS_MAX, context.unfinished.arriving)
 
 
 def check_peer(peer: Peer) -> None:
@@ -268,14 +269,14 @@ def check_peer(peer: Peer) -> None:
     assert sending is None or sending in peer.channels.confirmed
     assert peer.paths.active is None or peer.paths.active in peer.paths.known
     active = peer.receiver._active.values()
-    _at_most(BATCHES_AT_ONCE, [each for each in active if isinstance(each, IncomingBatch)])
+    _at_most(CONCURRENT_BATCHES_MAX, [each for each in active if isinstance(each, IncomingBatch)])
     _at_most(1, [each for each in active if isinstance(each, IncomingSnapshot)])
-    _at_most(receiving.REMEMBERED, peer.receiver._finished)
+    _at_most(receiving.FINISHED_MAX, peer.receiver._finished)
     for each in active:
         assert 0 <= each.below <= each.count and not each.has(each.below)
         assert each._beyond.bit_length() <= receiving.WINDOW_MAX
         if isinstance(each, IncomingBatch):
-            assert each.held == sum(map(len, each._pieces.values()))
+            assert each.held == sum(map(len, each._chunks.values()))
     sender = peer.sender
     assert sender._in_flight == sum(len(each.in_flight) for each in sender._active.values()) >= 0
     for out in sender._active.values():

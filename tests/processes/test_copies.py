@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from failover.storage.file_location import LASTING, file_system_name
+from failover.storage.file_location import STABLE_INODE_FILE_SYSTEMS, file_system_name
 from failover.storage.machine_id import machine_id
 from tests.benchmarks.children import Child
 from tests.processes.conftest import WORKER
@@ -66,7 +66,7 @@ def check_found_out(cluster, victim: Child, folder: Path) -> None:
 @pytest.fixture
 def knows_copies(tmp_path, require):
     require(machine_id() is not None, "this machine has no id")
-    require(file_system_name(tmp_path) in LASTING, "this file system has no lasting numbers")
+    require(file_system_name(tmp_path) in STABLE_INODE_FILE_SYSTEMS, "this file system has no lasting numbers")
 
 
 @pytest.mark.parametrize("with_log", [False, True])

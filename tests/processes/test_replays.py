@@ -116,7 +116,7 @@ def test_the_files_of_a_game_whose_host_was_killed_verify_and_agree(stack, tmp_p
             copy.write_bytes(player.replay_file.read_bytes())
         replays = [load_untrusted(copy) for copy in copies]
         findings = [verify(each) for each in replays]
-        assert all(each.is_right for each in findings), str(findings)
+        assert all(each.is_valid for each in findings), str(findings)
         return all(each.is_over and each.host_changes for each in findings) and not any(
             compare(replays[0], other).problem for other in replays[1:]
         )
@@ -135,7 +135,7 @@ def test_the_files_of_a_game_whose_host_was_killed_verify_and_agree(stack, tmp_p
 
     for player in players:
         assert player.end(signal.SIGTERM) == 0
-        assert verify(load_untrusted(player.replay_file)).is_right, "saved on leaving, too"
+        assert verify(load_untrusted(player.replay_file)).is_valid, "saved on leaving, too"
 
 
 class Witness:
@@ -197,4 +197,4 @@ def test_two_players_with_a_witness_play_on_when_the_host_is_killed(stack, tmp_p
     assert third.end(signal.SIGINT) == 0
     assert len(third.lines) == 1, third.lines
     assert survivor.end(signal.SIGTERM) == 0
-    assert verify(load_untrusted(survivor.replay_file)).is_right
+    assert verify(load_untrusted(survivor.replay_file)).is_valid

@@ -99,10 +99,10 @@ def run_calm(calm: Calm, seed: int, seconds: float, trace: Callable[[str], None]
     # ItemList's digest reads the whole list, so comparing it after every entry would take quadratic time.
     with SimulatedCluster(f"calm {seed}", program, link=link, digest_every=256, trace=record) as world:
         computers = [world.add_computer() for _ in range(calm.members)]
-        world.found()
-        world.bring_in(computers[1:])
+        world.create_cluster()
+        world.join_computers(computers[1:])
         world.run(seconds)
-        outcome.false_changes = world.observer.one_tenure.tenures - 1
+        outcome.false_changes = world.observer.one_host_session.tenures - 1
         outcome.events, outcome.happened = events[1:], world.happened.copy()
         outcome.failovers_s = [time_failover(world) for _ in range(calm.silent_hosts)]
     return outcome
@@ -110,7 +110,7 @@ def run_calm(calm: Calm, seed: int, seconds: float, trace: Callable[[str], None]
 
 def time_failover(world: SimulatedCluster) -> float:
     """Cut off the host, and return the time until another member hosts. The network is then repaired."""
-    world.run(world.dice.random())  # vary the phase of the heartbeat
+    world.run(world.rng.random())  # vary the phase of the heartbeat
     old = host_of(world)
     cut_off(world, old, world.computers)
     took_s = world.run_until(lambda: world.observer.host() not in (None, old.process), 30.0)

@@ -13,7 +13,7 @@ from typing import Protocol
 from failover.testing.simulation.faults import Faults as StackFaults
 from failover.testing.simulation.faults import Stroke
 from failover.testing.simulation.simulated_network import Link
-from failover.testing.simulation.trial import STORMY_S as STACK_STORMY_S
+from failover.testing.simulation.trial import FAULT_PHASE_S as STACK_STORMY_S
 from failover.testing.simulation.trial import ClusterTrial, TrialResult
 from tests.core_simulation.plan import STROKES, Plan
 from tests.core_simulation.simulation import Faults as CoreFaults

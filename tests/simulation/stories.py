@@ -27,8 +27,8 @@ def quiet(**timing: float) -> Program:
 def play(world: SimulatedCluster, players: int) -> list[Computer]:
     """So many members, each with its vote; the first founded the cluster."""
     computers = [world.add_computer() for _ in range(players)]
-    world.found()
-    world.bring_in(computers[1:])
+    world.create_cluster()
+    world.join_computers(computers[1:])
     world.run(SETTLE_S)
     return computers
 
@@ -36,7 +36,7 @@ def play(world: SimulatedCluster, players: int) -> list[Computer]:
 def ask(computer: Computer, task: Any) -> list[Any]:
     """Start it; what comes of it will be in the list."""
     results: list[Any] = []
-    computer.process.carry_out(task, results.append)
+    computer.process.run_task(task, results.append)
     return results
 
 

@@ -70,8 +70,8 @@ def test_commits_take_little_more_than_a_round_trip_though_datagrams_are_lost():
     link = Link(delay_s=(round_trip_s / 2, round_trip_s / 2), loss=0.02)
     with SimulatedCluster("latency", program, link=link) as world:
         computers = [world.add_computer() for _ in range(4)]
-        world.found()
-        world.bring_in(computers[1:])
+        world.create_cluster()
+        world.join_computers(computers[1:])
         world.run(20.0)
     took_s.sort()
     assert len(took_s) > 200

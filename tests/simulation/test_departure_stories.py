@@ -94,7 +94,7 @@ def test_one_of_two_players_plays_on_while_the_other_sleeps(who):
 def test_a_lone_host_keeps_hosting_through_an_announced_sleep():
     with SimulatedCluster("alone", quiet()) as world:
         host = world.add_computer()
-        world.found()
+        world.create_cluster()
         epoch = host.process.member.epoch
         sleep(host)
         world.run(61.0)
@@ -129,8 +129,8 @@ def test_a_guest_that_closes_at_any_moment_leaves_the_host_its_quorum(round_trip
     for stay in range(12):
         with SimulatedCluster("wrong table", quiet(), link=link(round_trip_s)) as world:
             host, guest = world.add_computer(), world.add_computer()
-            world.found()
-            world.bring_in([guest])
+            world.create_cluster()
+            world.join_computers([guest])
             world.run(0.1 + stay * (0.05 + round_trip_s / 4))
             guest.process.close()
             world.run(8.0)

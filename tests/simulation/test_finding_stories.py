@@ -12,8 +12,8 @@ from failover.net.addresses import Address
 from failover.net.host_names import HostName
 from failover.net.lan.announcements import announcement
 from failover.net.tickets import Contact, Ticket
-from failover.node.discovery.dns_cache import AGAIN_S
-from failover.node.discovery.lan_search import CALM_S as LEAVES_AFTER_S
+from failover.node.discovery.dns_cache import REFRESH_INTERVAL_S
+from failover.node.discovery.lan_search import LINGER_S as LEAVES_AFTER_S
 from failover.node.discovery.lan_search import MISSING_S
 from failover.state.log_records import MemberInfo
 from failover.testing.simulation.cluster import SimulatedCluster
@@ -131,9 +131,9 @@ def test_lists_of_addresses_hammer_no_victim():
 def put_up(world: SimulatedCluster, players: int, given: list[str]) -> list[Computer]:
     """As `play`, but the first computer's owner gave addresses for it."""
     computers = [world.add_computer() for _ in range(players)]
-    computers[0].given = tuple(given)
-    world.found()
-    world.bring_in(computers[1:])
+    computers[0].advertised_addresses = tuple(given)
+    world.create_cluster()
+    world.join_computers(computers[1:])
     world.run(CALM_S)
     return computers
 
@@ -141,9 +141,9 @@ def put_up(world: SimulatedCluster, players: int, given: list[str]) -> list[Comp
 def test_a_ticket_with_a_name_outlives_the_address():
     with SimulatedCluster(4, quiet()) as world:
         first = world.add_computer()
-        first.given = (f"game.example.org:{first.address.port}",)
+        first.advertised_addresses = (f"game.example.org:{first.address.port}",)
         world.names["game.example.org"] = [first.address.ip]
-        world.found()
+        world.create_cluster()
         ticket = ask(first, lambda member: member.invite(uses=4, expires_s=0))
         world.run(1.0)
         first.process.close()
@@ -162,14 +162,14 @@ def test_members_find_who_moved_by_a_name_that_points_elsewhere_now():
     with SimulatedCluster(5, quiet()) as world:
         world.names["game.example.org"] = ["10.0.0.1"]
         computers = put_up(world, 2, ["game.example.org:50000"])
-        assert world.asked["game.example.org"] == 1, "by the newcomer; while all are heard, nobody asks"
+        assert world.dns_lookups["game.example.org"] == 1, "by the newcomer; while all are heard, nobody asks"
         all_move(world, computers)
         world.names["game.example.org"] = ["10.77.0.9", computers[0].address.ip]
         took_s = world.run_until(lambda: len(heard_by(computers[1])) == 1, 60.0)
-        assert took_s < AGAIN_S + 10.0
-        asked = world.asked["game.example.org"]
-        world.run(2 * AGAIN_S)
-        assert world.asked["game.example.org"] == asked
+        assert took_s < REFRESH_INTERVAL_S + 10.0
+        asked = world.dns_lookups["game.example.org"]
+        world.run(2 * REFRESH_INTERVAL_S)
+        assert world.dns_lookups["game.example.org"] == asked
 
 
 def test_a_name_that_nobody_knows_costs_one_line_and_the_others_go_on(caplog):
@@ -177,8 +177,8 @@ def test_a_name_that_nobody_knows_costs_one_line_and_the_others_go_on(caplog):
         computers = put_up(world, 2, ["nowhere.example.org:7777", "10.0.0.1:50000"])
         assert has_host(world) and len(heard_by(computers[1])) == 1
         computers[0].process.close()
-        world.run(3.5 * AGAIN_S)
-        assert 4 <= world.asked["nowhere.example.org"] <= 6
+        world.run(3.5 * REFRESH_INTERVAL_S)
+        assert 4 <= world.dns_lookups["nowhere.example.org"] <= 6
         lines = [record.getMessage() for record in caplog.records if "nowhere.example.org" in record.getMessage()]
         assert len(lines) == 2, "one by the newcomer as it joined, one by the member"
 
@@ -186,7 +186,7 @@ def test_a_name_that_nobody_knows_costs_one_line_and_the_others_go_on(caplog):
 def test_a_ticket_of_nothing_but_unknown_names_gets_one_clear_line():
     with SimulatedCluster(7, quiet()) as world:
         computers = [world.add_computer()]
-        world.found()
+        world.create_cluster()
         ticket = ask(computers[0], lambda member: member.invite())
         world.run(1.0)
         parsed = Ticket.parse(ticket[0])
@@ -210,8 +210,8 @@ def test_names_of_one_member_cost_the_name_server_little():
         computers[1].process.close()
         world.run(3.0)
         missing = {computers[1].member: [HostName(f"n{number}.example.org", 7) for number in range(8)]}
-        computers[0].process.carry_out(
-            lambda member: book.keep_asking(lambda: missing, lambda member: None), print
+        computers[0].process.run_task(
+            lambda member: book.keep_refreshing(lambda: missing, lambda member: None), print
         )
         world.run(60.0)
-        assert sum(world.asked.values()) <= 2 * 3
+        assert sum(world.dns_lookups.values()) <= 2 * 3

@@ -156,7 +156,7 @@ def let_in(computer: Computer, joiner: JoinRequested) -> None:
 def played_with_confirmation(world: SimulatedCluster, players: int) -> list[Computer]:
     """As `play`, by a founder who says yes to all."""
     computers = [world.add_computer() for _ in range(players)]
-    world.found()
+    world.create_cluster()
     tickets = ask(computers[0], lambda member: member.invite(uses=64))
     world.run_until(lambda: tickets, 5.0)
     for number, computer in enumerate(computers[1:], 1):
@@ -191,7 +191,7 @@ def test_a_question_that_is_open_survives_a_change_of_host():
 def test_a_question_that_nobody_answers_ends_as_a_refusal():
     with SimulatedCluster("no answer", confirms(confirm_within_s=10.0)) as world:
         ada = world.add_computer()
-        world.found()
+        world.create_cluster()
         joiner = knocks(world, ticket_of(world, ada))
         world.run(9.0)
         assert joiner.process is not None

@@ -20,11 +20,11 @@ from tests.simulation.stories import ask, cut_off, host_of, log_of, play, quiet
 def leaving_of_two(world: SimulatedCluster) -> tuple[Computer, Computer]:
     """Two play, and the one that does not host leaves."""
     ada, ben = (world.add_computer(disk_s=(0.01, 0.02)) for _ in range(2))
-    world.found()
-    world.bring_in([ben])
+    world.create_cluster()
+    world.join_computers([ben])
     world.run_until(lambda: log_of(ada).membership.voters == {ada.member, ben.member}, 10.0)
     world.run(1.0)
-    ben.process.carry_out(lambda member: member.leave(), lambda _: None)
+    ben.process.run_task(lambda member: member.leave(), lambda _: None)
     return ada, ben
 
 
@@ -77,13 +77,13 @@ def test_of_two_who_leave_at_once_one_leaves_and_the_other_hears_that_it_is_the_
     """They handed the host to and fro, thousands of times, and nobody left."""
     with SimulatedCluster("both leave", quiet()) as world:
         players = play(world, 2)
-        tenures = world.observer.one_tenure.tenures
+        tenures = world.observer.one_host_session.tenures
         results = [ask(player, lambda member: member.leave()) for player in players]
         world.run_until(lambda: all(results), 5.0)
         assert sorted(type(result).__name__ for (result,) in results) == ["NoneType", "Refused"]
         (refused,) = (result for (result,) in results if isinstance(result, Refused))
         assert "only voter" in str(refused)
-        assert world.observer.one_tenure.tenures <= tenures + 1
+        assert world.observer.one_host_session.tenures <= tenures + 1
         assert not host_of(world).process.node.engine._core._state.is_leaving, "it stays, and hosts as before"
 
 
@@ -107,17 +107,17 @@ def test_nobody_is_told_that_it_left_by_one_that_lags_behind():
     """Ben was away while cid and dan came, and goes through a log in which dan is not a member yet. Dan asks."""
     with SimulatedCluster("lags behind", quiet()) as world:
         ada, ben, cid, dan = (world.add_computer() for _ in range(4))
-        world.found()
-        world.bring_in([ben])
+        world.create_cluster()
+        world.join_computers([ben])
         world.run(3.0)
         ben.process.close()
         world.run(2.0)
-        world.bring_in([cid])
+        world.join_computers([cid])
         world.run(3.0)
         for _ in range(400):
             ask(ada, lambda member: member.request(bytes(8_000)))
             world.run(0.01)
-        world.bring_in([dan])
+        world.join_computers([dan])
         world.run(4.0)
         ask(ada, lambda member: member.hand_over(cid.member))
         world.run(2.0)
@@ -167,10 +167,10 @@ def test_from_who_was_removed_nothing_is_taken(restarted):
 def test_who_came_and_went_long_ago_is_not_looked_for_after_a_restart():
     with SimulatedCluster("came and went", quiet()) as world:
         ada = world.add_computer()
-        world.found()
+        world.create_cluster()
         for _ in range(4):
             guest = world.add_computer()
-            world.bring_in([guest])
+            world.join_computers([guest])
             ask(guest, lambda member: member.leave())
             world.run_until(lambda guest=guest: guest.is_gone, 5.0)
         ada.crash()
@@ -227,7 +227,7 @@ def test_closing_gives_up_the_vote_though_a_wish_to_leave_ends_in_the_middle():
 def test_a_second_click_on_leave_outlives_the_first():
     with SimulatedCluster("two clicks", quiet()) as world:
         players = play(world, 2)
-        tenures = world.observer.one_tenure.tenures
+        tenures = world.observer.one_host_session.tenures
 
         async def leave(member: Member) -> None:
             with trio.move_on_after(0.001):
@@ -238,7 +238,7 @@ def test_a_second_click_on_leave_outlives_the_first():
         results = [ask(player, lambda member: member.leave()) for player in players]
         world.run_until(lambda: any(results), 10.0)
         world.run(5.0)
-        assert world.observer.one_tenure.tenures <= tenures + 2
+        assert world.observer.one_host_session.tenures <= tenures + 2
         assert len(log_of(host_of(world)).membership.members) == 1
 
 

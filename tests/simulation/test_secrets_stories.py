@@ -57,7 +57,7 @@ def forget_channels(one: Computer, others: list[Computer]) -> None:
 def newcomers(world: SimulatedCluster, count: int) -> list[Computer]:
     """So many more members."""
     found = [world.add_computer() for _ in range(count)]
-    world.bring_in(found)
+    world.join_computers(found)
     return found
 
 
@@ -94,7 +94,7 @@ def test_the_new_secrets_never_reach_the_one_that_goes_though_it_votes_on_its_ow
     with SimulatedCluster(f"never reach {seed}", quiet()) as world:
         ada, ben, dan = play(world, 3)
         dan.process.node.engine.listener._on_removed = lambda index: None
-        dan.process.node.directory._departures.follow = lambda *_: []
+        dan.process.node.directory._departures.update = lambda *_: []
         process = dan.process
         remove(world, ben, dan)
         world.run(20.0)

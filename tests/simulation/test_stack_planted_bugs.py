@@ -22,7 +22,7 @@ from failover.raft.lease import Promise
 from failover.raft.member_state import MemberState
 from failover.raft.timing import Timing
 from failover.settings import Settings
-from failover.state.answered_requests import AnsweredKeys, AnsweredRequests
+from failover.state.deduplication import ClientSessions, IdempotencyTable
 from failover.state.replica import Replica
 from failover.storage.memory import MemoryStorage
 from failover.storage.sqlite import SqliteStorage
@@ -70,7 +70,7 @@ def incarnation_is_not_stored(patch: pytest.MonkeyPatch) -> None:
 
 
 def keys_are_forgotten(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(AnsweredKeys, "add", lambda self, member, mark, reply: None)
+    patch.setattr(IdempotencyTable, "add", lambda self, member, mark, reply: None)
 
 
 def snapshot_is_restored_one_too_early(patch: pytest.MonkeyPatch) -> None:
@@ -168,14 +168,14 @@ def ask_once_and_be_answered_by_a_host_that_has_it_from_a_snapshot() -> list[obj
     answers: list[object] = []
     with SimulatedCluster("snapshot", program) as world:
         ada, ben, eve = (world.add_computer() for _ in range(3))
-        world.found()
-        world.bring_in([ben, eve])
+        world.create_cluster()
+        world.join_computers([ben, eve])
         world.run(2.0)
         world.network.cut = {(ada.number, eve.number), (ben.number, eve.number)}
-        eve.process.carry_out(lambda member: member.request(b"once", timeout=60), answers.append)
+        eve.process.run_task(lambda member: member.request(b"once", timeout=60), answers.append)
         world.run(0.1)
         for number in range(30):
-            ada.process.carry_out(lambda member, number=number: member.request(b"%d" % number), lambda _: None)
+            ada.process.run_task(lambda member, number=number: member.request(b"%d" % number), lambda _: None)
             world.run(0.1)
         for computer in (ada, ben):
             computer.crash()
@@ -191,7 +191,7 @@ def test_a_snapshot_remembers_what_was_carried_out() -> None:
 
 
 def test_a_snapshot_that_forgets_it_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(AnsweredRequests, "dump", lambda self: [])
+    monkeypatch.setattr(ClientSessions, "dump", lambda self: [])
     with pytest.raises(Violation, match="carried out at"):
         ask_once_and_be_answered_by_a_host_that_has_it_from_a_snapshot()
 
@@ -203,18 +203,18 @@ def ask_with_a_key_and_again_when_all_have_started_from_snapshots() -> list[obje
     answers: list[object] = []
     with SimulatedCluster("keys", program) as world:
         computers = [world.add_computer() for _ in range(3)]
-        world.found()
-        world.bring_in(computers[1:])
+        world.create_cluster()
+        world.join_computers(computers[1:])
         world.run(2.0)
-        computers[2].process.carry_out(lambda member: member.request(b"once", key=b"order 1"), answers.append)
+        computers[2].process.run_task(lambda member: member.request(b"once", key=b"order 1"), answers.append)
         for number in range(30):
-            computers[0].process.carry_out(lambda member, n=number: member.request(b"%d" % n), lambda _: None)
+            computers[0].process.run_task(lambda member, n=number: member.request(b"%d" % n), lambda _: None)
             world.run(0.1)
         for computer in computers:
             computer.crash()
             computer.start()
         world.run(5.0)
-        computers[2].process.carry_out(lambda member: member.request(b"once", key=b"order 1"), answers.append)
+        computers[2].process.run_task(lambda member: member.request(b"once", key=b"order 1"), answers.append)
         world.run(20.0)
     return answers
 
@@ -226,6 +226,6 @@ def test_a_snapshot_remembers_keys() -> None:
 
 
 def test_a_snapshot_that_forgets_keys_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(AnsweredKeys, "dump", lambda self: [])
+    monkeypatch.setattr(IdempotencyTable, "dump", lambda self: [])
     with pytest.raises(Violation, match="order 1' was carried out at"):
         ask_with_a_key_and_again_when_all_have_started_from_snapshots()

@@ -6,7 +6,7 @@ from failover.settings import Settings
 from failover.testing.linearizability.check import check_linearizable
 from failover.testing.linearizability.models import AppendOnlyList
 from failover.testing.simulation.cluster import SimulatedCluster
-from failover.testing.simulation.example_game import ExampleGame, Habits, ItemList
+from failover.testing.simulation.example_game import ExampleGame, ItemList, Workload
 from failover.testing.simulation.simulated_network import Link
 from failover.testing.simulation.world import Program
 from tests.simulation.stories import quiet
@@ -15,19 +15,19 @@ from tests.simulation.stories import quiet
 def test_a_newcomer_that_is_removed_before_its_state_has_come_hears_that_it_is_not_admitted():
     with SimulatedCluster("removed at once", quiet(snapshot_entries=20, kept_entries=0)) as world:
         ada, ben, eve = (world.add_computer() for _ in range(3))
-        world.found()
-        world.bring_in([ben])
+        world.create_cluster()
+        world.join_computers([ben])
         for _ in range(100):
-            ada.process.carry_out(lambda member: member.request(bytes(8_000)), lambda _: None)
+            ada.process.run_task(lambda member: member.request(bytes(8_000)), lambda _: None)
             world.run(0.02)
         tickets: list[str] = []
-        ada.process.carry_out(lambda member: member.invite(), tickets.append)
+        ada.process.run_task(lambda member: member.invite(), tickets.append)
         world.run_until(lambda: tickets, 5.0)
         eve.ticket = tickets[0]
         eve.start()
         world.run_until(lambda: eve.member is not None, 5.0)
         world.run(0.01)  # enough for a channel, not for the state
-        ada.process.carry_out(lambda member: member.remove(eve.member), lambda _: None)
+        ada.process.run_task(lambda member: member.remove(eve.member), lambda _: None)
         world.run_until(lambda: eve.process is None, 40.0)
         assert not eve.has_opened
         assert "removed again before its first state had come" in str(eve.last_error)
@@ -35,18 +35,18 @@ def test_a_newcomer_that_is_removed_before_its_state_has_come_hears_that_it_is_n
 
 def test_play_goes_on_without_a_change_of_host_while_channels_grow_old_and_are_renewed():
     """Keys are renewed every two minutes, and no channel lives for more than three."""
-    game = ExampleGame(Habits(every_s=2.0))
+    game = ExampleGame(Workload(every_s=2.0))
     program = Program(machine=ItemList, serve=game.serve, play=game.play, settings=Settings.internet())
     link = Link(delay_s=(0.005, 0.02), loss=0.02, double=0.01)
     with SimulatedCluster("renewed", program, link=link, clock_rates=(0.9, 1.1)) as world:
         game.world = world
         computers = [world.add_computer() for _ in range(3)]
-        world.found()
-        world.bring_in(computers[1:])
+        world.create_cluster()
+        world.join_computers(computers[1:])
         world.run(20.0)
-        tenures = world.observer.one_tenure.tenures
+        tenures = world.observer.one_host_session.tenures
         world.run(200.0)
-        assert world.observer.one_tenure.tenures == tenures
+        assert world.observer.one_host_session.tenures == tenures
         assert not world.happened["QuorumLost"]
     check_linearizable(game.history, AppendOnlyList()).require()
     assert all(each.is_certain for each in game.history if each.answered_s < 220.0)
@@ -56,13 +56,13 @@ def test_a_process_may_die_in_what_waited_for_the_end_of_its_pause():
     """Seed 143434048: the answers to what was written meanwhile leave it, and the first datagram is its last."""
     with SimulatedCluster("dies on waking", quiet()) as world:
         ada, ben = (world.add_computer() for _ in range(2))
-        world.found()
-        world.bring_in([ben])
+        world.create_cluster()
+        world.join_computers([ben])
         paused = ben.process
         paused.pause(60.0)
         paused.call(lambda: paused.socket.send(b"first", ada.address))
         paused.call(lambda: world.trace("never"))
-        paused.fuse = 0
+        paused.crash_countdown = 0
         traced: list[str] = []
         world.trace = traced.append
         paused.wake()
@@ -75,15 +75,15 @@ def test_a_process_that_closes_may_die_in_the_write_that_it_waits_for():
     """Seed 61755027: nothing else would ever have happened to it."""
     with SimulatedCluster("dies in its last write", quiet()) as world:
         ada = world.add_computer()
-        world.found()
+        world.create_cluster()
         process = ada.process
         ada.disk.stalled_until = world.true_time() + 5.0
-        process.carry_out(lambda member: member.request(b"x"), lambda _: None)
+        process.run_task(lambda member: member.request(b"x"), lambda _: None)
         world.run(0.01)
         process.close()
         world.run(3.0)
         assert process.is_alive, "it waits for its disk"
-        process.fuse = 0
+        process.crash_countdown = 0
         world.run(4.0)
         assert not process.is_alive
         assert world.happened["crashed in a step"] == 1
@@ -93,7 +93,7 @@ def test_while_votes_are_being_given_a_member_says_that_no_failure_is_survived_y
     """Three are there and have votes, but until the end of the change is committed both old voters are needed."""
     with SimulatedCluster("joint", quiet()) as world:
         ada, *others = (world.add_computer(disk_s=(0.02, 0.03)) for _ in range(3))
-        world.found()
+        world.create_cluster()
         seen: set[tuple[int, bool, int]] = set()
 
         def look() -> bool:
@@ -103,7 +103,7 @@ def test_while_votes_are_being_given_a_member_says_that_no_failure_is_survived_y
             seen.add((voters, membership.is_joint, status.failures_survived))
             return voters == 3 and status.failures_survived == 1
 
-        world.bring_in(others)
+        world.join_computers(others)
         world.run_until(look, 30.0)
     assert {(3, True, 0), (3, False, 0), (3, False, 1)} <= seen
     assert (3, True, 1) not in seen

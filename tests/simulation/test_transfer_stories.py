@@ -44,14 +44,14 @@ def test_a_commit_takes_little_more_than_a_round_trip_where_one_datagram_in_fift
     link = Link(delay_s=(ROUND_TRIP_S / 2, ROUND_TRIP_S / 2))
     with SimulatedCluster(name, program, link=link, clock_rates=(1.0, 1.0)) as world:
         computers = [world.add_computer() for _ in range(3)]
-        world.found()
-        world.bring_in(computers[1:])
+        world.create_cluster()
+        world.join_computers(computers[1:])
         world.run(CALM_S)
-        tenures = world.observer.one_tenure.tenures
+        tenures = world.observer.one_host_session.tenures
         world.network.link = replace(link, loss=0.02)
         metronome.took.clear()
         world.run(20.0)
-        assert world.observer.one_tenure.tenures == tenures
+        assert world.observer.one_host_session.tenures == tenures
     took = sorted(metronome.took)
     assert len(took) > 19 * PACE_PER_S
     assert took[len(took) // 2] < 1.3 * ROUND_TRIP_S

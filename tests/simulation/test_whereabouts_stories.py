@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from failover.net.tickets import Ticket
-from failover.state.log_records import ACTIONS, RECORDS, Moved, SystemCommand
+from failover.state.log_records import ACTIONS, RECORDS, SystemCommand, UpdateAddresses
 from failover.testing.simulation.cluster import SimulatedCluster
 from tests.simulation.stories import ask, play, quiet
 
@@ -19,7 +19,7 @@ def moves(by, after):
     commands = (each.command for each in core.log.between(after, core.log.last_index))
     records = (RECORDS.decode_untrusted(command) for command in commands if command)
     actions = (ACTIONS.decode_untrusted(each.action) for each in records if isinstance(each, SystemCommand))
-    return sum(isinstance(each, Moved) for each in actions)
+    return sum(isinstance(each, UpdateAddresses) for each in actions)
 
 
 def test_a_member_whose_machine_has_other_addresses_now_tells_the_cluster():
@@ -27,7 +27,7 @@ def test_a_member_whose_machine_has_other_addresses_now_tells_the_cluster():
         ada, ben = play(world, 2)
         socket = ben.process.socket
         world.network.move(socket, world.network.new_address())
-        socket.address = socket.seen_as
+        socket.address = socket.public_address
         world.run_until(lambda: said(ben, ada) == (str(socket.address),), 15.0)
         assert ada.process.node.engine._peers.is_connected(ben.member)
 
@@ -52,7 +52,7 @@ def test_an_address_that_changes_all_the_time_does_not_fill_the_log():
         before = ada.process.node.engine._core.log.last_index
         for _ in range(15):
             world.network.move(socket, world.network.new_address())
-            socket.address = socket.seen_as
+            socket.address = socket.public_address
             world.run(6.0)
         assert 2 <= moves(ada, before) < 9
         world.run_until(lambda: said(ben, ada) == (str(socket.address),), 120.0)

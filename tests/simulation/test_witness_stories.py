@@ -16,8 +16,8 @@ def play(world: SimulatedCluster) -> tuple[Computer, Computer, Computer]:
     """Ada, who founded the cluster, Ben, and the witness; all of them vote."""
     ada, ben = world.add_computer(), world.add_computer()
     witness = world.add_computer(is_witness=True)
-    world.found()
-    world.bring_in([ben, witness])
+    world.create_cluster()
+    world.join_computers([ben, witness])
     world.run(CALM_S)
     assert log_of(ada).membership.voters == {ada.member, ben.member, witness.member}
     return ada, ben, witness
@@ -53,19 +53,19 @@ def test_the_host_crashes():
 def test_one_of_the_others_crashes_and_the_host_goes_on(gone):
     with SimulatedCluster(f"witness 2 {gone}", quiet()) as world:
         ada, ben, witness = play(world)
-        tenures = world.observer.one_tenure.tenures
+        tenures = world.observer.one_host_session.tenures
         crash(ben if gone == "ben" else witness)
         put(world, ada, 10)
         world.run(10.0)
         put(world, ada, 10)
-        assert world.observer.one_tenure.tenures == tenures and not world.happened["QuorumLost"]
+        assert world.observer.one_host_session.tenures == tenures and not world.happened["QuorumLost"]
 
 
 @pytest.mark.parametrize("how", ["sleeps", "closes"])
 def test_a_witness_that_sleeps_or_closes_does_no_harm_and_counts_again_when_it_is_back(how):
     with SimulatedCluster(f"witness {how}", quiet()) as world:
         ada, ben, witness = play(world)
-        tenures = world.observer.one_tenure.tenures
+        tenures = world.observer.one_host_session.tenures
         if how == "sleeps":
             witness.process.pause(1.0)
         else:
@@ -77,7 +77,7 @@ def test_a_witness_that_sleeps_or_closes_does_no_harm_and_counts_again_when_it_i
             witness.start()
         world.run(CALM_S)
         assert log_of(ada).membership.voters == {ada.member, ben.member, witness.member}
-        assert world.observer.one_tenure.tenures == tenures and not world.happened["QuorumLost"]
+        assert world.observer.one_host_session.tenures == tenures and not world.happened["QuorumLost"]
 
 
 @pytest.mark.parametrize("back", ["ada", "witness"])
@@ -184,11 +184,11 @@ def test_a_full_disk_of_the_witness_holds_up_nobody():
 def test_of_two_witnesses_that_join_at_once_one_is_admitted():
     with SimulatedCluster("witness 10", quiet()) as world:
         ada, ben = world.add_computer(), world.add_computer()
-        world.found()
-        world.bring_in([ben])
+        world.create_cluster()
+        world.join_computers([ben])
         tickets: list[str] = []
         ask(ada, lambda member: member.invite(uses=2))
-        ada.process.carry_out(lambda member: member.invite(uses=2), tickets.append)
+        ada.process.run_task(lambda member: member.invite(uses=2), tickets.append)
         world.run_until(lambda: tickets, 5.0)
         both = [world.add_computer(is_witness=True) for _ in range(2)]
         for each in both:
@@ -210,12 +210,12 @@ def test_a_ticket_is_good_for_a_player_or_a_witness_and_settings_may_differ():
         ada, ben = world.add_computer(), world.add_computer()
         witness = world.add_computer(is_witness=True)
         witness.program = replace(witness.program, settings=quiet().settings)
-        world.found()
-        world.bring_in([ben, witness])
+        world.create_cluster()
+        world.join_computers([ben, witness])
         world.run(CALM_S)
-        tenures = world.observer.one_tenure.tenures
+        tenures = world.observer.one_host_session.tenures
         world.run(60.0)
-        assert world.observer.one_tenure.tenures == tenures
+        assert world.observer.one_host_session.tenures == tenures
         put(world, ben, 10)
         ada.crash()
         world.run_until(lambda: world.observer.host() is ben.process, 5.0)

@@ -21,8 +21,8 @@ NOW = 1_000.0
 
 def drawn(size: tuple[int, int], only: str = "") -> Iterator[tuple[str, GameWindow]]:
     """Yield every screen's name and a window that shows it."""
-    from demo_game.play.session import Opening
-    from demo_game.window.main import GameWindow, Wish
+    from demo_game.play.session import SessionConfig
+    from demo_game.window.main import GameWindow, WindowOptions
     from demo_game.window.member.saved import Saved
     from tests.ui.scenes import shots
 
@@ -30,10 +30,10 @@ def drawn(size: tuple[int, int], only: str = "") -> Iterator[tuple[str, GameWind
         saved = Saved(Path(home))
         knows = type(saved.settings)(name="Ada", learned=2)
 
-        def opener(*_: Any) -> tuple[Opening, tuple[()]]:
-            return Opening("Ada", Path(home)), ()
+        def opener(*_: Any) -> tuple[SessionConfig, tuple[()]]:
+            return SessionConfig("Ada", Path(home)), ()
 
-        window = GameWindow(Wish(opener, saved, lambda game: None, size=size, sound=False))
+        window = GameWindow(WindowOptions(opener, saved, lambda game: None, size=size, sound=False))
         window.dispatch_events()
         window.game.browser.stop()
         for name, show in shots():

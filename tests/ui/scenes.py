@@ -18,7 +18,7 @@ from typing import Any
 import failover
 from demo_game.play.home_folder import STORAGE
 from demo_game.play.recorder import GameRecorder
-from demo_game.play.session import Opening as TableOpening
+from demo_game.play.session import SessionConfig as TableOpening
 from demo_game.replay.replay import Replay
 from demo_game.rules import balance, rules
 from demo_game.rules.bots import Skill, decide
@@ -37,7 +37,7 @@ from demo_game.window.screens.lobby import Lobby
 from demo_game.window.screens.menu import Menu
 from demo_game.window.screens.network_card import Network
 from demo_game.window.screens.opening import OpeningScreen
-from demo_game.window.screens.overlays import Alone, GiveUpCard, Pause, Remove, SettingsCard
+from demo_game.window.screens.overlays import ContinueAloneCard, GiveUpCard, Pause, Remove, SettingsCard
 from demo_game.window.screens.replays import Replays
 from demo_game.window.screens.results import Results
 from demo_game.window.screens.rules_card import Rules
@@ -233,7 +233,7 @@ def played(table: Table, **what: Any) -> Played:
     """Return a link to a table at which all is well."""
     link = Played(table, status=status_of(table), opening=TableOpening("Ada", Path("data")), **what)
     for index in (8, 16):
-        link.agreement.note(index, bytes.fromhex("9c1e77a0") + bytes(12))
+        link.agreement.record(index, bytes.fromhex("9c1e77a0") + bytes(12))
     return link
 
 
@@ -274,7 +274,7 @@ def shots() -> Iterator[Shot]:
             game.link = link  # type: ignore[assignment]
             game.show(scene_of(game))
             for overlay in overlays:
-                game.over(overlay(game))
+                game.open_overlay(overlay(game))
 
         return show
 
@@ -320,12 +320,12 @@ def shots() -> Iterator[Shot]:
     yield "banner-moved", _then(at(Board, played(mine)), lambda g: moved(g.link, g.now()))  # type: ignore[arg-type]
     yield (
         "banner-silent",
-        _then(at(Board, played(mine)), lambda g: g.link.host_changes.host_is(False, g.now() - 1.3)),
+        _then(at(Board, played(mine)), lambda g: g.link.host_changes.set_has_host(False, g.now() - 1.3)),
     )  # type: ignore[union-attr]
     two = played(table_of(2, 20))
     two.host_changes.quorum = failover.QuorumLost(1, 2, ("Björn",))
     yield "banner-alone", at(Board, two)
-    yield "continue-alone", at(Board, two, Alone)
+    yield "continue-alone", at(Board, two, ContinueAloneCard)
     eight = played(full)
     eight.host_changes.quorum = failover.QuorumLost(2, 5, ("Wilhelmina Fotheringham", "Dora", "Emil"))
     yield "banner-alone-eight", at(Board, eight)
@@ -402,7 +402,7 @@ def _new_dice(link: Played) -> Callable[[Game], None]:
         assert link.table.position is not None
         own = [t for t, owner in enumerate(link.table.position.owners) if owner == 0]
         dice = tuple((t, 1 + k % 2) for k, t in enumerate(own[::2]))
-        board._changes.see([], [NewDice(0, dice)], 0, game.now())
+        board._changes.update([], [NewDice(0, dice)], 0, game.now())
         game.show(board)
 
     return show
@@ -437,7 +437,7 @@ def _with_running(count: int, *, card: bool = False) -> Callable[[Game], None]:
         _with_games(game)
         game.screen.fields["ticket"].clear()
         if card:
-            game.over(RunningGames(game))
+            game.open_overlay(RunningGames(game))
         shutil.rmtree(folder)
 
     return show
@@ -451,7 +451,7 @@ def _by_mistake(table: Table) -> Callable[[Game], None]:
         here = played(replace(table, seats=table.seats[:1]), ticket=TICKET, code="K7QF-3MDA")
         game.link = here  # type: ignore[assignment]
         lobby = Lobby(game)
-        lobby._left = SavedGame("x", "Ada", "round 7", time.time() - 130, people=NAMES[1:])
+        lobby._previous_game = SavedGame("x", "Ada", "round 7", time.time() - 130, people=NAMES[1:])
         game.show(lobby)
 
     return show
@@ -544,7 +544,7 @@ def _ended(place: int, *, gave_up: bool = False) -> Callable[[Game], None]:
         link = played(replace(table, seats=tuple(seats)), place=place, solo=True)
         game.link = link  # type: ignore[assignment]
         game.show(Board(game))
-        game.over(Results(game))
+        game.open_overlay(Results(game))
         game.overlays[0]._since = game.now() - 2.0  # type: ignore[attr-defined]
 
     return show
@@ -565,7 +565,7 @@ def _replays(game: Game) -> None:
     card = Replays(game)
     while card.step(0.0):
         pass
-    game.over(card)
+    game.open_overlay(card)
     shutil.rmtree(folder)
 
 
@@ -575,7 +575,7 @@ def _statistics(game: Game) -> None:
     game.saved.write("played.json", [asdict(each) for each in games])
     game.link = None
     game.show(Menu(game))
-    game.over(StatisticsCard(game))
+    game.open_overlay(StatisticsCard(game))
     (game.saved.folder / "played.json").unlink()
 
 
@@ -585,6 +585,6 @@ def _replay(game: Game) -> None:
 
     game.link = None
     playback = Playback(game, short_game())
-    playback._go(len(playback._tables) // 2)
+    playback._seek(len(playback._tables) // 2)
     playback._plays = False
     game.show(playback)

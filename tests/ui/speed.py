@@ -51,7 +51,7 @@ def answers_ms(window: Window, moves: int) -> list[float]:
         if table["seat"] != table["place"]:
             time.sleep(0.02)
             continue
-        move = decide(rules.position_of(table["position"]), Skill.MEDIUM)
+        move = decide(rules.parse_position(table["position"]), Skill.MEDIUM)
         before = table["turn"], table["step"]
         if isinstance(move, rules.EndTurn):
             window.keys("space")

@@ -61,7 +61,7 @@ def attack_by_key(window: Window, target: int) -> bool:
     step = window.table["step"]
     window.keys("Return")
     table = window.see(lambda f: f["table"] if f["table"]["step"] > step else None, "the attack")
-    goes_on = any(attack.source == target for attack in rules.attacks(rules.position_of(table["position"])))
+    goes_on = any(attack.source == target for attack in rules.attacks(rules.parse_position(table["position"])))
     chosen = target if goes_on else -1
     window.see(lambda f: f["table"]["chosen"] == chosen and not f["table"]["pending"], f"{chosen} chosen")
     return goes_on
@@ -72,7 +72,7 @@ def attackable(window: Window) -> tuple[int, int]:
     from demo_game.rules import rules
 
     table = window.table
-    position = rules.position_of(table["position"])
+    position = rules.parse_position(table["position"])
     best = max(rules.attacks(position), key=lambda a: position.dice[a.source] - position.dice[a.target])
     return best.source, best.target
 

@@ -20,7 +20,7 @@ def play_once(window: Window) -> bool:
     table = window.table
     if table["phase"] != "PLAY" or table["seat"] != table["place"] or window.facts["overlays"]:
         return False
-    position = rules.position_of(table["position"])
+    position = rules.parse_position(table["position"])
     move = decide(position, Skill.MEDIUM)
     if isinstance(move, rules.EndTurn):
         window.keys("space")
@@ -104,7 +104,7 @@ def test_two_people_two_bots_the_host_killed_twice_and_the_game_played_to_its_en
         folder = window.folder / "hexhold" / "replays"
         games.append(load_untrusted(next(folder.glob("*.hexhold"))))
     for game in games:
-        assert verify(game).is_right, verify(game).problem
+        assert verify(game).is_valid, verify(game).problem
         assert not (problem := compare(games[0], game).problem), problem
         assert verify(game).is_over
     windows["Ada"].click("rematch")

@@ -73,7 +73,7 @@ KNOW_THE_WORLD = {
         "storage/sqlite_file",
         "storage/file_location",
         "storage/scanned_files",
-        "service/command_guard",
+        "service/command_supervisor",
         "net/sockets",
         "net/lan/lan_sockets",
     )

@@ -12,7 +12,7 @@ import pytest
 
 from failover.node.runtime import surroundings
 from failover.node.runtime.surroundings import system_clock
-from failover.service import command_guard
+from failover.service import command_supervisor
 
 LIBRARY = Path(__file__).parents[2] / "failover"
 CAN_BE_SET = {
@@ -68,4 +68,4 @@ def test_the_command_guard_reads_the_same_clock_as_the_member(monkeypatch, platf
         patch.setattr(time, "clock_gettime", lambda clock: clock, raising=False)
         for name in ("CLOCK_BOOTTIME", "CLOCK_MONOTONIC_RAW"):
             patch.setattr(time, name, name, raising=False)
-        assert command_guard.now() == runpy.run_path(surroundings.__file__)["system_clock"]()
+        assert command_supervisor.now() == runpy.run_path(surroundings.__file__)["system_clock"]()

@@ -10,7 +10,7 @@ from failover.cli.main import main
 from failover.ids import ClusterId, Generation, LogIndex, MemberId, Term
 from failover.messages import WIRE, JoinAccepted
 from failover.net.addresses import Address
-from failover.net.crypto.copy_detection import Run
+from failover.net.crypto.copy_detection import SealedIncarnation
 from failover.net.secrets import Secrets
 from failover.net.tickets import Contact, Ticket
 from failover.node.bootstrap.storage_copies import mark_copy
@@ -67,7 +67,7 @@ def test_inspect_shows_the_notes_but_none_of_their_secrets(run, tmp_path):
     storage.set_note("met", b"\xba" * 32 + (77).to_bytes(8, "big") + b"seal" * 6)
     storage.set_note("port", b"7777")
     storage.set_note("ticket", b"i" * 16)
-    mark_copy(storage.set_note, Run(1234, bytes(24)))
+    mark_copy(storage.set_note, SealedIncarnation(1234, bytes(24)))
     storage.set_note("of a later version", b"12345")
     storage.close()
     result = run("inspect", path)

@@ -14,9 +14,9 @@ from tests.waiting import DEADLINE_S
 LAZY_MODULES = {
     "failover.member_thread",
     "failover.net.diagnostics",
-    "failover.net.lan.short_code_giver",
+    "failover.net.lan.short_code_server",
     "failover.net.lan.short_code_list",
-    "failover.net.lan.short_code_seeker",
+    "failover.net.lan.short_code_client",
     "failover.net.link_profiles",
     "failover.node.bootstrap.group",
     "failover.node.group_members",

@@ -75,7 +75,7 @@ def test_the_ticket_folder_accepts_any_encoding(tmp_path, ticket, mark, encoding
     (tmp_path / "game.txt").write_bytes(mark + ticket.encode(encoding))
     os.utime(tmp_path / "game.txt", (1e9, 1e9))  # no longer being written
     received = []
-    witness_tickets.TicketFolder(tmp_path, lambda text, _: received.append(text)).look()
+    witness_tickets.TicketFolder(tmp_path, lambda text, _: received.append(text)).poll()
     assert received == [ticket]
 
 
@@ -102,8 +102,8 @@ def test_text_output_replaces_characters_outside_the_code_page(monkeypatch):
 
 def test_the_json_log_is_utf8_whatever_the_code_page():
     program = (
-        "import logging; from failover.cli.log_options import begin_log;"
-        "begin_log('info', None, as_json=True); logging.getLogger('failover').info('Zo\\xeb \\U0001f3b2')"
+        "import logging; from failover.cli.log_options import configure_logging;"
+        "configure_logging('info', None, as_json=True); logging.getLogger('failover').info('Zo\\xeb \\U0001f3b2')"
     )
     environment = os.environ | {"PYTHONIOENCODING": "cp1252"}
     done = subprocess.run([sys.executable, "-c", program], env=environment, capture_output=True, check=True)
@@ -139,7 +139,7 @@ def test_a_log_that_a_viewer_has_open_loses_neither_lines_nor_backups(tmp_path, 
     if sys.platform != "win32":
         monkeypatch.setattr(os, "rename", refuse_while_open(os.rename))
         monkeypatch.setattr(os, "replace", refuse_while_open(os.replace))
-    with viewer, closing(log_options._File(log, "a", 10, 2, "utf-8")) as handler:
+    with viewer, closing(log_options._BufferedFileHandler(log, "a", 10, 2, "utf-8")) as handler:
         for number in range(4):
             handler.emit(logging.makeLogRecord({"msg": f"line {number}", "levelno": logging.INFO}))
         viewer.close()
@@ -165,9 +165,9 @@ def ctrl_break(monkeypatch):
 async def test_ctrl_break_starts_an_orderly_shutdown(nursery, ctrl_break, program):
     watch = GameWatch()
     if program == "sidecar":
-        await nursery.start(watch.hear_signals)
+        await nursery.start(watch.handle_signals)
     else:
-        nursery.start_soon(machine._hear_signals, watch.ending)
+        nursery.start_soon(machine._handle_signals, watch.ending)
         await trio.testing.wait_all_tasks_blocked()
     signal.raise_signal(ctrl_break)
     with trio.fail_after(60):

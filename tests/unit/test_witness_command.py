@@ -76,8 +76,8 @@ async def games(nursery: trio.Nursery) -> Games:
 
 @pytest.fixture(autouse=True)
 def impatient(monkeypatch: pytest.MonkeyPatch, relaxed_timing: None) -> None:
-    monkeypatch.setattr(witness_server, "LOOK_S", 0.02)
-    monkeypatch.setattr(witness_tickets, "UNTOUCHED_S", 0.0)
+    monkeypatch.setattr(witness_server, "POLL_INTERVAL_S", 0.02)
+    monkeypatch.setattr(witness_tickets, "SETTLE_S", 0.0)
 
 
 class Served:
@@ -221,24 +221,24 @@ async def test_a_folder_full_of_files_is_taken_in_turns(tmp_path):
     box = TicketFolder(tmp_path, lambda ticket, done: taken.append(ticket))
     for number in range(200):
         (tmp_path / f"{number:03}").write_text(str(number))
-    box.look()
+    box.poll()
     assert len(taken) == witness_tickets.TICKETS_MAX
-    box.look()
+    box.poll()
     assert len(taken) == witness_tickets.TICKETS_MAX, "each once"
 
 
 def test_a_file_that_is_still_being_written_is_left_alone(tmp_path, monkeypatch):
-    monkeypatch.setattr(witness_tickets, "UNTOUCHED_S", 60.0)
+    monkeypatch.setattr(witness_tickets, "SETTLE_S", 60.0)
     taken = []
     (tmp_path / "new").write_text("half of")
     box = TicketFolder(tmp_path, lambda ticket, done: taken.append(ticket))
-    box.look()
+    box.poll()
     assert taken == []
 
 
 async def test_a_game_that_is_not_there_yet_is_tried_again_until_it_is(games, tmp_path, monkeypatch):
-    monkeypatch.setattr("failover.node.bootstrap.newcomer.UNREACHABLE_AFTER_S", 0.2)
-    monkeypatch.setattr("failover.cli.witness_game.AGAIN_FIRST_S", 0.05)
+    monkeypatch.setattr("failover.node.bootstrap.join_client.UNREACHABLE_AFTER_S", 0.2)
+    monkeypatch.setattr("failover.cli.witness_game.RETRY_FIRST_S", 0.05)
     async with failover.open_member(Nothing(), found=True, bind=HERE, storage=tmp_path / "ada.db") as ada:
         await until(lambda: ada.is_host)
         ticket = await ada.invite()
@@ -254,7 +254,7 @@ async def test_a_ticket_for_a_cluster_that_is_served_changes_nothing(games, tmp_
     async with serving(tmp_path, await ada.invite()) as it:
         await until(lambda: it.open == 1 and has_witness(ada))
         judged = []
-        it.server.take(await ada.invite(), judged.append)
+        it.server.use_ticket(await ada.invite(), judged.append)
         assert judged == [True] and len(it.server.games) == 1
 
 
@@ -346,15 +346,15 @@ def test_however_much_happens_so_many_lines_are_written():
 
 
 async def test_a_full_disk_is_said_and_its_end_too(games, tmp_path, monkeypatch):
-    monkeypatch.setattr("failover.cli.witness_log.LOOK_S", 0.02)
+    monkeypatch.setattr("failover.cli.witness_log.POLL_INTERVAL_S", 0.02)
     ada = await games.found()
     async with serving(tmp_path, await ada.invite()) as it:
         await until(lambda: it.open == 1)
         (game,) = it.server.games.values()
         lifetime = game.witness._member._parts.lifecycle
-        lifetime.trouble = "there is no room left"
+        lifetime.storage_error = "there is no room left"
         await until(lambda: it.count("the disk: there is no room left") == 1)
-        lifetime.trouble = ""
+        lifetime.storage_error = ""
         await until(lambda: it.count("the disk is well again") == 1)
 
 

@@ -14,22 +14,22 @@ class Field:
     text: str = ""
     length_max: int = 200
     cursor: int = 0
-    is_refused: bool = False
+    was_truncated: bool = False
     """True if the most recent input was truncated to fit `length_max`."""
 
     def type(self, typed: str) -> None:
         """Insert typed or pasted text at the cursor, dropping control characters."""
         # `clean` strips leading and trailing spaces, which would make it impossible to type a space.
-        kept = " " if typed == " " else _inside(typed)
+        kept = " " if typed == " " else _sanitize(typed)
         room = max(0, self.length_max - len(self.text))
-        self.is_refused = len(kept) > room
+        self.was_truncated = len(kept) > room
         kept = kept[:room]
         self.text = self.text[: self.cursor] + kept + self.text[self.cursor :]
         self.cursor += len(kept)
 
     def backspace(self) -> None:
         """Delete the character before the cursor."""
-        self.is_refused = False
+        self.was_truncated = False
         if self.cursor:
             self.text = self.text[: self.cursor - 1] + self.text[self.cursor :]
             self.cursor -= 1
@@ -52,7 +52,7 @@ class Field:
 
     def clear(self) -> str:
         """Empty the field and return its previous text."""
-        text, self.text, self.cursor, self.is_refused = self.text, "", 0, False
+        text, self.text, self.cursor, self.was_truncated = self.text, "", 0, False
         return text
 
     def put(self, text: str) -> None:
@@ -61,7 +61,7 @@ class Field:
         self.end()
 
 
-def _inside(typed: str) -> str:
+def _sanitize(typed: str) -> str:
     spread = typed.replace("\n", " ").replace("\t", " ")
     kept = clean(spread, len(spread))
     return (" " if spread.startswith(" ") and kept else "") + kept

@@ -19,8 +19,8 @@ _FAMILIES = {
     "win32": ("Segoe UI", "Arial", "Liberation Sans", "DejaVu Sans", "Tahoma"),  # the last three are for Wine
     "darwin": ("Helvetica Neue", "Helvetica"),
 }
-_FAMILIES_ELSEWHERE = ("DejaVu Sans", "Noto Sans", "Liberation Sans", "FreeSans")
-_MORE_SIGNS = (
+_DEFAULT_FAMILIES = ("DejaVu Sans", "Noto Sans", "Liberation Sans", "FreeSans")
+_FALLBACK_FAMILIES = (
     "Noto Sans",
     "Noto Sans CJK SC",
     "Noto Sans CJK JP",
@@ -38,7 +38,7 @@ POINTS_PER_PIXEL = 72 / 96
 
 def families() -> tuple[str, ...]:
     """Return this platform's font families in order of preference."""
-    return _FAMILIES.get(sys.platform, _FAMILIES_ELSEWHERE)
+    return _FAMILIES.get(sys.platform, _DEFAULT_FAMILIES)
 
 
 @lru_cache(maxsize=1)
@@ -57,7 +57,7 @@ def load(pixels: float, bold: bool) -> Font:
     weight = "bold" if bold else "normal"
     loaded = font.load(family(), pixels * POINTS_PER_PIXEL, weight=weight)
     if sys.platform not in _FAMILIES and not getattr(loaded, "fallbacks", None):
-        for name in _MORE_SIGNS:
+        for name in _FALLBACK_FAMILIES:
             if name != family() and font.have_font(name):
                 loaded.add_fallback(font.load(name, pixels * POINTS_PER_PIXEL, weight=weight))
     return loaded

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from functools import lru_cache
 
-from demo_game.window.drawing.shapes import Ink, Mesh, Point, arc, disc, ink, polygon, rounded, stroke, together
+from demo_game.window.drawing.shapes import Ink, Mesh, Point, arc, disc, ink, merge, polygon, rounded, stroke
 
 _FACE = ink((236, 242, 248))
 _FACE_WARM = ink((252, 244, 224))
@@ -53,14 +53,14 @@ def _star(x: float, y: float, half: float, shade: Ink) -> Mesh:
     outer = _around(x, y + half * 0.05, half * 1.08, 5, -0.25)
     inner = _around(x, y + half * 0.05, half * 0.46, 5, -0.15)
     rays = [polygon((outer[k], inner[k], (x, y), inner[k - 1]), shade) for k in range(5)]
-    return together(polygon(tuple(inner), shade), *rays)
+    return merge(polygon(tuple(inner), shade), *rays)
 
 
 def _cross(x: float, y: float, half: float, shade: Ink) -> Mesh:
     arm, long = half * 0.34, half * 0.94
     across = ((x - long, y - arm), (x + long, y - arm), (x + long, y + arm), (x - long, y + arm))
     down = ((x - arm, y - long), (x + arm, y - long), (x + arm, y + long), (x - arm, y + long))
-    return together(polygon(across, shade), polygon(down, shade))
+    return merge(polygon(across, shade), polygon(down, shade))
 
 
 def _pentagon(x: float, y: float, half: float, shade: Ink) -> Mesh:
@@ -94,7 +94,7 @@ def crown(x: float, y: float, size: float, shade: Ink) -> Mesh:
         polygon(((x - half, low), (x + dx, y + dy), (x + half, low)), shade) for dx, dy in points if dy <= -base
     ]
     foot = ((x - half, low), (x + half, low), (x + half, low + size * 0.16), (x - half, low + size * 0.16))
-    return together(*spikes, polygon(foot, shade))
+    return merge(*spikes, polygon(foot, shade))
 
 
 @lru_cache(maxsize=1_024)
@@ -105,7 +105,7 @@ def die(x: float, y: float, size: float, pips: int, *, warm: bool = False, alpha
     dots = [
         disc(x + middle + dx * step, y + middle + dy * step, dot, (*_PIP[:3], alpha)) for dx, dy in _PIPS[pips]
     ]
-    return together(rounded(x, y, size, size, size * 0.2, (*face[:3], alpha)), *dots)
+    return merge(rounded(x, y, size, size, size * 0.2, (*face[:3], alpha)), *dots)
 
 
 @lru_cache(maxsize=64)
@@ -137,4 +137,4 @@ def plug(x: float, y: float, size: float, shade: Ink) -> Mesh:
         for dx in (-0.28, 0.28)
     ]
     cable = rounded(x - half * 0.09, y + half * 0.4, half * 0.18, half * 0.6, half * 0.05, shade)
-    return together(body, *prongs, cable)
+    return merge(body, *prongs, cable)

@@ -9,7 +9,7 @@ from functools import lru_cache
 from demo_game.rules.land import SEA, Land, adjacent
 from demo_game.rules.palette import CARD, Colour
 from demo_game.window.drawing.page import Box
-from demo_game.window.drawing.shapes import Ink, Mesh, Point, ink, polygon, stroke, together
+from demo_game.window.drawing.shapes import Ink, Mesh, Point, ink, merge, polygon, stroke
 
 _ROW = math.sqrt(3) / 2
 """Distance between rows of pointy-top hexes, as a fraction of the distance between columns."""
@@ -22,7 +22,7 @@ _LIGHT = 10
 
 
 @dataclass(frozen=True, slots=True)
-class Chart:
+class MapLayout:
     """The position and scale of a map on a page."""
 
     land: Land
@@ -63,7 +63,7 @@ class Chart:
 
 
 @lru_cache(maxsize=16)
-def chart(land: Land, box: Box) -> Chart:
+def chart(land: Land, box: Box) -> MapLayout:
     """Scale a map to fit `box`, and center it there."""
     width = land.size.width
     cells = [cell for cell, territory in enumerate(land.cells) if territory != SEA]
@@ -72,10 +72,10 @@ def chart(land: Land, box: Box) -> Chart:
     y0, y1 = min(y for _, y in spots), max(y for _, y in spots)
     step = min(box.width / (x1 - x0 + 1), box.height / (y1 - y0 + 2 / math.sqrt(3)), 56.0)
     x, y = box.middle
-    return Chart(land, x - step * (x0 + x1) / 2, y - step * (y0 + y1) / 2, step)
+    return MapLayout(land, x - step * (x0 + x1) / 2, y - step * (y0 + y1) / 2, step)
 
 
-def _corners(chart: Chart, cell: int, grow: float = 0.0) -> list[Point]:
+def _corners(chart: MapLayout, cell: int, grow: float = 0.0) -> list[Point]:
     """Return a hex's corners, clockwise from the top."""
     x, y = chart.middle(cell)
     radius = chart.radius + grow
@@ -84,7 +84,7 @@ def _corners(chart: Chart, cell: int, grow: float = 0.0) -> list[Point]:
 
 
 @lru_cache(maxsize=4_096)
-def ground(chart: Chart, territory: int, colour: Colour) -> Mesh:
+def ground(chart: MapLayout, territory: int, colour: Colour) -> Mesh:
     """Return a territory's filled hexes, each with a slight vertical gradient."""
     red, green, blue = colour
     top = min(255, red + _LIGHT), min(255, green + _LIGHT), min(255, blue + _LIGHT), 255
@@ -95,27 +95,27 @@ def ground(chart: Chart, territory: int, colour: Colour) -> Mesh:
         for cell, here in enumerate(chart.land.cells)
         if here == territory
     ]
-    return together(*hexes)
+    return merge(*hexes)
 
 
 @lru_cache(maxsize=1_024)
-def outline(chart: Chart, territory: int, thick: float, shade: Ink) -> Mesh:
+def outline(chart: MapLayout, territory: int, thick: float, shade: Ink) -> Mesh:
     """Return a territory's outline."""
-    return together(*(stroke(tuple(loop), thick, shade) for loop in loops(chart, territory)))
+    return merge(*(stroke(tuple(loop), thick, shade) for loop in loops(chart, territory)))
 
 
 @lru_cache(maxsize=16)
-def shadow(chart: Chart) -> Mesh:
+def shadow(chart: MapLayout) -> Mesh:
     """Return the drop shadow of the land."""
     down = chart.step * 0.2
-    moved = Chart(chart.land, chart.left, chart.top + down, chart.step)
+    moved = MapLayout(chart.land, chart.left, chart.top + down, chart.step)
     cells = [cell for cell, here in enumerate(chart.land.cells) if here != SEA]
     shade = ink((4, 6, 9))
-    return together(*(polygon(tuple(_corners(moved, cell, 1.5)), shade, None, 1.5) for cell in cells))
+    return merge(*(polygon(tuple(_corners(moved, cell, 1.5)), shade, None, 1.5) for cell in cells))
 
 
 @lru_cache(maxsize=16)
-def bridges(chart: Chart) -> Mesh:
+def bridges(chart: MapLayout) -> Mesh:
     """Return the mesh of the bridges that connect the islands."""
     found = []
     for cells in chart.land.bridges:
@@ -124,29 +124,29 @@ def bridges(chart: Chart) -> Mesh:
         shore = (x0 + (x1 - x0) * part, y0 + (y1 - y0) * part), (x1 + (x0 - x1) * part, y1 + (y0 - y1) * part)
         for thick, shade in ((0.46, _RAILS), (0.28, _PLANKS)):
             found.append(stroke(shore, thick * chart.step, ink(shade), closed=False))
-    return together(*found)
+    return merge(*found)
 
 
 @lru_cache(maxsize=64)
-def picture(chart: Chart, colours: tuple[Colour, ...]) -> Mesh:
+def thumbnail(chart: MapLayout, colours: tuple[Colour, ...]) -> Mesh:
     """Return a thumbnail of the map, with each territory in its owner's color."""
     thick = max(0.8, chart.step * 0.14)
     grounds = [ground(chart, territory, colour) for territory, colour in enumerate(colours)]
     lines = [outline(chart, territory, thick, ink(CARD)) for territory in range(len(colours))]
-    return together(bridges(chart), *grounds, *lines)
+    return merge(bridges(chart), *grounds, *lines)
 
 
 @lru_cache(maxsize=1_024)
-def loops(chart: Chart, territory: int) -> list[list[Point]]:
+def loops(chart: MapLayout, territory: int) -> list[list[Point]]:
     """Return the closed paths that bound a territory. A territory with a lake has more than one."""
     cells = {cell for cell, here in enumerate(chart.land.cells) if here == territory}
     edges: dict[tuple[int, int], tuple[tuple[int, int], Point]] = {}
     for cell in cells:
         corners = _corners(chart, cell)
-        near = _by_side(chart.land, cell)
+        near = _neighbors_by_side(chart.land, cell)
         for side in range(6):
             if near[side] not in cells:
-                edges[_knot(chart.land, cell, side)] = _knot(chart.land, cell, side + 1), corners[side]
+                edges[_corner_id(chart.land, cell, side)] = _corner_id(chart.land, cell, side + 1), corners[side]
     found = []
     while edges:
         first = here = next(iter(edges))
@@ -160,18 +160,18 @@ def loops(chart: Chart, territory: int) -> list[list[Point]]:
     return found
 
 
-_KNOTS = ((0, -2), (1, -1), (1, 1), (0, 2), (-1, 1), (-1, -1))
+_CORNER_OFFSETS = ((0, -2), (1, -1), (1, 1), (0, 2), (-1, 1), (-1, -1))
 """Offsets of a hex's corners from its center, in half columns and half radii."""
 
 
-def _knot(land: Land, cell: int, corner: int) -> tuple[int, int]:
+def _corner_id(land: Land, cell: int, corner: int) -> tuple[int, int]:
     """Return a corner's integer coordinates, which are the same for every hex that shares the corner."""
     row, column = divmod(cell, land.size.width)
-    across, down = _KNOTS[corner % 6]
+    across, down = _CORNER_OFFSETS[corner % 6]
     return 2 * column + row % 2 + across, 3 * row + down
 
 
-def _by_side(land: Land, cell: int) -> list[int]:
+def _neighbors_by_side(land: Land, cell: int) -> list[int]:
     """Return the neighboring cell on each side of a hex, or -1 if off the grid. Side k joins corners k and k +
     1.
     """

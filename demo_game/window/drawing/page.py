@@ -27,12 +27,12 @@ from demo_game.rules.palette import (
 )
 from demo_game.window.drawing import glyphs, shapes
 from demo_game.window.drawing.fields import Field
-from demo_game.window.drawing.look import Look
+from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.shapes import Ink, Mesh, ink, mixed
 
 RADIUS = 10.0
 BLINK_S = 0.53
-NAME_LEAST = 4
+NAME_LENGTH_MIN = 4
 """Minimum length of a shortened name, including the ellipsis."""
 
 
@@ -63,7 +63,7 @@ class Box:
         down = by if down is None else down
         return Box(self.x + by, self.y + down, self.width - 2 * by, self.height - 2 * down)
 
-    def holds(self, x: float, y: float) -> bool:
+    def contains(self, x: float, y: float) -> bool:
         """Return True if the point is inside the box."""
         return self.x <= x < self.right and self.y <= y < self.bottom
 
@@ -109,18 +109,18 @@ class Target:
 class Page:
     """The display list for one frame: shapes, text and clickable targets."""
 
-    look: Look
+    look: FrameContext
     items: list[Shape | Text] = field(default_factory=list)
     targets: list[Target] = field(default_factory=list)
     """Clickable areas. Later targets are on top of earlier ones."""
-    again_s: float | None = None
+    redraw_s: float | None = None
     """Seconds until an animation needs the next redraw, or None if the page is static."""
     base: int = 0
     """Offset added to the layer of each new item, so that overlays appear above existing content."""
 
-    def again(self, in_s: float) -> None:
+    def redraw_in(self, in_s: float) -> None:
         """Request a redraw within `in_s` seconds. Zero requests the next frame."""
-        self.again_s = in_s if self.again_s is None else min(self.again_s, in_s)
+        self.redraw_s = in_s if self.redraw_s is None else min(self.redraw_s, in_s)
 
     # --- shapes and text ---
 
@@ -155,13 +155,13 @@ class Page:
             layer: The layer to draw on.
             alpha: Opacity, from 0 (transparent) to 255 (opaque).
         """
-        words = self.fitted(words, size, room, bold=bold)
+        words = self.truncated(words, size, room, bold=bold)
         if words:
             shade = ink(colour, alpha)
             self.items.append(Text(self.base + layer, words, x, y, size, shade, bold, anchor, room))
         return self.look.measure(words, size, bold)
 
-    def fitted(self, words: str, size: float, room: float, *, bold: bool = False) -> str:
+    def truncated(self, words: str, size: float, room: float, *, bold: bool = False) -> str:
         """Return the text, truncated with an ellipsis if it is wider than `room`."""
         measure = self.look.measure
         if measure(words, size, bold) <= room:
@@ -175,12 +175,14 @@ class Page:
                 high = middle - 1
         return words[:low].rstrip() + "…" if low else ""
 
-    def filled(self, message: str, names: tuple[str, ...], size: float, room: float, *, bold: bool = False) -> str:
+    def format_to_fit(
+        self, message: str, names: tuple[str, ...], size: float, room: float, *, bold: bool = False
+    ) -> str:
         """Format `message` with `names`, shortening the longest name until the result fits `room`."""
         shown = list(names)
         while self.look.measure(message.format(*shown), size, bold) > room:
             place = max(range(len(shown)), key=lambda k: len(shown[k]), default=0)
-            if not shown or len(shown[place]) <= NAME_LEAST:
+            if not shown or len(shown[place]) <= NAME_LENGTH_MIN:
                 break
             shown[place] = shown[place].removesuffix("…")[:-1].rstrip() + "…"
         return message.format(*shown)
@@ -193,13 +195,13 @@ class Page:
             if self.look.measure(longer, size, False) <= room:
                 lines[-1] = longer
                 continue
-            *whole, rest = self._pieces(word, size, room)
+            *whole, rest = self._split_word(word, size, room)
             if lines[-1]:
                 lines.append("")
             lines[-1:] = [*whole, rest]
         return [line for line in lines if line]
 
-    def _pieces(self, word: str, size: float, room: float) -> list[str]:
+    def _split_word(self, word: str, size: float, room: float) -> list[str]:
         pieces = [""]
         for letter in word:
             if pieces[-1] and self.look.measure(pieces[-1] + letter, size, False) > room:
@@ -207,7 +209,7 @@ class Page:
             pieces[-1] += letter
         return pieces
 
-    def prose(
+    def paragraph(
         self, words: str, box: Box, size: float = 16.0, colour: Colour = TEXT, *, gap: float = 1.45, layer: int = 1
     ) -> float:
         """Add wrapped text and return the y coordinate below it. Text that overflows `box` ends in an ellipsis."""
@@ -215,7 +217,7 @@ class Page:
         lines = self.wrapped(words, size, box.width)
         fit = max(1, int((box.height + 1) // (size * gap)))
         if len(lines) > fit:
-            lines[fit - 1 :] = [self.fitted(f"{lines[fit - 1]}…", size, box.width)]
+            lines[fit - 1 :] = [self.truncated(f"{lines[fit - 1]}…", size, box.width)]
         for line in lines:
             self.write(line, box.x, y + size * gap / 2, size, colour, room=box.width + 1, layer=layer)
             y += size * gap
@@ -309,7 +311,7 @@ class Page:
         )
         self.write(typed.text[first:last], box.x + 12, y, size, room=room, layer=3)
         if focused:
-            self.again(BLINK_S - self.look.now % BLINK_S)
+            self.redraw_in(BLINK_S - self.look.now % BLINK_S)
             if self.look.now % (2 * BLINK_S) < BLINK_S:
                 x = box.x + 12 + self.look.measure(before[first:], size, False)
                 self.draw(shapes.rectangle(x, y - size * 0.7, 1.5, size * 1.4, ink(TEXT)), 4)
@@ -343,9 +345,9 @@ class Page:
         """Dim the page behind an overlay."""
         self.draw(shapes.rectangle(0, 0, self.look.width, self.look.height, ink((6, 8, 12), alpha)), -1)
 
-    def press_at(self, x: float, y: float) -> str:
+    def target_at(self, x: float, y: float) -> str:
         """Return the name of the topmost target at a point, or "" if there is none."""
-        return next((target.name for target in reversed(self.targets) if target.box.holds(x, y)), "")
+        return next((target.name for target in reversed(self.targets) if target.box.contains(x, y)), "")
 
     def box_of(self, name: str) -> Box | None:
         """Return the bounds of the named target, or None if it is not on the page."""

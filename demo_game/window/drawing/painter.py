@@ -87,7 +87,7 @@ class Painter:
             self._shown.pop(item).delete()
         for item in wanted:
             if item not in self._shown:
-                self._shown[item] = self._made(item)
+                self._shown[item] = self._create_drawable(item)
         self._batch.draw()
 
     def widths(self) -> list[tuple[Text, float]]:
@@ -98,7 +98,7 @@ class Painter:
             if isinstance(item, Text)
         ]
 
-    def _made(self, item: Shape | Text) -> Any:
+    def _create_drawable(self, item: Shape | Text) -> Any:
         if isinstance(item, Shape):
             mesh = item.mesh
             return self._program.vertex_list(

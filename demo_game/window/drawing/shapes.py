@@ -14,7 +14,7 @@ from itertools import pairwise
 from demo_game.rules.palette import Colour
 
 FEATHER = 1.0
-_KEPT = 8_192
+_CACHE_SIZE = 8_192
 """Number of meshes that each function caches. A board uses about 700 during play."""
 
 Point = tuple[float, float]
@@ -107,7 +107,7 @@ def _fill(builder: _Builder, corners: Sequence[Point], inks: Sequence[Ink], feat
             builder.quad(edge, fades)
 
 
-@lru_cache(maxsize=_KEPT)
+@lru_cache(maxsize=_CACHE_SIZE)
 def polygon(corners: tuple[Point, ...], shade: Ink, to: Ink | None = None, feather: float = FEATHER) -> Mesh:
     """Return a filled convex polygon. With `to`, the fill is a vertical gradient from `shade` to `to`."""
     builder = _Builder()
@@ -146,7 +146,7 @@ def _rounded_corners(x: float, y: float, width: float, height: float, radius: fl
     )
 
 
-@lru_cache(maxsize=_KEPT)
+@lru_cache(maxsize=_CACHE_SIZE)
 def rounded(
     x: float, y: float, width: float, height: float, radius: float, shade: Ink, to: Ink | None = None
 ) -> Mesh:
@@ -154,7 +154,7 @@ def rounded(
     return polygon(_rounded_corners(x, y, width, height, radius), shade, to)
 
 
-@lru_cache(maxsize=_KEPT)
+@lru_cache(maxsize=_CACHE_SIZE)
 def frame(x: float, y: float, width: float, height: float, radius: float, thick: float, shade: Ink) -> Mesh:
     """Return the border of a rounded rectangle, drawn inside its bounds."""
     half = thick / 2
@@ -162,19 +162,19 @@ def frame(x: float, y: float, width: float, height: float, radius: float, thick:
     return stroke(corners, thick, shade)
 
 
-@lru_cache(maxsize=_KEPT)
+@lru_cache(maxsize=_CACHE_SIZE)
 def rectangle(x: float, y: float, width: float, height: float, shade: Ink, to: Ink | None = None) -> Mesh:
     """Return a filled rectangle with square corners."""
     return polygon(((x, y), (x + width, y), (x + width, y + height), (x, y + height)), shade, to, 0.0)
 
 
-@lru_cache(maxsize=_KEPT)
+@lru_cache(maxsize=_CACHE_SIZE)
 def disc(x: float, y: float, radius: float, shade: Ink) -> Mesh:
     """Return a filled circle."""
     return polygon(tuple(arc(x, y, radius, 0.0, 1.0, max(12, int(radius * 3)))[:-1]), shade)
 
 
-@lru_cache(maxsize=_KEPT)
+@lru_cache(maxsize=_CACHE_SIZE)
 def stroke(corners: tuple[Point, ...], thick: float, shade: Ink, closed: bool = True) -> Mesh:
     """Return a line of width `thick`, centered on the path through `corners`."""
     builder = _Builder()
@@ -205,8 +205,8 @@ def _beside(points: Sequence[Point], by: float) -> list[Point]:
     return moved
 
 
-@lru_cache(maxsize=_KEPT)
-def together(*meshes: Mesh) -> Mesh:
+@lru_cache(maxsize=_CACHE_SIZE)
+def merge(*meshes: Mesh) -> Mesh:
     """Merge several meshes into one, preserving their drawing order."""
     points: list[float] = []
     inks: list[int] = []

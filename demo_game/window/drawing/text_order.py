@@ -25,7 +25,7 @@ _KINDS = {"L": "L", "R": "R", "AL": "R", "EN": "N", "AN": "N"}
 _MIRRORED = str.maketrans("()[]{}<>", ")(][}{><")
 
 
-def runs_left(words: str) -> bool:
+def has_right_to_left(words: str) -> bool:
     """Return True if the text contains characters from a right-to-left script."""
     return any(first <= ord(sign) <= last for sign in words for first, last in _RIGHT_TO_LEFT)
 
@@ -33,7 +33,7 @@ def runs_left(words: str) -> bool:
 @lru_cache(maxsize=2_000)
 def displayed(words: str) -> str:
     """Return a line of text in visual (left-to-right) order, with Arabic letters joined."""
-    if words.isascii() or not runs_left(words):
+    if words.isascii() or not has_right_to_left(words):
         return words
     from arabic_reshaper import reshape  # noqa: PLC0415 - most players never need it
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import sys
 from typing import Any, Literal
 
-ROOM = 0.85
+SCREEN_FRACTION_MAX = 0.85
 """Largest fraction of the screen's width and height that a new window may take, leaving space for taskbars."""
 
 
@@ -30,5 +30,9 @@ def fitting(size: tuple[int, int], screen: Any) -> tuple[int, int]:
     scale = float(screen.get_scale()) if sys.platform == "win32" else 1.0
     if scale <= 1.0:
         return size
-    part = min(1.0, ROOM * screen.width / (scale * size[0]), ROOM * screen.height / (scale * size[1]))
+    part = min(
+        1.0,
+        SCREEN_FRACTION_MAX * screen.width / (scale * size[0]),
+        SCREEN_FRACTION_MAX * screen.height / (scale * size[1]),
+    )
     return round(size[0] * part), round(size[1] * part)

@@ -56,16 +56,16 @@ class AttackQueue(Observer):
         """Wake the window after a snapshot is restored."""
         self._wake()
 
-    def taken(self) -> list[Table]:
+    def pop_attacks(self) -> list[Table]:
         """Remove and return the table after each queued attack, oldest first."""
-        return _emptied(self._tables)
+        return _drain(self._tables)
 
-    def ends(self) -> list[NewDice]:
+    def pop_new_dice(self) -> list[NewDice]:
         """Remove and return the queued reinforcements, oldest first."""
-        return _emptied(self._ends)
+        return _drain(self._ends)
 
 
-def _emptied(queue: deque[T]) -> list[T]:
+def _drain(queue: deque[T]) -> list[T]:
     taken = []
     while queue:
         taken.append(queue.popleft())

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     import failover
 
-LOOK_S = 1.0
+SEARCH_S = 1.0
 PAUSE_S = 1.0
 
 
@@ -22,7 +22,7 @@ class Browser:
 
     def __init__(self, wake: Callable[[], None]) -> None:
         self.games: tuple[failover.ListedGame, ...] = ()
-        self.trouble = ""
+        self.error = ""
         """The error from the last search, such as having no network, or "" if the search succeeded."""
         self._wake = wake
         self._ended = threading.Event()
@@ -32,7 +32,7 @@ class Browser:
         """Start the discovery thread if it is not running."""
         if self._thread is None:
             self._ended = threading.Event()  # a previous thread that is still stopping keeps its own event
-            self._thread = threading.Thread(target=self._look, name="hexhold browser", daemon=True)
+            self._thread = threading.Thread(target=self._search, name="hexhold browser", daemon=True)
             self._thread.start()
 
     def stop(self) -> None:
@@ -40,7 +40,7 @@ class Browser:
         self._ended.set()
         self._thread = None
 
-    def _look(self) -> None:
+    def _search(self) -> None:
         import trio  # noqa: PLC0415 - takes 0.5 s; must not delay the first frame
 
         import failover  # noqa: PLC0415
@@ -48,11 +48,11 @@ class Browser:
         ended = self._ended
         while not ended.is_set():
             try:
-                found = trio.run(lambda: failover.listed_games(within_s=LOOK_S))
+                found = trio.run(lambda: failover.listed_games(within_s=SEARCH_S))
                 trouble = ""
             except (failover.FailoverError, OSError) as error:
                 found, trouble = (), str(error)
-            if (found, trouble) != (self.games, self.trouble):
-                self.games, self.trouble = found, trouble
+            if (found, trouble) != (self.games, self.error):
+                self.games, self.error = found, trouble
                 self._wake()
             ended.wait(PAUSE_S)

@@ -12,9 +12,9 @@ from demo_game.rules import luck
 from demo_game.table.table import Line, LineKind, Phase, Table
 
 BANNER_S = 6.0
-SILENT_FROM_S = 0.15
+NO_HOST_BANNER_DELAY_S = 0.15
 """Seconds without a host before a banner appears. Most host migrations finish sooner."""
-MOVES_MAX = 8
+MIGRATIONS_MAX = 8
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,26 +81,26 @@ class HostChanges:
     def __init__(self) -> None:
         self.me = b""
         """This member's ID, or empty until it is known. Banners refer to this member as "you"."""
-        self.recent: deque[HostChange] = deque(maxlen=MOVES_MAX)
+        self.recent: deque[HostChange] = deque(maxlen=MIGRATIONS_MAX)
         self.quorum: failover.QuorumLost | None = None
         self.note = ""
         """A lasting warning, such as state divergence, that is shown whenever no other banner applies."""
         self._silent_since: float | None = None
         self._shown_until = 0.0
-        self._waits = False
+        self._awaiting_first_command = False
         """True after a host migration, until the new host's first command is applied."""
-        self._waits_alone = False
+        self._chose_to_wait = False
         """True once the player has chosen to wait for a quorum, which hides the banner's Wait button."""
         self._gaps: dict[tuple[int, str], float] = {}
         self._last = Table()
         self._names: dict[bytes, str] = {}
         """Member names by ID. Spectators have no seat, so their names are not in the table."""
-        self._heard = b""
+        self._last_host = b""
         """The ID of the host from the most recent `HostChanged` event."""
         self._draw = (0, 0)
         """The (turn, attack number) that `seal_before` refers to."""
 
-    def know(self, members: Sequence[failover.MemberStatus]) -> None:
+    def record_names(self, members: Sequence[failover.MemberStatus]) -> None:
         """Record the members' current names."""
         self._names = {each.member: each.name for each in members}
 
@@ -109,16 +109,16 @@ class HostChanges:
         name = table.name_of(member)
         return self._names.get(member, name) if name == member.hex()[:8] else name
 
-    def heard(self, event: failover.Event, table: Table, now: float) -> None:
+    def on_event(self, event: failover.Event, table: Table, now: float) -> None:
         """Update the migration and quorum state from a member event."""
         match event:
             case failover.HostChanged():
                 self._silent_since = None
                 if event.cause != "founded":
-                    self._changed(event, table, now)
-                self._heard = event.host
+                    self._on_host_changed(event, table, now)
+                self._last_host = event.host
             case failover.QuorumLost():
-                self.quorum, self._waits_alone = event, False
+                self.quorum, self._chose_to_wait = event, False
             case failover.QuorumRegained():
                 self.quorum = None
             case failover.StateDiverged():
@@ -126,10 +126,10 @@ class HostChanges:
             case _:
                 pass
 
-    def _changed(self, event: failover.HostChanged, table: Table, now: float) -> None:
+    def _on_host_changed(self, event: failover.HostChanged, table: Table, now: float) -> None:
         self.quorum = None
         # Prefer the host from the last event: a short-lived host may never have written to the table.
-        old = self._heard or self._last.host
+        old = self._last_host or self._last.host
         source = self.name_of(old, self._last) if old else "The host"
         change = HostChange(
             at=now,
@@ -149,12 +149,12 @@ class HostChanges:
             # The new host may apply an attack that was in flight, so remember which attack was sealed.
             self._draw = self._last.position.turn, self._last.position.attacks
         self.recent.append(change)
-        self._waits, self._shown_until = True, now + BANNER_S
+        self._awaiting_first_command, self._shown_until = True, now + BANNER_S
 
-    def seen(self, table: Table, now: float) -> None:
+    def on_table(self, table: Table, now: float) -> None:
         """Record the latest table, and complete the pending migration once the new host appears in it."""
-        if self._waits and table.hosts > self._last.hosts:
-            self._waits = False
+        if self._awaiting_first_command and table.hosts > self._last.hosts:
+            self._awaiting_first_command = False
             change = replace(
                 self.recent[-1],
                 target=self.name_of(table.host, table),
@@ -169,7 +169,7 @@ class HostChanges:
                     break
         self._last = table
 
-    def host_is(self, known: bool, now: float) -> None:
+    def set_has_host(self, known: bool, now: float) -> None:
         """Record whether the member currently knows of a host."""
         if known:
             self._silent_since = None
@@ -178,7 +178,7 @@ class HostChanges:
 
     def wait(self) -> None:
         """Record that the player chose to wait for the other players."""
-        self._waits_alone = True
+        self._chose_to_wait = True
 
     def banner(self, now: float, table: Table) -> Banner | None:
         """Return the banner to show, or None if there is nothing to report."""
@@ -187,22 +187,22 @@ class HostChanges:
             alone = ("alone", "Continue alone (C)")
             names = (missing[0],) if missing else ("the others",)
             more = f" and {len(missing) - 1} more" if len(missing) > 1 else ""
-            if self._waits_alone:
+            if self._chose_to_wait:
                 return Banner("alone", f"Waiting for {{}}{more}…", names, (alone,))
             return Banner("alone", f"Waiting for {{}}{more} to reconnect", names, (("wait", "Wait (W)"), alone))
-        if self._silent_since is not None and now - self._silent_since >= SILENT_FROM_S:
+        if self._silent_since is not None and now - self._silent_since >= NO_HOST_BANNER_DELAY_S:
             paused = ", clock paused" if table.phase is Phase.PLAY else ""
             return Banner("silent", f"Host not responding ({now - self._silent_since:.1f} s){paused}")
         if now < self._shown_until and self.recent:
-            return self.told_of(self.recent[-1], table)
+            return self.migration_banner(self.recent[-1], table)
         return Banner("alone", "{}", (self.note,)) if self.note else None
 
-    def told_of(self, change: HostChange, table: Table) -> Banner:
+    def migration_banner(self, change: HostChange, table: Table) -> Banner:
         """Return the banner that announces a completed host migration."""
         dice = " Same dice." if change.same_dice and table.phase is Phase.PLAY else ""
-        again = "the host again" if change.source == change.target else "now the host"
+        role = "the host again" if change.source == change.target else "now the host"
         mine = bool(self.me) and change.new_host == self.me
-        message = f"{'You are' if mine else '{} is'} {again} ({change.gap_ms:.0f} ms).{dice}"
+        message = f"{'You are' if mine else '{} is'} {role} ({change.gap_ms:.0f} ms).{dice}"
         names = () if mine else (change.target,)
         if change.source == change.target:
             return Banner("moved", message, names)
@@ -211,7 +211,7 @@ class HostChanges:
             return Banner("moved", f"You {verb}. {message}", names)
         return Banner("moved", f"{{}} {verb}. {message}", (change.source, *names))
 
-    def told(self, line: Line) -> str:
+    def format_line(self, line: Line) -> str:
         """Return a chat log line with member IDs replaced by names, plus the migration time if it was measured
         here.
         """
@@ -222,9 +222,9 @@ class HostChanges:
         return text if gap is None else f"{text} {gap:.0f} ms"
 
     @property
-    def x(self) -> bool:
+    def is_pending(self) -> bool:
         """True after a host migration, until the new host's first command is applied."""
-        return self._waits
+        return self._awaiting_first_command
 
 
 def _sealed(table: Table, draw: tuple[int, int]) -> bytes:

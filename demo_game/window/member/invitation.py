@@ -31,7 +31,7 @@ class Invitation:
     def __init__(self, name: str, journal: Journal, watched: Callable[[Future[str]], Future[str]]) -> None:
         self.ticket = ""
         self.code = ""
-        self.trouble = ""
+        self.error = ""
         """A one-line error if the short code could not be opened, or "" otherwise."""
         self._name, self._journal, self._watched = name, journal, watched
         self._invited: Future[str] | None = None
@@ -39,16 +39,16 @@ class Invitation:
         self._titled = ""
         self._asked_at = 0.0
         self._phase = Phase.OVER
-        self._is_void = False
+        self._is_revoked = False
         """True if the ticket and code have been revoked and need replacing."""
-        self._ending: set[bytes] = set()
+        self._invites_to_close: set[bytes] = set()
         """IDs of the lobby's invites, which this member must close if it is or becomes the host."""
         self._lobby_hosts: set[failover.MemberId] = set()
         """The members that have hosted this lobby and are still connected."""
 
-    def ask(self, member: failover.MemberThread, table: Table) -> None:
+    def request(self, member: failover.MemberThread, table: Table) -> None:
         """Request a new ticket and short code from this member."""
-        self.trouble, self._asked_at = "", time.monotonic()
+        self.error, self._asked_at = "", time.monotonic()
         self._titled = self._title(table)
         self._invited = self._watched(member.invite(uses=INVITE_USES))
         code = member.short_code(uses=INVITE_USES, valid_s=CODE_VALID_S, listed=self._titled)
@@ -60,25 +60,25 @@ class Invitation:
             member.close_short_code()
             self.code = ""
 
-    def void(self) -> None:
+    def mark_revoked(self) -> None:
         """Mark the ticket and code as revoked after a member's removal, so that the lobby issues new ones."""
-        self._is_void = bool(self.ticket or self.code)
+        self._is_revoked = bool(self.ticket or self.code)
 
-    def attend(
+    def poll(
         self, member: failover.MemberThread, table: Table, status: failover.Status | None, *, solo: bool
     ) -> None:
         """Collect finished requests, keep a code open while the lobby lasts, and keep the listing's title
         current.
         """
-        self._take()
+        self._collect_results()
         self._end_lobby(member, table)
         self._note_host(table, status)
         ends = bool(self.code) and time.monotonic() - self._asked_at > CODE_VALID_S - RENEW_S
-        waits = self._coded is not None or bool(self.code or self.trouble)
+        waits = self._coded is not None or bool(self.code or self.error)
         is_first = member.is_host and self._lobby_hosts <= {member.id} and not waits
-        if (is_first or ends or self._is_void) and table.phase is Phase.LOBBY and not solo:
-            self.code, self._is_void = "", False
-            self.ask(member, table)
+        if (is_first or ends or self._is_revoked) and table.phase is Phase.LOBBY and not solo:
+            self.code, self._is_revoked = "", False
+            self.request(member, table)
         if self.code and table.phase is Phase.PLAY:
             self.close(member)
         if self.code and self._titled != self._title(table):
@@ -89,12 +89,12 @@ class Invitation:
         """Close the lobby's invites when the game starts. Invites created during the game stay open."""
         if table.phase is Phase.PLAY and self._phase in (Phase.LOBBY, Phase.REVEAL):
             self.ticket = ""
-            self._ending = {each.id for each in member.invites()}
+            self._invites_to_close = {each.id for each in member.invites()}
         self._phase = table.phase
-        if self._ending and member.is_host:
-            for invite in self._ending & {each.id for each in member.invites()}:
+        if self._invites_to_close and member.is_host:
+            for invite in self._invites_to_close & {each.id for each in member.invites()}:
                 member.close_invite(invite)
-            self._ending.clear()
+            self._invites_to_close.clear()
 
     def _note_host(self, table: Table, status: failover.Status | None) -> None:
         if status is None:
@@ -109,7 +109,7 @@ class Invitation:
     def _title(self, table: Table) -> str:
         return f"{self._name[:24]} · {len(table.seats)} of {table.options.players} seats"
 
-    def _take(self) -> None:
+    def _collect_results(self) -> None:
         if self._invited is not None and self._invited.done():
             if self._invited.exception() is None:
                 self.ticket = self._invited.result()
@@ -121,5 +121,5 @@ class Invitation:
                 self.code = self._coded.result()
                 self._journal.write("code", code=self.code)
             else:
-                self.trouble = " ".join(str(error).split())
+                self.error = " ".join(str(error).split())
             self._coded = None

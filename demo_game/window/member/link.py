@@ -21,7 +21,7 @@ from demo_game.play.home_folder import STORAGE, has_game, remove_game
 from demo_game.play.host_function import server
 from demo_game.play.player import Player
 from demo_game.play.recorder import GameRecorder
-from demo_game.play.session import Opening, members_in_reach
+from demo_game.play.session import SessionConfig, connected_members
 from demo_game.replay.replay import Replay
 from demo_game.table.agreement import Agreement
 from demo_game.table.commands import Accepted, Chat, Command, Join, Leave, Reply
@@ -33,12 +33,12 @@ from demo_game.window.member.host_changes import HostChanges
 from demo_game.window.member.host_crash import CRASH, crash
 from demo_game.window.member.invitation import CODE_VALID_S, Invitation
 from demo_game.window.member.opening_errors import opening_error
-from demo_game.window.member.requests import Requests, one_line, owed
+from demo_game.window.member.requests import Requests, automatic_command, one_line
 from demo_game.window.member.status_poll import StatusPoll
 
 T = TypeVar("T")
 
-DUTY_S = 1.0
+AUTO_RETRY_S = 1.0
 """Seconds between retries of an automatic command, such as taking a seat."""
 
 
@@ -58,10 +58,10 @@ class Link:
 
     def __init__(
         self,
-        opening: Opening,
+        opening: SessionConfig,
         wake: Callable[[], None],
         *,
-        wishes: tuple[Command, ...] = (),
+        setup_commands: tuple[Command, ...] = (),
         solo: bool = False,
         dev: bool = False,
         after: tuple[Link, ...] = (),
@@ -83,19 +83,19 @@ class Link:
         """True to pause the bots. This applies only when there is a single human player."""
         self.solo, self._after = solo, after
         self._wake, self._dev, self._clock = wake, dev, clock
-        self._wishes = wishes
+        self._setup_commands = setup_commands
         self._member: failover.MemberThread | None = None
         self._opening_member: failover.MemberThread | None = None
         self._inner: list[failover.Member] = []
         self._player: Player | None = None
         self._secret = secrets.token_bytes(32)
         self._requests = Requests(opening.journal, wake)
-        self._invitation = Invitation(opening.name, opening.journal, self._woken)
-        self._duty_at, self._saved_game = -1e9, 0
-        self._duty_last: Command | None = None
+        self._invitation = Invitation(opening.name, opening.journal, self._wake_when_done)
+        self._auto_sent_at, self._saved_game = -1e9, 0
+        self._last_auto_command: Command | None = None
         self._mark: tuple[int, int, int, float] = (0, 0, 0, 0.0)
         self._last = Table()
-        self._sat = False
+        self._had_seat = False
         self._machine = self._new_machine()
         self._threads: list[threading.Thread] = []
         self._in_thread(self._open)
@@ -116,7 +116,7 @@ class Link:
         inner.clear()
 
         def present() -> frozenset[bytes] | None:
-            return members_in_reach(inner[0]) if inner else None
+            return connected_members(inner[0]) if inner else None
 
         async def note(member: failover.Member) -> None:
             inner.append(member)
@@ -157,7 +157,7 @@ class Link:
             self.host_changes.me = member.id
             if opening.plays is not None:
                 seat = replace(opening.plays(member.id), name=opening.name, secret=self._secret)
-                self._noting(member.run(lambda inner: play_seat(inner, seat, opening.journal)))
+                self._toast_on_error(member.run(lambda inner: play_seat(inner, seat, opening.journal)))
         self._wake()
 
     @property
@@ -267,11 +267,11 @@ class Link:
 
     def battles(self) -> list[Table]:
         """Return the table after each attack since the previous call."""
-        return self._attacks.taken()
+        return self._attacks.pop_attacks()
 
     def new_dice(self) -> list[NewDice]:
         """Return the reinforcements placed since the previous call."""
-        return self._attacks.ends()
+        return self._attacks.pop_new_dice()
 
     # --- requests ---
 
@@ -290,9 +290,9 @@ class Link:
     def sit_down(self) -> None:
         """Stop spectating, so that the next poll requests a seat."""
         self.spectates = False
-        self._duty_at = -1e9
+        self._auto_sent_at = -1e9
 
-    def say(self, text: str) -> None:
+    def send_chat(self, text: str) -> None:
         """Send a chat message."""
         self.ask(Chat(text))
 
@@ -307,39 +307,41 @@ class Link:
         return self._invitation.code
 
     @property
-    def code_trouble(self) -> str:
+    def code_error(self) -> str:
         """A one-line error if the short code could not be opened, or "" otherwise."""
-        return self._invitation.trouble
+        return self._invitation.error
 
     def invite(self) -> None:
         """Request a new ticket and short code from this member."""
         if self._member is not None and not self.is_closed:
-            self._invitation.ask(self._member, self.table)
+            self._invitation.request(self._member, self.table)
 
     def late_ticket(self) -> Future[str] | None:
         """Request a single-use ticket, for example for a witness. This also works during a game."""
         if self._member is None or self.is_closed:
             return None
-        return self._woken(self._member.invite(expires_s=CODE_VALID_S))
+        return self._wake_when_done(self._member.invite(expires_s=CODE_VALID_S))
 
     def loss(self) -> Future[failover.Loss] | None:
         """Request a report of the entries that continuing alone would lose."""
-        return self._woken(self._member.loss()) if self._member is not None and not self.is_closed else None
+        return (
+            self._wake_when_done(self._member.loss()) if self._member is not None and not self.is_closed else None
+        )
 
     def continue_alone(self) -> None:
         """Continue without a quorum, accepting any data loss. The caller must have warned the player."""
         if self._member is not None and not self.is_closed:
-            self._noting(self._member.continue_alone(accept_loss=True))
+            self._toast_on_error(self._member.continue_alone(accept_loss=True))
 
     def remove(self, member: failover.MemberId) -> None:
         """Permanently remove another member from the cluster."""
         if self._member is not None and not self.is_closed:
-            self._noting(self._member.remove(member))
+            self._toast_on_error(self._member.remove(member))
 
     def hand_over(self) -> None:
         """Transfer the host role to another member."""
         if self._member is not None and not self.is_closed:
-            self._noting(self._member.hand_over())
+            self._toast_on_error(self._member.hand_over())
 
     def crash_host(self) -> None:
         """Kill the current host's process. A remote host complies only if it runs with `--dev`."""
@@ -349,11 +351,11 @@ class Link:
             self._member.send_unreliable(CRASH, failover.MemberId(self.table.host))
             self.toasts.append("Crash request sent. It works only if the host runs with --dev.")
 
-    def _woken(self, future: Future[T]) -> Future[T]:
+    def _wake_when_done(self, future: Future[T]) -> Future[T]:
         future.add_done_callback(lambda _: self._wake())
         return future
 
-    def _noting(self, future: Future[Any]) -> None:
+    def _toast_on_error(self, future: Future[Any]) -> None:
         def done(done: Future[Any]) -> None:
             error = done.exception() if not done.cancelled() else None
             if error is not None:
@@ -373,23 +375,23 @@ class Link:
         # Read the table first, so that the events read next include every event that led to this table.
         table = self.table
         for event in self._member.poll():
-            self._heard(event, now)
+            self._on_event(event, now)
             changed = True
         if self._member is None:
             return True  # the member is being reopened
-        self.host_changes.seen(table, now)
-        words = self._requests.answers()
+        self.host_changes.on_table(table, now)
+        words = self._requests.collect_replies()
         self.toasts += words or []
         changed |= words is not None
-        changed |= self._status_poll.poll(self._member, self.host_changes, now, self._woken)
-        self._invitation.attend(self._member, self.table, self.status, solo=self.solo)
+        changed |= self._status_poll.poll(self._member, self.host_changes, now, self._wake_when_done)
+        self._invitation.poll(self._member, self.table, self.status, solo=self.solo)
         self._unreliable_messages(self._member, now)
         self._keep_replay(table)
-        self._duty(now)
+        self._send_automatic_commands(now)
         return changed
 
-    def _heard(self, event: failover.Event, now: float) -> None:
-        self.host_changes.heard(event, self.table, now)
+    def _on_event(self, event: failover.Event, now: float) -> None:
+        self.host_changes.on_event(event, self.table, now)
         match event:
             case failover.Stopped(error=failover.Superseded()):
                 self.toasts.append("The game continued without you. Reconnecting…")
@@ -406,7 +408,7 @@ class Link:
                 self.toasts.append(f"{name} joined as a witness. A two-player game can now survive a crash.")
             case failover.MemberLeft(name=name, was_removed=True):
                 self.toasts.append(f"{name} was removed from the table. Existing tickets no longer work.")
-                self._invitation.void()
+                self._invitation.mark_revoked()
             case _:
                 pass
 
@@ -417,7 +419,10 @@ class Link:
         self.host_changes, self._requests = HostChanges(), Requests(self.opening.journal, self._wake)
         self._machine = self._new_machine()
         self._status_poll.forget()
-        self._invitation, self._sat = Invitation(self.opening.name, self.opening.journal, self._woken), False
+        self._invitation, self._had_seat = (
+            Invitation(self.opening.name, self.opening.journal, self._wake_when_done),
+            False,
+        )
 
         def work() -> None:
             if member is not None:
@@ -431,7 +436,7 @@ class Link:
         for said in member.poll_unreliable():
             if said.body == CRASH and self._dev and self.is_host:
                 crash()
-            self.agreement.heard_untrusted(said.sender, said.body, now)
+            self.agreement.receive_untrusted(said.sender, said.body, now)
 
     def _keep_replay(self, table: Table) -> None:
         """Save a finished game's replay to the path from the command line, if one was given."""
@@ -456,27 +461,29 @@ class Link:
         """Pass the current game's replay to `store` in a background thread."""
         self._in_thread(lambda: self._stored(store))
 
-    def _duty(self, now: float) -> None:
+    def _send_automatic_commands(self, now: float) -> None:
         """Send the commands that need no player input, such as setting up the lobby and taking a seat."""
         table = self.table
-        if self._wishes and self.place >= 0:
-            wishes, self._wishes = self._wishes, ()
+        if self._setup_commands and self.place >= 0:
+            wishes, self._setup_commands = self._setup_commands, ()
             for wish in wishes if table.hosts == 1 else ():  # a resumed table keeps its existing settings
                 self.ask(wish, quiet=True)
         command = None
         if self._player is not None and table.host and self.opening.plays is None:
-            command = owed(self._player, table, wants_seat=not self.spectates, solo=self.solo)
-        if self._sat and self.place < 0 and table.phase is Phase.LOBBY:
+            command = automatic_command(self._player, table, wants_seat=not self.spectates, solo=self.solo)
+        if self._had_seat and self.place < 0 and table.phase is Phase.LOBBY:
             # The player was kicked, so do not take a seat again until they ask for one.
             self.spectates, command = True, None
             self.toasts.append("You were removed from your seat and are now spectating.")
-        self._sat = self.place >= 0
-        self.spectates &= not self._sat
-        if command is not None and (command != self._duty_last or now - self._duty_at >= DUTY_S):
-            self._duty_at, self._duty_last = now, command
-            self.ask(command, self._seated if isinstance(command, Join) else None, quiet=True)
+        self._had_seat = self.place >= 0
+        self.spectates &= not self._had_seat
+        if command is not None and (
+            command != self._last_auto_command or now - self._auto_sent_at >= AUTO_RETRY_S
+        ):
+            self._auto_sent_at, self._last_auto_command = now, command
+            self.ask(command, self._on_join_reply if isinstance(command, Join) else None, quiet=True)
 
-    def _seated(self, reply: Reply) -> None:
+    def _on_join_reply(self, reply: Reply) -> None:
         if not isinstance(reply, Accepted):
             self.spectates = True
             self.toasts.append(f"You are spectating: {reply.reason}.")

@@ -76,7 +76,7 @@ class PlayedGames:
                 found.append(PlayedGame(**{name: each[name] for name in names}))
         return found
 
-    def note(self, table: Table, place: int) -> None:
+    def record_result(self, table: Table, place: int) -> None:
         """Record the result for the seat at index `place`, unless this game is already recorded."""
         position, seat = table.position, table.seats[place]
         assert position is not None and position.outcome is not None
@@ -90,7 +90,7 @@ class PlayedGames:
         played = PlayedGame(game, time.time(), rank, position.players, skill)
         self._saved.write(_FILE, [asdict(each) for each in [*games, played][-GAMES_MAX:]])
 
-    def keep(self, replay: Replay, game: bytes) -> None:
+    def save_replay(self, replay: Replay, game: bytes) -> None:
         """Save a finished game's replay once, and prune the oldest automatic replays. Safe to call from any
         thread.
 

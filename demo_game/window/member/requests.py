@@ -64,7 +64,7 @@ class Requests:
         self._pending.append(Pending(future, time.monotonic(), order, body, then, quiet))
         future.add_done_callback(lambda _: self._wake())
 
-    def answers(self) -> list[str] | None:
+    def collect_replies(self) -> list[str] | None:
         """Process finished requests and return any messages for the player, or None if no request has finished."""
         done = [pending for pending in self._pending if pending.future.done()]
         if not done:
@@ -72,10 +72,10 @@ class Requests:
         words = []
         for pending in done:
             self._pending.remove(pending)
-            words += self._answered(pending)
+            words += self._on_reply(pending)
         return words
 
-    def _answered(self, pending: Pending) -> list[str]:
+    def _on_reply(self, pending: Pending) -> list[str]:
         told = {"serial": pending.order.serial, "order": pending.body.hex()}
         try:
             body = pending.future.result()
@@ -89,7 +89,7 @@ class Requests:
         return [sentence(reply.reason)] if isinstance(reply, Refused) and not pending.quiet else []
 
 
-def owed(player: Player, table: Table, *, wants_seat: bool, solo: bool) -> Command | None:
+def automatic_command(player: Player, table: Table, *, wants_seat: bool, solo: bool) -> Command | None:
     """Return the next command to send automatically, or None.
 
     Automatic commands take or reclaim a seat, reveal the player's nonce and start a solo game.

@@ -7,9 +7,9 @@ from concurrent.futures import Future
 from typing import Any
 
 import failover
-from demo_game.table.agreement import TELL_S, Agreement
+from demo_game.table.agreement import BROADCAST_INTERVAL_S, Agreement
 from demo_game.window.member.host_changes import HostChanges
-from demo_game.window.member.texts import outlook
+from demo_game.window.member.texts import status_summary
 
 STATUS_S = 0.25
 """Seconds between status requests. Polling is four times as frequent while there is no host."""
@@ -23,8 +23,8 @@ class StatusPoll:
         """The latest status, or None before the first one arrives."""
         self.agreement = Agreement()
         self._asked: Future[failover.Status] | None = None
-        self._asked_at = self._told_at = -1e9
-        self._outlook: object = None
+        self._asked_at = self._digest_sent_at = -1e9
+        self._last_summary: object = None
 
     def forget(self) -> None:
         """Discard the pending status request, because the member is being replaced."""
@@ -43,19 +43,19 @@ class StatusPoll:
         if self._asked is not None and self._asked.done():
             if self._asked.exception() is None:
                 self.status = self._asked.result()
-                changes.host_is(self.status.host is not None, now)
-                changes.know(self.status.members)
+                changes.set_has_host(self.status.host is not None, now)
+                changes.record_names(self.status.members)
             self._asked = None
         is_urgent = self.status is not None and self.status.host is None
         if self._asked is None and now - self._asked_at >= (STATUS_S / 4 if is_urgent else STATUS_S):
             self._asked_at = now
             self._asked = member.status()
             watched(self._asked)
-        telling = self.agreement.telling()
-        if telling is not None and now - self._told_at >= TELL_S:
-            self._told_at = now
+        telling = self.agreement.outgoing_message()
+        if telling is not None and now - self._digest_sent_at >= BROADCAST_INTERVAL_S:
+            self._digest_sent_at = now
             member.send_unreliable(telling, "all")
-        before = self._outlook
+        before = self._last_summary
         if self.status is not None:
-            self._outlook = outlook(self.status), self.agreement.shown(now)
-        return before != self._outlook
+            self._last_summary = status_summary(self.status), self.agreement.summary(now)
+        return before != self._last_summary

@@ -11,10 +11,10 @@ from demo_game.table.table import AWAY_MS, MISSED_MAX, Phase, Seat, Standing, Ta
 if TYPE_CHECKING:
     import failover
 
-FITTEST = 255
+FITNESS_MAX = 255
 
 
-def clock_words(ms: int) -> str:
+def format_clock(ms: int) -> str:
     """Format a duration as minutes and seconds, such as `0:28`."""
     seconds = max(0, ms) // 1_000
     return f"{seconds // 60}:{seconds % 60:02}"
@@ -33,10 +33,10 @@ def seat_note(table: Table, seat: Seat, now_ms: int) -> str:
     if seat.away_ms:
         away_ms = max(0, now_ms - seat.away_ms)
         if table.on_turn is not seat:
-            return f"Away {clock_words(away_ms)}"
+            return f"Away {format_clock(away_ms)}"
         if away_ms >= AWAY_MS:
-            return f"Away {clock_words(away_ms)}, bot playing"
-        return f"Away {clock_words(away_ms)}, bot at {clock_words(AWAY_MS)}"
+            return f"Away {format_clock(away_ms)}, bot playing"
+        return f"Away {format_clock(away_ms)}, bot at {format_clock(AWAY_MS)}"
     return "Bot playing" if seat.missed >= MISSED_MAX else ""
 
 
@@ -49,7 +49,7 @@ def role_of(member: failover.MemberStatus) -> str:
     return "Standby" if member.kind == "learner" else member.kind.capitalize()
 
 
-def network_trouble(status: failover.Status) -> tuple[str, tuple[str, ...]]:
+def network_problem(status: failover.Status) -> tuple[str, tuple[str, ...]]:
     """Return the current network problem as a format string and the names to fill in. The string is "" if all is
     well.
     """
@@ -78,7 +78,7 @@ def next_host(status: failover.Status) -> tuple[str, str] | None:
     return first.name, ", ".join(reasons)
 
 
-def outlook(status: failover.Status) -> tuple[object, ...]:
+def status_summary(status: failover.Status) -> tuple[object, ...]:
     """Return the displayed parts of a status, so that the caller can compare them to decide whether to redraw."""
     machines = (
         (m.name, role_of(m), m.hint // 16, None if m.round_trip_ms is None else round(m.round_trip_ms))
@@ -89,10 +89,10 @@ def outlook(status: failover.Status) -> tuple[object, ...]:
 
 def fitness_percent(hint: int) -> int:
     """Convert a member's fitness score (`MemberStatus.hint`) to a percentage."""
-    return round(100 * hint / FITTEST)
+    return round(100 * hint / FITNESS_MAX)
 
 
-def where(table: Table) -> str:
+def game_stage(table: Table) -> str:
     """Return the game's stage for the list of resumable games. `SavedGame.is_running` parses this string."""
     if table.phase is Phase.LOBBY:
         return "lobby"

@@ -57,7 +57,7 @@ def draw_advice(page: Page, box: Box, given: Advice) -> None:
     """Add a hint, centered in `box`."""
     button = 118.0 if given.gives_up else 0.0
     before = 40.0 if given.number else 20.0
-    words = page.fitted(given.words, 16.0, box.width - before - button - 20)
+    words = page.truncated(given.words, 16.0, box.width - before - button - 20)
     wide = page.look.measure(words, 16.0, False) + before + button + 20
     spot = Box(box.x + (box.width - wide) / 2, box.y + 2, wide, box.height - 6)
     page.panel(spot, ROW)

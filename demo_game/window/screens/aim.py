@@ -9,9 +9,9 @@ from demo_game.rules import rules
 from demo_game.rules.bots import CERTAIN, chance
 from demo_game.rules.land import SEA
 from demo_game.rules.rules import Position
-from demo_game.window.drawing.hexes import Chart
+from demo_game.window.drawing.hexes import MapLayout
 
-_WAYS = {"left": (-1.0, 0.0), "right": (1.0, 0.0), "up": (0.0, -1.0), "down": (0.0, 1.0)}
+_DIRECTIONS = {"left": (-1.0, 0.0), "right": (1.0, 0.0), "up": (0.0, -1.0), "down": (0.0, 1.0)}
 
 
 @dataclass(slots=True)
@@ -26,11 +26,11 @@ class Aim:
     """The territory under the mouse pointer."""
 
     @property
-    def looked_at(self) -> int:
+    def highlighted(self) -> int:
         """The territory under the mouse pointer if there is one, or else the one under the keyboard cursor."""
         return self.pointed if self.pointed != SEA else self.cursor
 
-    def tidy(self, position: Position, mine: bool) -> None:
+    def clear_stale_selection(self, position: Position, mine: bool) -> None:
         """Clear the selection if the selected territory can no longer attack."""
         if self.chosen != SEA and (not mine or not targets(position, self.chosen)):
             self.chosen = SEA
@@ -53,16 +53,16 @@ class Aim:
         if self.chosen == SEA:
             return "Select one of your territories first."
         attack = rules.Attack(self.chosen, territory)
-        objection = rules.objection(position, attack)
+        objection = rules.why_illegal(position, attack)
         return attack if objection is None else f"{objection[:1].upper()}{objection[1:]}."
 
-    def step(self, position: Position, chart: Chart, way: str) -> None:
+    def step(self, position: Position, chart: MapLayout, way: str) -> None:
         """Move the cursor to the nearest territory in a direction."""
         if self.cursor == SEA:
             self.cursor = next(iter(attackers(position)), 0)
             return
         x, y = chart.label_at(self.cursor)
-        dx, dy = _WAYS[way]
+        dx, dy = _DIRECTIONS[way]
         best, best_cost = self.cursor, math.inf
         for territory in range(position.size.territories):
             tx, ty = chart.label_at(territory)
@@ -73,7 +73,7 @@ class Aim:
                 best, best_cost = territory, cost
         self.cursor = best
 
-    def tab(self, position: Position, chart: Chart, by: int) -> None:
+    def tab(self, position: Position, chart: MapLayout, by: int) -> None:
         """Cycle the cursor through the territories that can attack, or through the selected territory's
         targets.
         """

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from demo_game.rules.rules import Battle, Position
 from demo_game.table.table import Table
 
-WAITING_MAX = 3
+QUEUED_MAX = 3
 """Maximum number of queued attacks. With more, the animation skips ahead to the current position."""
 ROLL_PART = 0.62
 """Fraction of the animation during which the dice roll. The remainder shows the result."""
@@ -57,7 +57,7 @@ class AttackAnimation:
             self._waiting.clear()
             self._current = self._before = self._last = None
             return None
-        if each_s <= 0 or len(self._waiting) > WAITING_MAX:
+        if each_s <= 0 or len(self._waiting) > QUEUED_MAX:
             if self._waiting or self._current:
                 newest = self._waiting[-1] if self._waiting else self._current
                 self.ended = newest.battle if newest is not None else None

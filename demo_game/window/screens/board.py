@@ -12,19 +12,19 @@ from demo_game.table.commands import Accepted, Attack, Back, EndTurn, Reply
 from demo_game.table.table import MISSED_MAX, LineKind, Phase, Standing, Table
 from demo_game.window.drawing import hexes
 from demo_game.window.drawing.fields import Field
-from demo_game.window.drawing.hexes import Chart
-from demo_game.window.drawing.look import Look
+from demo_game.window.drawing.frame_context import FrameContext
+from demo_game.window.drawing.hexes import MapLayout
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.member.link import Link
 from demo_game.window.member.played_games import PlayedGames
 from demo_game.window.screens.advice import HAS_ATTACKED, HAS_ENDED, advice, draw_advice
 from demo_game.window.screens.aim import Aim, targets
 from demo_game.window.screens.attack_animation import AttackAnimation
-from demo_game.window.screens.dice import dice_strip, taken_strip, told_strip
+from demo_game.window.screens.dice import dice_strip, taken_strip, toast_strip
 from demo_game.window.screens.host_banner import banner
 from demo_game.window.screens.map_view import MapView, draw_map
 from demo_game.window.screens.network_card import Network
-from demo_game.window.screens.overlays import Alone, GiveUpCard, Pause
+from demo_game.window.screens.overlays import ContinueAloneCard, GiveUpCard, Pause
 from demo_game.window.screens.recent_changes import RecentChanges
 from demo_game.window.screens.results import Results
 from demo_game.window.screens.rules_card import Rules
@@ -34,10 +34,10 @@ from demo_game.window.screens.turn_bar import clock_bar, end_button
 
 PULSE_S = 0.9
 WAIT_SHOWN_S = 0.12
-HELD_S = 0.5
+DEFERRED_INPUT_S = 0.5
 BLOCK_S = 2.0
 """Seconds for which the B key blocks the window's thread under `--dev`. This must not cause a host migration."""
-_PRESSES = {"escape": "pause", "g": "give up", "t": "chat", "n": "network", "f1": "rules", "f2": "network"}
+_SHORTCUTS = {"escape": "pause", "g": "give up", "t": "chat", "n": "network", "f1": "rules", "f2": "network"}
 """Keyboard shortcuts, mapped to the actions that they trigger."""
 CLOCK_STEP_S = 0.25
 """Seconds between redraws of the clock bar while nothing else changes."""
@@ -47,7 +47,7 @@ class Board(Screen):
     """The screen for playing or spectating a game."""
 
     name = "board"
-    shows_told = True
+    shows_toasts = True
 
     def __init__(self, context: ScreenContext) -> None:
         super().__init__()
@@ -56,7 +56,7 @@ class Board(Screen):
         self._animation = AttackAnimation()
         self._aim = Aim()
         self._changes = RecentChanges()
-        self.chart: Chart | None = None
+        self.chart: MapLayout | None = None
         """The map's layout on the page, or None before the first frame."""
         self._shows_cursor = False
         self._clock_at = 0.0
@@ -64,11 +64,11 @@ class Board(Screen):
         self._lines_seen: object = None
         self._over_shown = self._is_noted = False
         self._tables: tuple[Table | None, int] = (None, -1)
-        self._goes_on: tuple[int, int, int] | None = None
+        self._pending_capture: tuple[int, int, int] | None = None
         """The (turn, step, territory) of this player's latest capture, which is selected once it is applied
         locally.
         """
-        self._held: tuple[float, Callable[[], None]] | None = None
+        self._deferred_input: tuple[float, Callable[[], None]] | None = None
         self.fields = {"chat": Field(length_max=200)}
 
     @property
@@ -83,7 +83,7 @@ class Board(Screen):
 
     # --- drawing ---
 
-    def page(self, look: Look) -> Page:
+    def page(self, look: FrameContext) -> Page:
         page = Page(look)
         link = self._context.link
         table = link.table if link is not None else None
@@ -96,20 +96,20 @@ class Board(Screen):
         land = Box(20, 84, side.x - 40, look.height - 84 - 104)
         self.chart = hexes.chart(shown.position.land, land)
         mine = self._may_move()
-        self._aim.tidy(table.position, mine)
+        self._aim.clear_stale_selection(table.position, mine)
         # Most replies arrive almost instantly, so show a pending move only once the delay is noticeable.
         pending = link.pending if link.pending_s >= WAIT_SHOWN_S else None
         if link.pending is not None:
-            page.again(WAIT_SHOWN_S)
+            page.redraw_in(WAIT_SHOWN_S)
         waits = (pending.source, pending.target) if isinstance(pending, Attack) else None
         if shown.running:
-            page.again(0.0)
+            page.redraw_in(0.0)
         elif waits is not None:
-            page.again(0.0 if not settings.low_motion else 0.1)
+            page.redraw_in(0.0 if not settings.low_motion else 0.1)
         pulse = 1.0 if settings.low_motion else 0.5 + 0.5 * math.cos(math.tau * look.now / PULSE_S)
         fallen, taken = self._changes.new_dice(look.now), self._changes.taken if mine else {}
-        if (again_s := self._changes.again_s(look.now)) is not None:
-            page.again(again_s)
+        if (again_s := self._changes.next_expiry_s(look.now)) is not None:
+            page.redraw_in(again_s)
         colour = table.seats[link.place].colour if link.place >= 0 else -1
         can_attack = mine and not shown.running
         view = MapView(
@@ -119,8 +119,8 @@ class Board(Screen):
         clock_bar(page, Box(24, 18, side.x - 48, 8), link)
         foot = Box(24, look.height - 88, side.x - 48, 68)
         strip = Box(foot.x, foot.y, foot.width - 216, foot.height)
-        if self._context.told:
-            told_strip(page, strip, self._context.told)
+        if self._context.toast_messages:
+            toast_strip(page, strip, self._context.toast_messages)
         elif taken and not shown.running:
             taken_strip(page, strip, table, taken)
         else:
@@ -138,7 +138,7 @@ class Board(Screen):
         return page
 
     @property
-    def calls(self) -> bool:
+    def needs_attention(self) -> bool:
         """True if it is the player's turn and autoplay is off."""
         link = self._context.link
         return link is not None and link.opening.plays is None and self._may_move()
@@ -167,21 +167,21 @@ class Board(Screen):
             case "end turn":
                 self._end_turn()
             case "results":
-                context.over(Results(context))
+                context.open_overlay(Results(context))
             case "pause":
-                context.over(Pause(context))
+                context.open_overlay(Pause(context))
             case "wait":
                 link.host_changes.wait()
             case "alone":
-                context.over(Alone(context))
+                context.open_overlay(ContinueAloneCard(context))
             case "give up" if link.table.phase is Phase.PLAY and link.place >= 0:
-                context.over(GiveUpCard(context))
+                context.open_overlay(GiveUpCard(context))
             case "chat":
                 context.focus = "chat"
             case "rules":
-                context.over(Rules(context))
+                context.open_overlay(Rules(context))
             case "network":
-                context.over(Network(context))
+                context.open_overlay(Network(context))
             case _:
                 self._side.act(name, self.fields["chat"])
 
@@ -204,9 +204,9 @@ class Board(Screen):
         link = self._context.link
         if link is None or link.table.position is None:
             return
-        self._wake_seat()
+        self._reclaim_seat()
         if not self._may_move():
-            self._context.toast(self._why_not())
+            self._context.toast(self._cannot_move_message())
             self._context.sound("refused")
             return
         if self._has_to_wait(lambda: self._press(territory)):
@@ -219,26 +219,26 @@ class Board(Screen):
             return
         table = link.table
         attack = Attack(table.turn, table.step, meant.source, meant.target)
-        link.ask(attack, lambda reply: self._attacked(attack, reply))
+        link.ask(attack, lambda reply: self._on_attack_reply(attack, reply))
 
-    def _attacked(self, attack: Attack, reply: Reply) -> None:
+    def _on_attack_reply(self, attack: Attack, reply: Reply) -> None:
         """Handle the reply to an attack, and remember a captured territory so that it can be selected next."""
         link = self._context.link
         if link is None or not isinstance(reply, Accepted) or reply.battle is None:
             return
-        self._learned(HAS_ATTACKED)
+        self._record_hint_progress(HAS_ATTACKED)
         self._aim.chosen = SEA
-        self._goes_on = (attack.turn, attack.step, attack.target) if reply.battle.captured else None
+        self._pending_capture = (attack.turn, attack.step, attack.target) if reply.battle.captured else None
 
-    def _go_on_from(self, table: Table) -> None:
+    def _select_capture(self, table: Table) -> None:
         """Select the captured territory once the attack is applied locally, which can be after its reply
         arrives.
         """
-        if self._goes_on is None or table.position is None:
+        if self._pending_capture is None or table.position is None:
             return
-        turn, step, target = self._goes_on
+        turn, step, target = self._pending_capture
         if (table.turn, table.step) != (turn, step):
-            self._goes_on = None
+            self._pending_capture = None
             if table.turn == turn and self._may_move() and targets(table.position, target):
                 self._aim.chosen = target
                 if self._shows_cursor:
@@ -252,20 +252,25 @@ class Board(Screen):
         if link is None or link.pending is None:
             return False
         if link.pending_s < WAIT_SHOWN_S:
-            self._held = self._context.now(), act
+            self._deferred_input = self._context.now(), act
         else:
             self._context.toast("Still waiting for your last move to go through.")
         return True
 
-    def _do_held(self, now: float) -> None:
+    def _run_deferred_input(self, now: float) -> None:
         """Run the deferred input once the previous move has finished, or drop the input if it is too old."""
         link = self._context.link
-        if self._held is not None and link is not None and link.pending is None and self._goes_on is None:
-            (since, act), self._held = self._held, None
-            if now - since < HELD_S:
+        if (
+            self._deferred_input is not None
+            and link is not None
+            and link.pending is None
+            and self._pending_capture is None
+        ):
+            (since, act), self._deferred_input = self._deferred_input, None
+            if now - since < DEFERRED_INPUT_S:
                 act()
 
-    def _why_not(self) -> str:
+    def _cannot_move_message(self) -> str:
         link = self._context.link
         assert link is not None
         if link.table.phase is Phase.OVER:
@@ -277,7 +282,7 @@ class Board(Screen):
             return "A bot is finishing the game for you."
         return f"It is {seat.name}'s turn." if seat is not None else "No game in progress."
 
-    def _wake_seat(self) -> None:
+    def _reclaim_seat(self) -> None:
         """Take the seat back from the bot that took over after the player missed their turns."""
         link = self._context.link
         if link is not None and link.place >= 0 and link.table.seats[link.place].missed >= MISSED_MAX:
@@ -287,16 +292,16 @@ class Board(Screen):
         link = self._context.link
         if link is None:
             return
-        self._wake_seat()
+        self._reclaim_seat()
         if not self._may_move():
-            self._context.toast(self._why_not())
+            self._context.toast(self._cannot_move_message())
         elif not self._has_to_wait(self._end_turn):
             link.ask(EndTurn(link.table.turn, link.table.step))
             self._aim.chosen = SEA
             if self._context.saved.settings.learned == HAS_ATTACKED:
-                self._learned(HAS_ENDED)
+                self._record_hint_progress(HAS_ENDED)
 
-    def _learned(self, what: int) -> None:
+    def _record_hint_progress(self, what: int) -> None:
         """Save the player's progress through the hints, so that no later game repeats them."""
         if self._context.saved.settings.learned < what:
             self._context.saved.change(learned=what)
@@ -316,8 +321,8 @@ class Board(Screen):
                 self._aim.chosen = SEA
             case "b" if self._context.dev:
                 time.sleep(BLOCK_S)  # simulates dragging the window on Windows
-            case _ if key in _PRESSES:
-                self.act(_PRESSES[key])
+            case _ if key in _SHORTCUTS:
+                self.act(_SHORTCUTS[key])
             case "w" | "c" if self._has_no_quorum():
                 self.act("wait" if key == "w" else "alone")
             case _:
@@ -331,7 +336,7 @@ class Board(Screen):
     def _press_cursor(self) -> None:
         link = self._context.link
         if link is not None and link.table.phase is Phase.OVER:
-            self._context.over(Results(self._context))
+            self._context.open_overlay(Results(self._context))
         elif self._aim.cursor != SEA:
             self._press(self._aim.cursor)
 
@@ -357,20 +362,20 @@ class Board(Screen):
         if link is None:
             return False
         if link.error or link.table.phase in (Phase.LOBBY, Phase.REVEAL):
-            return self._go_on()
+            return self._leave_board()
         attacks = link.battles()
         self._animation.add(attacks)
-        self._changes.see(attacks, link.new_dice(), link.place, now)
-        self._go_on_from(link.table)
-        self._do_held(now)
+        self._changes.update(attacks, link.new_dice(), link.place, now)
+        self._select_capture(link.table)
+        self._run_deferred_input(now)
         self._sounds(link.table)
         if link.table.phase is Phase.OVER and not self._is_noted:
             self._is_noted = True
-            self._note_end(link, link.table)
+            self._record_result(link, link.table)
         typing = self._context.focus in self.fields
         if link.table.phase is Phase.OVER and not self._over_shown and not typing:
             self._over_shown = True
-            context.over(Results(context))
+            context.open_overlay(Results(context))
             winner = link.table.position.outcome if link.table.position is not None else None
             context.sound("over" if winner is not None and winner.winner == link.place else "beaten")
             return True
@@ -378,20 +383,20 @@ class Board(Screen):
         changed = self._tables[0] is not table or self._tables[1] != place
         self._tables = (table, place)
         away = any(seat.away_ms for seat in table.seats)
-        if now - self._clock_at >= CLOCK_STEP_S and (table.running_ms is not None or away):
+        if now - self._clock_at >= CLOCK_STEP_S and (table.enforced_limit_ms is not None or away):
             self._clock_at, changed = now, True
         return changed
 
-    def _note_end(self, link: Link, table: Table) -> None:
+    def _record_result(self, link: Link, table: Table) -> None:
         """Save the replay and record the local player's result."""
         if table.position is None or link.opening.plays is not None:
             return
         played, seed = PlayedGames(self._context.saved), table.position.seed
         if link.place >= 0:
-            played.note(table, link.place)
-        link.store_replay(lambda replay: played.keep(replay, seed))
+            played.record_result(table, link.place)
+        link.store_replay(lambda replay: played.save_replay(replay, seed))
 
-    def _go_on(self) -> bool:
+    def _leave_board(self) -> bool:
         link = self._context.link
         if link is not None and link.error:
             self._context.leave_table(for_good=False)

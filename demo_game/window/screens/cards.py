@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from demo_game.window.drawing.look import Look
+from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.screens.screen import Screen, ScreenContext
 
@@ -18,7 +18,7 @@ class Card(Screen):
         super().__init__()
         self.context = context
 
-    def page(self, look: Look) -> Page:
+    def page(self, look: FrameContext) -> Page:
         page = Page(look)
         page.dim()
         width, height = self.size

@@ -35,8 +35,8 @@ class ChatBox:
         rows = int((field.y - 6 - box.y) // LINE)
         lines: list[tuple[str, Colour]] = []
         for line in link.table.lines[-rows:]:
-            told = self._told(link.table, line.kind, line.colour, line.text) or (
-                link.host_changes.told(line),
+            told = self._format_line(link.table, line.kind, line.colour, line.text) or (
+                link.host_changes.format_line(line),
                 AMBER,
             )
             lines += [(part, told[1]) for part in page.wrapped(told[0], SIZE, box.width)]
@@ -45,7 +45,7 @@ class ChatBox:
             page.write(words, box.x, y + LINE / 2, SIZE, colour, room=box.width + 1)
             y += LINE
 
-    def _told(self, table: Table, kind: LineKind, colour: int, text: str) -> tuple[str, Colour] | None:
+    def _format_line(self, table: Table, kind: LineKind, colour: int, text: str) -> tuple[str, Colour] | None:
         """Return a chat line's text and color, or None for a host migration, which the caller formats with its
         timing.
         """
@@ -53,7 +53,7 @@ class ChatBox:
             return None
         if kind is LineKind.STORY:
             return text, QUIET
-        place = table.colour_place(colour)
+        place = table.seat_of_colour(colour)
         name = table.seats[place].name if place >= 0 else "Player"
         return f"{name}: {text}", mixed(SEATS[colour], TEXT, 55)
 

@@ -37,10 +37,10 @@ def dice_strip(
     page.card(box)
     battle = shown.battle
     if waits and not shown.running:
-        _say(page, box, "Attack sent. Waiting for the host…")
+        _write_message(page, box, "Attack sent. Waiting for the host…")
         return
     if battle is None:
-        _say(page, box, "Attack rolls appear here.")
+        _write_message(page, box, "Attack rolls appear here.")
         return
     half = (box.width - 190) / 2
     rolling = shown.rolling and rolls
@@ -69,11 +69,11 @@ def _verdict(battle: Battle, place: int) -> tuple[str, Colour]:
     return ("Captured", TEXT) if battle.captured else ("Defended", TEXT)
 
 
-def _say(page: Page, box: Box, words: str) -> None:
+def _write_message(page: Page, box: Box, words: str) -> None:
     page.write(words, *box.middle, 16.0, QUIET, room=box.width - 40, anchor="center", layer=2)
 
 
-def told_strip(page: Page, box: Box, told: Sequence[str]) -> None:
+def toast_strip(page: Page, box: Box, told: Sequence[str]) -> None:
     """Add the toasts in place of the dice strip, where they do not cover the map."""
     page.panel(box, (66, 52, 22), layer=0)
     lines = [line for words in told for line in page.wrapped(words, 15.0, box.width - 40)][-LINES_MAX:]

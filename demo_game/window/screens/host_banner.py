@@ -7,7 +7,7 @@ from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import mixed
 from demo_game.window.screens.screen import ScreenContext
 
-_GROUNDS: dict[str, Colour] = {"silent": (122, 78, 12), "moved": (26, 104, 70), "alone": (130, 40, 36)}
+_BACKGROUNDS: dict[str, Colour] = {"silent": (122, 78, 12), "moved": (26, 104, 70), "alone": (130, 40, 36)}
 LAYER = 8
 SIZES = (18.0, 16.0, 14.0)
 """Font sizes to try, in order. A smaller size is used only if shortening the names is not enough."""
@@ -23,24 +23,24 @@ def banner(page: Page, context: ScreenContext, box: Box) -> bool:
     if shown is None:
         return False
     if shown.tone == "silent":
-        page.again(0.1)
+        page.redraw_in(0.1)
     buttons = [(name, words, page.look.measure(words, 15.0, False) + 32) for name, words in shown.actions]
     beside = sum(width + 10 for _, _, width in buttons)
     room = box.width - 48 - beside
     for size in SIZES:
-        words = page.filled(shown.message, shown.names, size, room, bold=True)
+        words = page.format_to_fit(shown.message, shown.names, size, room, bold=True)
         if page.look.measure(words, size, True) <= room:
             break
     wide = min(room, page.look.measure(words, size, True)) + 48 + beside
     x = box.x + (box.width - wide) / 2
     page.base += LAYER
-    page.panel(Box(x, box.y, wide, box.height), _GROUNDS[shown.tone])
+    page.panel(Box(x, box.y, wide, box.height), _BACKGROUNDS[shown.tone])
     page.write(words, x + 24, box.middle[1], size, TEXT, room=wide - 46 - beside, bold=True, layer=2)
     right = x + wide - 10
     for name, label, width in reversed(buttons):
         spot = Box(right - width, box.y + 8, width, box.height - 16)
         lit = page.target(name, spot)
-        page.panel(spot, mixed(_GROUNDS[shown.tone], (255, 255, 255), 28 if lit else 16), radius=7.0, layer=2)
+        page.panel(spot, mixed(_BACKGROUNDS[shown.tone], (255, 255, 255), 28 if lit else 16), radius=7.0, layer=2)
         page.write(label, *spot.middle, 15.0, TEXT, room=width - 8, anchor="center", layer=3)
         right -= width + 10
     page.base -= LAYER

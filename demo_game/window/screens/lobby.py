@@ -15,22 +15,22 @@ from demo_game.rules.land import SIZES
 from demo_game.rules.palette import AMBER, CARD, GREEN, LEAF, QUIET, ROW, SEATS
 from demo_game.rules.rules import PLAYERS_MAX
 from demo_game.table.commands import AddBot, Kick, Option, Ready, RemoveBot, SetOption, Start
-from demo_game.table.table import Phase, Seat, first_of
+from demo_game.table.table import Phase, Seat, abbreviate_names
 from demo_game.window.drawing import glyphs, shapes
 from demo_game.window.drawing.fields import Field
-from demo_game.window.drawing.look import Look
+from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import Mesh, ink
 from demo_game.window.screens.chat import ChatBox
 from demo_game.window.screens.host_banner import banner
 from demo_game.window.screens.network_card import Network
-from demo_game.window.screens.overlays import Alone, Pause
+from demo_game.window.screens.overlays import ContinueAloneCard, Pause
 from demo_game.window.screens.rules_card import Rules
-from demo_game.window.screens.running_games import back_button, go_back, running_games
+from demo_game.window.screens.running_games import rejoin, rejoin_button, running_games
 from demo_game.window.screens.screen import Screen, ScreenContext
 
 TURNS_S = (0, 15, 30, 45, 60, 90, 120, 300, 600)
-LEFT_S = 43_200.0
+REJOIN_OFFER_S = 43_200.0
 """The lobby offers to rejoin another game only if the player left it within this many seconds."""
 ROUNDS = (5, 10, 15, 20, 30, 40, 60, 99)
 
@@ -49,12 +49,14 @@ class Lobby(Screen):
         self.fields = {"chat": Field(length_max=200)}
         here = context.link.opening.data.absolute() if context.link is not None else None
         left = [game for game in running_games(context.saved) if Path(game.folder) != here]
-        self._left = next((game for game in left if game.people and time.time() - game.at < LEFT_S), None)
+        self._previous_game = next(
+            (game for game in left if game.people and time.time() - game.at < REJOIN_OFFER_S), None
+        )
         """A recent multiplayer game that may still be running, offered in case the player opened this lobby by
         mistake.
         """
 
-    def page(self, look: Look) -> Page:
+    def page(self, look: FrameContext) -> Page:
         page = Page(look)
         link = self._context.link
         if link is None:
@@ -62,13 +64,13 @@ class Lobby(Screen):
         left, top = (look.width - 1200) / 2, (look.height - 720) / 2
         page.title(left, top + 54)
         self._seats(page, Box(left, top + 126, 584, 496))
-        self._way_in(page, Box(left + 600, top + 126, 600, 224))
+        self._invites(page, Box(left + 600, top + 126, 600, 224))
         self._options(page, Box(left + 600, top + 366, 292, 256))
         self._chat.draw(page, Box(left + 908, top + 366, 292, 256), self.fields["chat"])
         self._foot(page, Box(left, top + 638, 1200, 58))
         above = Box(left + 600, top + 42, 600, 52)
-        if not banner(page, self._context, above) and self._left is not None and self._is_empty:
-            back_button(page, "back", above, self._left)
+        if not banner(page, self._context, above) and self._previous_game is not None and self._is_empty:
+            rejoin_button(page, "back", above, self._previous_game)
         return page
 
     @property
@@ -104,7 +106,7 @@ class Lobby(Screen):
             button = Box(row.right - 46, row.y + 6, 38, 34)
             page.button(f"unbot {seat.colour}", button, "×", size=20.0)
             right = button.x - 10
-        elif link.table.keeper == link.me and seat.member != link.me:
+        elif link.table.moderator == link.me and seat.member != link.me:
             button = Box(row.right - 46, row.y + 6, 38, 34)
             page.button(f"kick {seat.colour}", button, "×", size=20.0)
             right = button.x - 10
@@ -117,7 +119,7 @@ class Lobby(Screen):
         you = " (you)" if seat.member == link.me and seat.is_person else ""
         room = right - min(width, 190) - 12 - name_x
         tail = page.look.measure(you, 17.0, False)
-        name = page.fitted(seat.name, 17.0, room - tail)
+        name = page.truncated(seat.name, 17.0, room - tail)
         page.write(name + you, name_x, row.middle[1], 17.0, room=room, layer=2)
 
     def _state(self, seat: Seat) -> tuple[str, tuple[int, int, int]]:
@@ -142,7 +144,7 @@ class Lobby(Screen):
 
     # --- invites ---
 
-    def _way_in(self, page: Page, box: Box) -> None:
+    def _invites(self, page: Page, box: Box) -> None:
         link = self._context.link
         assert link is not None
         page.card(box)
@@ -150,8 +152,8 @@ class Lobby(Screen):
         room = inner.width - 204
         page.write("Invite players", inner.x, inner.y + 12, 20.0, room=room, bold=True)
         if not link.ticket:
-            words = link.code_trouble or "This table already has a short code. You can also create your own."
-            page.prose(words, Box(inner.x, inner.y + 40, room, 70), 15.0, QUIET)
+            words = link.code_error or "This table already has a short code. You can also create your own."
+            page.paragraph(words, Box(inner.x, inner.y + 40, room, 70), 15.0, QUIET)
             page.button("invite", Box(inner.x, inner.bottom - 50, 260, 50), "Create a code and ticket")
             return
         if link.code:
@@ -159,10 +161,10 @@ class Lobby(Screen):
             page.panel(chip, LEAF)
             page.write(link.code, *chip.middle, 29.0, room=chip.width - 16, bold=True, anchor="center", layer=2)
             hint = Box(chip.right + 12, chip.y + 7, room - chip.width - 12, 44)
-            page.prose("Same network only", hint, 14.0, QUIET)
+            page.paragraph("Same network only", hint, 14.0, QUIET)
         else:
-            page.prose(
-                f"No code available. {link.code_trouble}", Box(inner.x, inner.y + 34, room, 60), 15.0, AMBER
+            page.paragraph(
+                f"No code available. {link.code_error}", Box(inner.x, inner.y + 34, room, 60), 15.0, AMBER
             )
         page.write(
             "Ticket for remote players (Ctrl+C to copy)",
@@ -220,7 +222,7 @@ class Lobby(Screen):
             return
         ready = bool(link.table.seats[link.place].nonce_hash)
         start = Box(box.x + 850, box.y, 350, box.height)
-        waits = self._waits_for()
+        waits = self._start_blocker()
         page.button(
             "ready",
             Box(box.x + 600, box.y, 238, box.height),
@@ -237,7 +239,7 @@ class Lobby(Screen):
             enabled=not waits,
         )
 
-    def _waits_for(self) -> str:
+    def _start_blocker(self) -> str:
         """Return the reason that the game cannot start yet, or "" if it can."""
         link = self._context.link
         assert link is not None
@@ -246,7 +248,7 @@ class Lobby(Screen):
             return "Two players are required"
         late = [s.name for s in seats if s.is_person and not s.nonce_hash and not s.away_ms]
         if late:
-            return f"Waiting for {first_of(late)}"
+            return f"Waiting for {abbreviate_names(late)}"
         return ""
 
     # --- input ---
@@ -278,25 +280,25 @@ class Lobby(Screen):
             case ["players" | "map" | "turn" | "rounds" as what, sign]:
                 link.ask(self._stepped(what, 1 if sign == "+" else -1))
             case _:
-                self._act_around(name)
+                self._act_other(name)
 
-    def _act_around(self, name: str) -> None:
+    def _act_other(self, name: str) -> None:
         """Handle the actions of the navigation buttons, the banner and the chat."""
         context, link = self._context, self._context.link
         match name:
             case "pause":
-                context.over(Pause(context))
+                context.open_overlay(Pause(context))
             case "rules":
-                context.over(Rules(context))
+                context.open_overlay(Rules(context))
             case "network":
-                context.over(Network(context))
+                context.open_overlay(Network(context))
             case "wait" if link is not None:
                 link.host_changes.wait()
             case "alone":
-                context.over(Alone(context))
-            case "back" if self._left is not None:
+                context.open_overlay(ContinueAloneCard(context))
+            case "back" if self._previous_game is not None:
                 context.leave_table(for_good=True)
-                go_back(context, self._left)
+                rejoin(context, self._previous_game)
             case _:
                 self._chat.act(name, self.fields["chat"])
 
@@ -328,7 +330,7 @@ class Lobby(Screen):
             case "r" if link.place >= 0:
                 self.act("ready")
             case "enter" if not self._context.focus:
-                if waits := self._waits_for():
+                if waits := self._start_blocker():
                     self._context.toast(f"Can't start yet. {waits}.")
                 else:
                     self.act("start")
@@ -382,4 +384,4 @@ def qr(text: str, x: float, y: float, width: float) -> Mesh:
         for column, bit in enumerate(line)
         if bit
     ]
-    return shapes.together(*squares)
+    return shapes.merge(*squares)

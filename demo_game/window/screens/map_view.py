@@ -10,7 +10,7 @@ from demo_game.rules.palette import AMBER, BACKGROUND, GREEN, SEATS, TEXT, Colou
 from demo_game.rules.rules import Battle
 from demo_game.table.table import Table
 from demo_game.window.drawing import glyphs, hexes, shapes
-from demo_game.window.drawing.hexes import Chart
+from demo_game.window.drawing.hexes import MapLayout
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import ink, mixed
 from demo_game.window.screens.aim import Aim, attackers, odds, targets
@@ -43,7 +43,7 @@ class MapView:
     shows_cursor: bool
 
 
-def draw_map(page: Page, chart: Chart, view: MapView) -> None:
+def draw_map(page: Page, chart: MapLayout, view: MapView) -> None:
     position = view.shown.position
     page.draw(hexes.shadow(chart), 0)
     if chart.land.bridges:
@@ -51,7 +51,7 @@ def draw_map(page: Page, chart: Chart, view: MapView) -> None:
     usable = set(attackers(position)) if view.mine else set()
     chosen = view.aim.chosen
     reach = set(targets(position, chosen)) if view.mine and chosen != SEA else set()
-    fought = _fought(view)
+    fought = _attack_territories(view)
     for territory in range(position.size.territories):
         lit = not view.mine or territory in usable | reach or territory in fought
         owner = view.table.seats[position.owners[territory]].colour
@@ -73,11 +73,11 @@ def draw_map(page: Page, chart: Chart, view: MapView) -> None:
             page.draw(hexes.outline(chart, territory, 6.5, ink(BACKGROUND)), 3)
             page.draw(hexes.outline(chart, territory, 4.0, ink(SEATS[view.colour])), 4)
     for territory, count in view.new_dice.items():
-        _fallen(page, chart, territory, count)
-    _pointed(page, chart, view, reach)
+        _new_dice_badge(page, chart, territory, count)
+    _cursor_and_odds(page, chart, view, reach)
 
 
-def _fought(view: MapView) -> tuple[int, ...]:
+def _attack_territories(view: MapView) -> tuple[int, ...]:
     """Return the source and target of the animated or pending attack, or () if there is none."""
     battle: Battle | None = view.shown.battle
     if view.shown.running and battle is not None:
@@ -85,7 +85,7 @@ def _fought(view: MapView) -> tuple[int, ...]:
     return view.pending or ()
 
 
-def label(page: Page, chart: Chart, territory: int, colour: int, dice: int, *, lit: bool = True) -> None:
+def label(page: Page, chart: MapLayout, territory: int, colour: int, dice: int, *, lit: bool = True) -> None:
     """Add a pill-shaped label with the owner's symbol and the dice count at a territory's center."""
     x, y = chart.label_at(territory)
     unit = min(1.25, chart.step / 29.0)
@@ -96,7 +96,7 @@ def label(page: Page, chart: Chart, territory: int, colour: int, dice: int, *, l
     page.write(str(dice), x + 9 * unit, y, 17.0 * unit, _INK, room=18 * unit, bold=True, anchor="center", layer=7)
 
 
-def _fallen(page: Page, chart: Chart, territory: int, count: int) -> None:
+def _new_dice_badge(page: Page, chart: MapLayout, territory: int, count: int) -> None:
     """Add a "+N" reinforcement badge above a territory's label."""
     x, y = chart.label_at(territory)
     unit = min(1.25, chart.step / 29.0)
@@ -107,9 +107,9 @@ def _fallen(page: Page, chart: Chart, territory: int, count: int) -> None:
     page.write(words, *spot.middle, size, _INK, room=width, bold=True, anchor="center", layer=8)
 
 
-def _pointed(page: Page, chart: Chart, view: MapView, reach: set[int]) -> None:
+def _cursor_and_odds(page: Page, chart: MapLayout, view: MapView, reach: set[int]) -> None:
     """Add the keyboard cursor's outline, and the odds of attacking the hovered or focused territory."""
-    looked = view.aim.looked_at
+    looked = view.aim.highlighted
     if view.shows_cursor and view.aim.cursor != SEA:
         page.draw(hexes.outline(chart, view.aim.cursor, 2.4, ink((255, 255, 255))), 8)
     if looked == SEA or not view.mine or looked not in reach:

@@ -9,13 +9,13 @@ from demo_game.rules.palette import AMBER, FAULT, QUIET, RED, ROW, SEATS, TEXT
 from demo_game.table.table import NAME_LENGTH_MAX
 from demo_game.window.drawing import glyphs, shapes
 from demo_game.window.drawing.fields import Field
-from demo_game.window.drawing.look import Look
+from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import ink
 from demo_game.window.screens.overlays import SettingsCard
 from demo_game.window.screens.replays import Replays
 from demo_game.window.screens.rules_card import Rules
-from demo_game.window.screens.running_games import RunningGames, go_back, running_games, strip
+from demo_game.window.screens.running_games import RunningGames, rejoin, running_games, strip
 from demo_game.window.screens.screen import Screen, ScreenContext
 from demo_game.window.screens.statistics import StatisticsCard
 
@@ -26,7 +26,7 @@ TICKET_LENGTH_MAX = 2_000
 ROW_HEIGHT = 50
 
 
-def signs(page: Page, x: float, y: float) -> None:
+def draw_symbols(page: Page, x: float, y: float) -> None:
     """Add a decorative row of the eight seat symbols."""
     for colour, shade in enumerate(SEATS):
         page.draw(glyphs.glyph(colour, x + 44 * colour, y, 24.0, ink(shade, 190)))
@@ -50,7 +50,7 @@ class Menu(Screen):
         self._seen: object = None
         self._listed: tuple[failover.ListedGame, ...] = ()
 
-    def page(self, look: Look) -> Page:
+    def page(self, look: FrameContext) -> Page:
         page = Page(look)
         left = (look.width - 1120) / 2
         top = (look.height - 720) / 2
@@ -60,15 +60,15 @@ class Menu(Screen):
             strip(page, Box(left, top + 132, 1120, 60), self._games)
         page.title(left, top + 82 - 0.6 * below)
         if self._error and not self._context.typed:
-            self._trouble(page, left + 1120, top + 96 - 0.6 * below)
+            self._error_panel(page, left + 1120, top + 96 - 0.6 * below)
         else:
-            signs(page, left + 790, top + 104 - 0.6 * below)
+            draw_symbols(page, left + 790, top + 104 - 0.6 * below)
         self._play(page, Box(left, top + 168 + below, 540, 432 - below))
         self._join(page, Box(left + 580, top + 168 + below, 540, 432 - below))
         self._foot(page, left, top + 626)
         return page
 
-    def _trouble(self, page: Page, right: float, middle: float) -> None:
+    def _error_panel(self, page: Page, right: float, middle: float) -> None:
         """Add a panel for an error that is unrelated to the code or ticket field."""
         lines = page.wrapped(self._error, 15.0, 600.0)[:3]
         wide = 40 + max(page.look.measure(line, 15.0, False) for line in lines)
@@ -83,7 +83,7 @@ class Menu(Screen):
         inner = box.inset(30, 26)
         name = self.fields["name"]
         page.write("Your name", inner.x, inner.y + 4, 15.0, QUIET, room=200)
-        if name.is_refused:
+        if name.was_truncated:
             said = f"Up to {NAME_LENGTH_MAX} characters"
             page.write(said, inner.right, inner.y + 4, 15.0, AMBER, room=240, anchor="right")
         page.field("name", Box(inner.x, inner.y + 20, inner.width, 44), name, "Shown to other players")
@@ -112,7 +112,7 @@ class Menu(Screen):
         page.button("join", Box(inner.right - 108, field.y, 108, 44), "Join", kind="main", enabled=enabled)
         y = field.bottom + 30
         if self._error and self._context.typed:
-            y = 22 + page.prose(self._error, Box(inner.x, field.bottom + 8, inner.width, 132), 15.0, RED)
+            y = 22 + page.paragraph(self._error, Box(inner.x, field.bottom + 8, inner.width, 132), 15.0, RED)
         self._nearby(page, Box(inner.x, y, inner.width, inner.bottom - y))
 
     def _nearby(self, page: Page, box: Box) -> None:
@@ -133,9 +133,9 @@ class Menu(Screen):
             more = f"{len(games) - shown} more not shown. Ask the host for a code."
             page.write(more, box.x, box.y + 18 + ROW_HEIGHT * shown + 12, 14.0, QUIET, room=box.width)
         if not games:
-            trouble = self._context.browser.trouble
+            trouble = self._context.browser.error
             said = f"Search failed: {trouble}" if trouble else "No games found yet. Searching…"
-            page.prose(said, Box(box.x, box.y + 20, box.width, 60), 15.0, AMBER if trouble else QUIET)
+            page.paragraph(said, Box(box.x, box.y + 20, box.width, 60), 15.0, AMBER if trouble else QUIET)
 
     def _foot(self, page: Page, x: float, y: float) -> None:
         buttons = (
@@ -151,7 +151,7 @@ class Menu(Screen):
     # --- input ---
 
     def act(self, name: str) -> None:
-        self._keep_name()
+        self._save_name()
         context = self._context
         match name.split(" "):
             case ["host"]:
@@ -159,9 +159,9 @@ class Menu(Screen):
             case ["solo"]:
                 context.open_table(solo=True)
             case ["rejoin", *number]:
-                go_back(context, self._games[int(number[0]) if number else 0])
+                rejoin(context, self._games[int(number[0]) if number else 0])
             case ["all", "games"]:
-                context.over(RunningGames(context))
+                context.open_overlay(RunningGames(context))
             case ["join"]:
                 self.enter("ticket")
             case ["game", number] if int(number) < len(self._listed):
@@ -169,13 +169,13 @@ class Menu(Screen):
             case ["bots" | "skill" | "map" as what, sign]:
                 self._step_option(what, 1 if sign == "+" else -1)
             case ["replays"]:
-                context.over(Replays(context))
+                context.open_overlay(Replays(context))
             case ["statistics"]:
-                context.over(StatisticsCard(context))
+                context.open_overlay(StatisticsCard(context))
             case ["settings"]:
-                context.over(SettingsCard(context))
+                context.open_overlay(SettingsCard(context))
             case ["rules"]:
-                context.over(Rules(context))
+                context.open_overlay(Rules(context))
             case ["quit"]:
                 context.end()
 
@@ -184,13 +184,13 @@ class Menu(Screen):
         value = getattr(self._context.saved.settings, what)
         self._context.saved.change(**{what: (value - least + by) % count + least})
 
-    def _keep_name(self) -> None:
+    def _save_name(self) -> None:
         name = self.fields["name"].text.strip()
         if name != self._context.saved.settings.name:
             self._context.saved.change(name=name)
 
     def enter(self, name: str) -> None:
-        self._keep_name()
+        self._save_name()
         if name == "ticket" and self.fields["ticket"].text.strip():
             self._join_with(self.fields["ticket"].text)
         else:
@@ -201,7 +201,7 @@ class Menu(Screen):
 
     def key(self, key: str) -> bool:
         if key == "f1":
-            self._context.over(Rules(self._context))
+            self._context.open_overlay(Rules(self._context))
         elif key == "enter" and not self._context.focus:
             self.act("rejoin" if self._games else "host")
         else:
@@ -212,5 +212,5 @@ class Menu(Screen):
         """Start discovering local games, and return True if the list has changed."""
         del now
         self._context.browser.start()  # started here so that its 0.5 s of imports do not delay the first frame
-        seen, self._seen = self._seen, (self._context.browser.games, self._context.browser.trouble)
+        seen, self._seen = self._seen, (self._context.browser.games, self._context.browser.error)
         return seen != self._seen

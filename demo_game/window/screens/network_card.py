@@ -33,7 +33,8 @@ class Network(Card):
         facts = (
             f"Term {status.term} · log {status.last_log_index} · applied {status.applied_index} · on disk "
             f"{status.durable_index}",
-            f"State {link.agreement.words(page.look.now) or '…'} · dice seal {link.table.seal.hex() or '–'}",
+            f"State {link.agreement.summary_text(page.look.now) or '…'} · "
+            f"dice seal {link.table.seal.hex() or '–'}",
         )
         for number, line in enumerate(facts):
             page.write(line, box.x, y + 22 * number, 15.0, QUIET, room=500, layer=2)
@@ -45,14 +46,14 @@ class Network(Card):
         if survives is not None:
             many = f"{survives} crash{'' if survives == 1 else 'es'} at a time" if survives > 0 else "0 crashes"
             page.write(f"Tolerates {many}.", box.right, y + 22, 15.0, QUIET, room=400, anchor="right", layer=2)
-        self._moves(page, Box(box.x, y + 52, box.width, box.bottom - y - 52))
+        self._migrations(page, Box(box.x, y + 52, box.width, box.bottom - y - 52))
 
     def _members(self, page: Page, box: Box, status: failover.Status) -> None:
         columns = (0, 250, 330, 450, 560, 650, 740)
         heads = ("Computer", "Role", "Fitness", "Ping", "Loss", "Route", "Address")
         for x, head in zip(columns, heads, strict=True):
             page.write(head, box.x + x, box.y + 6, 14.0, QUIET, room=120, layer=2)
-        may_remove = self.context.link is not None and self.context.link.table.keeper == status.member
+        may_remove = self.context.link is not None and self.context.link.table.moderator == status.member
         for number, member in enumerate(status.members[:9]):
             y = box.y + 34 + 25 * number
             role = texts.role_of(member)
@@ -72,7 +73,7 @@ class Network(Card):
                 spot = Box(box.right - 74, y - 11, 74, 22)
                 page.button(f"remove {member.member.hex()}", spot, "Remove", size=13.0)
 
-    def _moves(self, page: Page, box: Box) -> None:
+    def _migrations(self, page: Page, box: Box) -> None:
         link = self.context.link
         assert link is not None
         columns = (0, 330, 450, 570, 690, 830)
@@ -102,7 +103,7 @@ class Network(Card):
             case ["remove", text] if link is not None and link.status is not None:
                 for each in link.status.members:
                     if each.member.hex() == text:
-                        self.context.over(Remove(self.context, each.member, each.name))
+                        self.context.open_overlay(Remove(self.context, each.member, each.name))
             case _:
                 super().act(name)
 

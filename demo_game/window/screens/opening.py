@@ -5,7 +5,7 @@ from __future__ import annotations
 from demo_game.rules.palette import SEATS
 from demo_game.table.table import Phase
 from demo_game.window.drawing import glyphs
-from demo_game.window.drawing.look import Look
+from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import ink
 from demo_game.window.screens.screen import Screen, ScreenContext
@@ -21,9 +21,9 @@ class OpeningScreen(Screen):
         self._context = context
         self._since = context.now()
 
-    def page(self, look: Look) -> Page:
+    def page(self, look: FrameContext) -> Page:
         page = Page(look)
-        page.again(0.25)
+        page.redraw_in(0.25)
         box = Box((look.width - 520) / 2, (look.height - 240) / 2, 520, 240)
         page.card(box)
         link = self._context.link

@@ -39,13 +39,13 @@ class SettingsCard(Card):
         for number, (name, label, value) in enumerate(rows):
             page.choice(name, Box(box.x, box.y + 8 + 54 * number, box.width, 40), label, value)
         hint = "Reduced motion turns off dice rolling and pulsing. Every color also has its own symbol."
-        page.prose(hint, Box(box.x, box.y + 240, box.width, 60), 15.0, QUIET)
+        page.paragraph(hint, Box(box.x, box.y + 240, box.width, 60), 15.0, QUIET)
 
     def act(self, name: str) -> None:
         saved, settings = self.context.saved, self.context.saved.settings
         what, _, sign = name.partition(" ")
         if what == "volume":
-            self._louder(1 if sign == "+" else -1)
+            self._step_volume(1 if sign == "+" else -1)
         elif what in ("low_motion", "fullscreen"):
             saved.change(**{what: not getattr(settings, what)})
         elif what == "animation":
@@ -54,7 +54,7 @@ class SettingsCard(Card):
         else:
             super().act(name)
 
-    def _louder(self, by: int) -> None:
+    def _step_volume(self, by: int) -> None:
         """Change the volume by one 10% step, between off and 100%, and play a sample sound."""
         saved, settings = self.context.saved, self.context.saved.settings
         volume = (settings.volume if settings.sound else 0) + by
@@ -106,14 +106,14 @@ class Pause(Card):
             case "resume":
                 context.back()
             case "settings":
-                context.over(SettingsCard(context))
+                context.open_overlay(SettingsCard(context))
             case "rules":
-                context.over(Rules(context))
+                context.open_overlay(Rules(context))
             case "ticket" if context.link is not None:
                 self._ticket = context.link.late_ticket()
             case "surrender":
                 context.back()
-                context.over(GiveUpCard(context))
+                context.open_overlay(GiveUpCard(context))
             case "later" | "leave":
                 context.leave_table(for_good=name == "leave")
             case _:
@@ -150,7 +150,7 @@ class GiveUpCard(Card):
         words = "A bot will finish the game for you while you watch."
         if alone:
             words = "The bots will quickly finish the game. You can then view the results and play again."
-        page.prose(words, Box(box.x, box.y, box.width, 90))
+        page.paragraph(words, Box(box.x, box.y, box.width, 90))
         middle = box.bottom - 52
         page.button("play on", Box(box.x, middle, 250, 54), "Keep playing", kind="main")
         page.button("surrender", Box(box.right - 250, middle, 250, 54), "Give up")
@@ -161,7 +161,7 @@ class GiveUpCard(Card):
         self.context.back()
 
 
-class Alone(Card):
+class ContinueAloneCard(Card):
     """Asks the player to confirm continuing without a quorum, and shows how many moves would be lost."""
 
     name = "alone"
@@ -174,7 +174,7 @@ class Alone(Card):
         self._loss: Future[failover.Loss] | None = context.link.loss() if context.link is not None else None
 
     def fill(self, page: Page, box: Box) -> None:
-        y = page.prose(
+        y = page.paragraph(
             "You will become the host and continue from this computer's copy of the game. Other players "
             "can rejoin, but if they also continued, the game will split in two.",
             Box(box.x, box.y, box.width, 90),
@@ -186,7 +186,7 @@ class Alone(Card):
                 f"This computer is missing {lost} confirmed {'move' if lost == 1 else 'moves'}, which will be "
                 "lost."
             )
-        page.prose(told, Box(box.x, y + 12, box.width, 60), 16.0, AMBER)
+        page.paragraph(told, Box(box.x, y + 12, box.width, 60), 16.0, AMBER)
         middle = box.bottom - 52
         wait, alone = ("quiet", "main") if lost == 0 else ("main", "quiet")
         page.button("keep waiting", Box(box.x, middle, 250, 54), "Keep waiting", kind=wait)
@@ -221,9 +221,9 @@ class Remove(Card):
         self._member, self._called = member, name
 
     def fill(self, page: Page, box: Box) -> None:
-        called = page.fitted(self._called, 17.0, 330)
+        called = page.truncated(self._called, 17.0, 330)
         words = f"{called} will need a new ticket to rejoin. All existing tickets will stop working."
-        page.prose(words, Box(box.x, box.y, box.width, 90))
+        page.paragraph(words, Box(box.x, box.y, box.width, 90))
         middle = box.bottom - 52
         page.button("keep", Box(box.x, middle, 250, 54), "Cancel")
         page.button("remove", Box(box.right - 250, middle, 250, 54), "Remove", kind="danger")

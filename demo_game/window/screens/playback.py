@@ -8,12 +8,12 @@ from demo_game.rules import rules
 from demo_game.rules.palette import AMBER, GREEN, QUIET, RAISED, RED, ROW, SEATS, TEXT
 from demo_game.table.table import LineKind, Table
 from demo_game.window.drawing import hexes, shapes
-from demo_game.window.drawing.look import Look
+from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import ink, mixed
 from demo_game.window.screens.aim import Aim
 from demo_game.window.screens.attack_animation import ShownPosition
-from demo_game.window.screens.dice import dice_strip, told_strip
+from demo_game.window.screens.dice import dice_strip, toast_strip
 from demo_game.window.screens.map_view import MapView, draw_map
 from demo_game.window.screens.replays import Replays
 from demo_game.window.screens.rules_card import Rules
@@ -28,13 +28,13 @@ class Playback(Screen):
     """The screen that plays back one replay."""
 
     name = "replay"
-    shows_told = True
+    shows_toasts = True
 
     def __init__(self, context: ScreenContext, replay: Replay) -> None:
         super().__init__()
         self._context = context
         self._finding = verify(replay)
-        self._tables = _moments(replay)
+        self._tables = _playback_steps(replay)
         self._at = 0
         self._plays = True
         self._moved_at = context.now()
@@ -43,20 +43,20 @@ class Playback(Screen):
     def _table(self) -> Table:
         return self._tables[self._at]
 
-    def page(self, look: Look) -> Page:
+    def page(self, look: FrameContext) -> Page:
         page = Page(look)
         table = self._table
         side = Box(look.width - WIDTH - 16, 16, WIDTH, look.height - 32)
         foot = Box(24, look.height - 142, side.x - 48, 60)
-        if self._context.told:
-            told_strip(page, foot, self._context.told)
+        if self._context.toast_messages:
+            toast_strip(page, foot, self._context.toast_messages)
         if table.position is not None:
             land = Box(20, 40, side.x - 40, look.height - 40 - 150)
             chart = hexes.chart(table.position.land, land)
             shown = ShownPosition(table.position, table.battle, running=False, rolling=False, part=1.0)
             view = MapView(table, shown, False, Aim(), None, {}, (), -1, 1.0, False)
             draw_map(page, chart, view)
-            if not self._context.told:
+            if not self._context.toast_messages:
                 dice_strip(page, foot, table, shown, place=-1, waits=False, rolls=False)
         self._controls(page, Box(24, look.height - 68, side.x - 48, 48))
         self._panel(page, side)
@@ -97,7 +97,7 @@ class Playback(Screen):
             else "Before the game"
         )
         page.write(where, inner.x, inner.y + 46, 14.0, QUIET, room=inner.width)
-        proof, colour = ("Verified", GREEN) if self._finding.is_right else ("Verification failed", RED)
+        proof, colour = ("Verified", GREEN) if self._finding.is_valid else ("Verification failed", RED)
         page.write(proof, inner.x, inner.y + 70, 15.0, colour, room=inner.width, bold=True)
         y = inner.y + 92
         if position is not None:
@@ -124,27 +124,27 @@ class Playback(Screen):
     def act(self, name: str) -> None:
         match name:
             case "first":
-                self._go(0)
+                self._seek(0)
             case "last":
-                self._go(len(self._tables) - 1)
+                self._seek(len(self._tables) - 1)
             case "back" | "on":
                 self._plays = False
-                self._go(self._at + (1 if name == "on" else -1))
+                self._seek(self._at + (1 if name == "on" else -1))
             case "play":
                 self._plays = not self._plays
                 if self._plays and self._at == len(self._tables) - 1:
-                    self._go(0)
+                    self._seek(0)
             case "menu":
                 self._context.go("menu")
-                self._context.over(Replays(self._context))
+                self._context.open_overlay(Replays(self._context))
 
     def pressed_on(self, name: str, x: float) -> None:
         """Seek to the clicked position on the progress bar."""
         if name == "bar":
             part = (x - self._bar.x) / self._bar.width
-            self._go(round(part * (len(self._tables) - 1)))
+            self._seek(round(part * (len(self._tables) - 1)))
 
-    def _go(self, place: int) -> None:
+    def _seek(self, place: int) -> None:
         self._at = max(0, min(len(self._tables) - 1, place))
         self._moved_at = self._context.now()
 
@@ -159,7 +159,7 @@ class Playback(Screen):
             case "escape":
                 self.act("menu")
             case "f1":
-                self._context.over(Rules(self._context))
+                self._context.open_overlay(Rules(self._context))
             case _:
                 return False
         return True
@@ -169,14 +169,14 @@ class Playback(Screen):
         pause_s = STEP_S[self._context.saved.settings.animation]
         if self._plays and now - self._moved_at >= pause_s:
             if self._at < len(self._tables) - 1:
-                self._go(self._at + 1)
+                self._seek(self._at + 1)
             else:
                 self._plays = False
             return True
         return False
 
 
-def _moments(replay: Replay) -> list[Table]:
+def _playback_steps(replay: Replay) -> list[Table]:
     """Return the replay's playback steps: the first table, the table after each move or phase change, and the
     last.
     """

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from demo_game.replay.account import SeatAccount
+from demo_game.replay.account import SeatStats
 from demo_game.table.ranking import ranked
 from demo_game.table.table import Seat, Table
 
@@ -29,7 +29,7 @@ def luck(seat: Seat) -> str:
     return next(words for limit, words in _LUCK if off < limit)
 
 
-def reasons(table: Table, place: int, seats: list[SeatAccount]) -> list[str]:
+def reasons(table: Table, place: int, seats: list[SeatStats]) -> list[str]:
     """Return the main reasons that a seat won or lost, most important first.
 
     Args:
@@ -41,18 +41,18 @@ def reasons(table: Table, place: int, seats: list[SeatAccount]) -> list[str]:
     winner, mine = table.position.outcome.winner, seats[place]
     has_won = winner == place
     rival = next(other for other in ranked(table) if other != place) if has_won else winner
-    found = _compared(mine, seats[rival], _called(table.seats[rival]), has_won)
+    found = _compared(mine, seats[rival], _short_name(table.seats[rival]), has_won)
     found += _won(mine) if has_won else _lost(table, place, mine)
     return [words for weight, words in sorted(found, key=lambda each: -each[0])[:SHOWN] if weight > WEIGHT_MIN]
 
 
-def _compared(mine: SeatAccount, theirs: SeatAccount, name: str, has_won: bool) -> list[Reason]:
+def _compared(mine: SeatStats, theirs: SeatStats, name: str, has_won: bool) -> list[Reason]:
     """Compare a seat with its rival by reinforcements per turn and by attacks per turn."""
     sign = 1 if has_won else -1
     # Compare only the turns that both played. The winner's last turns are the richest, but do not explain the
     # result.
-    turns = max(1, min(len(mine.brought), len(theirs.brought)))
-    ours, others = sum(mine.brought[:turns]) / turns, sum(theirs.brought[:turns]) / turns
+    turns = max(1, min(len(mine.reinforcements), len(theirs.reinforcements)))
+    ours, others = sum(mine.reinforcements[:turns]) / turns, sum(theirs.reinforcements[:turns]) / turns
     brought = (
         f"You got {_number(ours)} dice per turn to {name}'s {_number(others)}. Your largest connected "
         "region is what counts."
@@ -64,28 +64,30 @@ def _compared(mine: SeatAccount, theirs: SeatAccount, name: str, has_won: bool) 
     ]
 
 
-def _won(mine: SeatAccount) -> list[Reason]:
+def _won(mine: SeatStats) -> list[Reason]:
     wins = f"You won {mine.won} of {mine.attacks} attacks"
     chosen = f"{wins} by picking good fights, with average odds of {_percent(mine.odds)}."
-    helped = f"{wins}, with {mine.hoped:.0f} wins expected. The dice were on your side."
+    helped = f"{wins}, with {mine.expected_wins:.0f} wins expected. The dice were on your side."
     return [max((2 * (mine.odds - 0.45), chosen), (mine.surprise - LUCK_MIN, helped))]
 
 
-def _lost(table: Table, place: int, mine: SeatAccount) -> list[Reason]:
-    unlucky = f"You won {mine.won} of {mine.attacks} attacks, with {mine.hoped:.0f} wins expected. Bad luck!"
+def _lost(table: Table, place: int, mine: SeatStats) -> list[Reason]:
+    unlucky = (
+        f"You won {mine.won} of {mine.attacks} attacks, with {mine.expected_wins:.0f} wins expected. Bad luck!"
+    )
     daring = f"Your attacks had average odds of {_percent(mine.odds)}. Try waiting for better chances."
     found = [(-mine.surprise - LUCK_MIN, unlucky), (6 * (0.6 - mine.odds) if mine.attacks > 2 else 0.0, daring)]
     if mine.lost:
         worst = max(mine.lost, key=lambda number: sum(mine.lost[number].values()))
         taken = mine.lost[worst]
         count, taker = sum(taken.values()), max(taken, key=lambda seat: taken[seat])
-        who = _called(table.seats[taker]) + (" and others" if len(taken) > 1 else "")
+        who = _short_name(table.seats[taker]) + (" and others" if len(taken) > 1 else "")
         weight = 3 * count / table.options.size.territories
         found.append((weight, f"In round {worst}, {who} took {count} of your territories."))
     return found
 
 
-def _called(seat: Seat) -> str:
+def _short_name(seat: Seat) -> str:
     """Return a seat's name, truncated to `NAME_MAX` characters."""
     return seat.name if len(seat.name) <= NAME_MAX else f"{seat.name[: NAME_MAX - 1].rstrip()}…"
 
@@ -103,7 +105,7 @@ def _percent(part: float) -> str:
     return f"{100 * part:.0f}%"
 
 
-def best_moment(mine: SeatAccount) -> str:
+def best_moment(mine: SeatStats) -> str:
     """Return a sentence about the seat's peak territory count, or "" if the peak was in the first round."""
     most, number = mine.best
     return f"You peaked at {most} territories in round {number}." if number > 1 else ""

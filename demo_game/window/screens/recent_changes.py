@@ -28,7 +28,7 @@ class RecentChanges:
         """Maps each territory lost since the player's last turn to the seat that captured it."""
         self._marked: list[_Marked] = []
 
-    def see(self, attacks: Sequence[Table], ends: Sequence[NewDice], place: int, now: float) -> None:
+    def update(self, attacks: Sequence[Table], ends: Sequence[NewDice], place: int, now: float) -> None:
         """Record the attacks and reinforcements since the previous call.
 
         Args:
@@ -48,9 +48,9 @@ class RecentChanges:
         for table in attacks:
             battle = table.battle
             if battle is not None:
-                self._fought(battle, place)
+                self._record_battle(battle, place)
 
-    def _fought(self, battle: Battle, place: int) -> None:
+    def _record_battle(self, battle: Battle, place: int) -> None:
         if battle.seat == place:
             self.taken = {}  # the player has attacked, so they have seen their losses
         elif battle.captured and battle.foe == place:
@@ -65,6 +65,6 @@ class RecentChanges:
                 found[territory] = found.get(territory, 0) + count
         return found
 
-    def again_s(self, now: float) -> float | None:
+    def next_expiry_s(self, now: float) -> float | None:
         """Return the seconds until the next highlight expires, or None if there are no highlights."""
         return min((each.until - now for each in self._marked), default=None)

@@ -82,7 +82,7 @@ class Replays(Card):
         page.write(f"vs. {others}", x, y + 24, 13.0, QUIET, room=room - 100, layer=2)
         chart = hexes.chart(table.position.land, Box(box.x + 12, box.y + 12, box.width - 24, box.height - 80))
         colours = tuple(SEATS[table.seats[owner].colour] for owner in table.position.owners)
-        page.draw(hexes.picture(chart, colours), 2)
+        page.draw(hexes.thumbnail(chart, colours), 2)
 
     def act(self, name: str) -> None:
         match name.split(" "):

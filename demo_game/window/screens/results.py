@@ -6,14 +6,14 @@ import hashlib
 import time
 from contextlib import suppress
 
-from demo_game.replay.account import SeatAccount, account_of
+from demo_game.replay.account import SeatStats, seat_stats
 from demo_game.replay.replay import BadReplay, Replay
 from demo_game.rules.palette import AMBER, QUIET, RAISED, ROW, SEATS, TEXT, Colour
 from demo_game.table.commands import Rematch
 from demo_game.table.ranking import ranked
 from demo_game.table.table import Phase, Standing, Table
 from demo_game.window.drawing import glyphs, shapes
-from demo_game.window.drawing.look import Look
+from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import ink
 from demo_game.window.member.played_games import PlayedGames
@@ -21,11 +21,11 @@ from demo_game.window.screens.cards import Card
 from demo_game.window.screens.reasons import best_moment, luck, reasons
 from demo_game.window.screens.screen import ScreenContext
 
-PATIENCE_S = 1.5
-CHEER_S = 6.0
+INPUT_DELAY_S = 1.5
+CONFETTI_S = 6.0
 """Duration of the winner's confetti animation, in seconds."""
-CHEERING = 32
-CHEER_FRAME_S = 1 / 30
+CONFETTI_COUNT = 32
+CONFETTI_FRAME_S = 1 / 30
 _MEDALS: tuple[Colour, ...] = ((240, 190, 80), (196, 204, 216), (206, 142, 92))
 _HOW = {
     "conquest": "last player standing",
@@ -50,26 +50,26 @@ class Results(Card):
         self.first_focus = "rematch"
         self._saved_as = ""
         self._since = context.now()
-        self._account: list[SeatAccount] = []
+        self._account: list[SeatStats] = []
         self._is_new = False
         link = context.link
         if link is not None and link.place >= 0 and link.opening.plays is None:  # autoplay needs no analysis
-            link.store_replay(self._take)
+            link.store_replay(self._analyze)
 
-    def _take(self, replay: Replay) -> None:
+    def _analyze(self, replay: Replay) -> None:
         """Analyze the replay. This runs in a background thread because long games take a while."""
         with suppress(BadReplay):  # if the replay is unusable, show the results without the analysis
-            self._account, self._is_new = account_of(replay), True
+            self._account, self._is_new = seat_stats(replay), True
 
     @property
     def _table(self) -> Table | None:
         return self.context.link.table if self.context.link is not None else None
 
-    def page(self, look: Look) -> Page:
+    def page(self, look: FrameContext) -> Page:
         page = super().page(look)
         table, link = self._table, self.context.link
         if table is not None and link is not None and self._rank(table, link.place) == 1:
-            self._cheer(page)
+            self._confetti(page)
         return page
 
     def _rank(self, table: Table, place: int) -> int:
@@ -78,13 +78,13 @@ class Results(Card):
             return 0
         return ranked(table).index(place) + 1
 
-    def _cheer(self, page: Page) -> None:
+    def _confetti(self, page: Page) -> None:
         """Add seat symbols that fall behind the dialog like confetti. With reduced motion they do not move."""
         gone_s = page.look.now - self._since
         still = self.context.saved.settings.low_motion
-        if not still and gone_s < CHEER_S:
-            page.again(CHEER_FRAME_S)
-        for number in range(CHEERING):
+        if not still and gone_s < CONFETTI_S:
+            page.redraw_in(CONFETTI_FRAME_S)
+        for number in range(CONFETTI_COUNT):
             across, up, speed, sign = hashlib.blake2s(bytes([number]), digest_size=4).digest()
             fallen = (up / 255 if still else gone_s * (0.35 + speed / 400) - up / 200) * page.look.height
             if 0 < fallen < page.look.height:
@@ -98,8 +98,8 @@ class Results(Card):
         self._heading(page, Box(box.x, box.y - 56, box.width - 110, 76), table, link.place)
         self._chart(page, Box(box.x, box.y + 40, 540, 270), table)
         self._ranks(page, Box(box.x + 580, box.y + 34, box.width - 580, 370), table, link.place)
-        self._why(page, Box(box.x, box.y + 326, 540, 112), table, link.place)
-        agreed = link.agreement.shown(page.look.now)
+        self._analysis(page, Box(box.x, box.y + 326, 540, 112), table, link.place)
+        agreed = link.agreement.summary(page.look.now)
         moves = [move for move in link.host_changes.recent if move.seal_before and move.game == table.game]
         said = [f"Result confirmed by all {agreed[2]} computers."] if agreed[1] == agreed[2] > 1 else []
         if moves:
@@ -130,18 +130,20 @@ class Results(Card):
             x += 78
         else:
             said = (
-                "You gave up" if place >= 0 else page.filled("{} won", (winner,), 34.0, box.right - x, bold=True)
+                "You gave up"
+                if place >= 0
+                else page.format_to_fit("{} won", (winner,), 34.0, box.right - x, bold=True)
             )
         page.write(said, x, box.y + 22, 34.0, AMBER if rank == 1 else TEXT, room=box.right - x, bold=True, layer=2)
         how = f"{_HOW[outcome.reason]} after {table.position.round} rounds."
         if place == outcome.winner and not rank:
             how = f"the bot in your seat won: {how}"
         elif rank != 1 and place >= 0:
-            how = page.filled(f"{{}} won: {how}", (winner,), 16.0, box.right - x)
+            how = page.format_to_fit(f"{{}} won: {how}", (winner,), 16.0, box.right - x)
         how = how[0].upper() + how[1:]
         page.write(how, x, box.y + 56, 16.0, QUIET, room=box.right - x, layer=2)
 
-    def _why(self, page: Page, box: Box, table: Table, place: int) -> None:
+    def _analysis(self, page: Page, box: Box, table: Table, place: int) -> None:
         """Add the reasons for the result, once the analysis has finished."""
         if len(self._account) != len(table.seats) or not self._rank(table, place):
             return
@@ -151,7 +153,7 @@ class Results(Card):
         y = box.y
         for words in said:
             page.draw(shapes.disc(box.x + 5, y + 11, 3.5, ink(AMBER)), 2)
-            y = page.prose(words, Box(box.x + 18, y, box.width - 18, 46), 15.0, layer=2) + 3
+            y = page.paragraph(words, Box(box.x + 18, y, box.width - 18, 46), 15.0, layer=2) + 3
 
     def _chart(self, page: Page, box: Box, table: Table) -> None:
         """Add a line chart of each seat's territory count by round."""
@@ -210,7 +212,7 @@ class Results(Card):
 
     def key(self, key: str) -> bool:
         """Ignore Enter and Space just after the dialog opens, because they were probably meant for the board."""
-        return key in ("enter", "space") and self.context.now() - self._since < PATIENCE_S
+        return key in ("enter", "space") and self.context.now() - self._since < INPUT_DELAY_S
 
     def _save(self) -> None:
         link = self.context.link

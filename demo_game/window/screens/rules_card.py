@@ -37,7 +37,7 @@ _CELLS = (
     *(0, 0, 0, 0, 1, 1, 1),
     *(-1, 0, 0, 1, 1, 1, -1),
 )
-_PICTURE = Land(_GRID, _CELLS, ((1,), (0,)), (8, 11))
+_EXAMPLE_MAP = Land(_GRID, _CELLS, ((1,), (0,)), (8, 11))
 """The example map: two adjacent territories, with the player's on the left."""
 _MINE, _FOE = 0, 2
 _OURS, _THEIRS = (5, 3, 6, 2), (4, 3)
@@ -61,21 +61,21 @@ class Rules(Card):
             frame = Box(box.x + number * (wide + 14), box.y, wide, 128)
             page.panel(frame, ROW, radius=8.0)
             (self._aim, self._roll, self._move_in)[number](page, frame.inset(14, 10))
-            page.prose(words, Box(frame.x + 4, frame.bottom + 8, wide - 8, 70), 14.0, QUIET, layer=2)
+            page.paragraph(words, Box(frame.x + 4, frame.bottom + 8, wide - 8, 70), 14.0, QUIET, layer=2)
         y = box.y + 218
         for rule in _RULES:
             page.draw(rounded(box.x, y + 8, 6, 6, 3, ink(AMBER)), 2)
-            y = page.prose(rule, Box(box.x + 18, y, 3 * wide + 10, 90), 15.5, layer=2) + 9
+            y = page.paragraph(rule, Box(box.x + 18, y, 3 * wide + 10, 90), 15.5, layer=2) + 9
         x = box.x + 3 * wide + 62
         for number, (key, meaning) in enumerate(_KEYS):
             middle = box.y + 16 + 42 * number
             page.panel(Box(x, middle - 16, 92, 32), ROW, radius=7.0)
             page.write(key, x + 46, middle, 14.0, room=88, bold=True, anchor="center", layer=3)
-            page.prose(meaning, Box(x + 104, middle - 10, box.right - x - 104, 42), 14.0, QUIET, layer=2)
+            page.paragraph(meaning, Box(x + 104, middle - 10, box.right - x - 104, 42), 14.0, QUIET, layer=2)
 
-    def _map(self, page: Page, box: Box, owner: int, dice: tuple[int, int]) -> hexes.Chart:
+    def _map(self, page: Page, box: Box, owner: int, dice: tuple[int, int]) -> hexes.MapLayout:
         """Add the example map with the given dice counts. `owner` is the color of the second territory."""
-        chart = hexes.chart(_PICTURE, box)
+        chart = hexes.chart(_EXAMPLE_MAP, box)
         for territory, colour in enumerate((_MINE, owner)):
             page.draw(hexes.ground(chart, territory, SEATS[colour]), 2)
             page.draw(hexes.outline(chart, territory, 2.0, ink(CARD)), 3)

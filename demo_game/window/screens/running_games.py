@@ -26,7 +26,7 @@ def running_games(saved: Saved) -> list[SavedGame]:
     return [game for game in saved.games() if game.is_running or game.people]
 
 
-def go_back(context: ScreenContext, game: SavedGame) -> None:
+def rejoin(context: ScreenContext, game: SavedGame) -> None:
     """Rejoin a saved game."""
     context.open_table(folder=Path(game.folder), solo=game.solo)
 
@@ -43,14 +43,14 @@ def _with_whom(page: Page, game: SavedGame, size: float, room: float) -> str:
         if page.look.measure(told, size, False) <= room:
             return told
     more = f" and {len(game.people) - 1} more" if len(game.people) > 1 else ""
-    return page.filled(f"With {{}}{more}", game.people[:1], size, room)
+    return page.format_to_fit(f"With {{}}{more}", game.people[:1], size, room)
 
 
 def _when(game: SavedGame) -> str:
     return texts.ago(time.time() - game.at)
 
 
-def back_button(page: Page, name: str, box: Box, game: SavedGame) -> None:
+def rejoin_button(page: Page, name: str, box: Box, game: SavedGame) -> None:
     """Add a button that rejoins a saved game."""
     when = f" · {_when(game)}"
     room = box.width - 24 - page.look.measure(when, SMALL, False)
@@ -66,7 +66,7 @@ def strip(page: Page, box: Box, games: list[SavedGame]) -> None:
     wide = (box.width - gap * (count - 1)) / count
     for number, game in enumerate(shown):
         spot = Box(box.x + number * (wide + gap), box.y, wide, box.height)
-        back_button(page, f"rejoin {number}" if number else "rejoin", spot, game)
+        rejoin_button(page, f"rejoin {number}" if number else "rejoin", spot, game)
     if len(shown) < len(games):
         spot = Box(box.right - wide, box.y, wide, box.height)
         page.button("all games", spot, f"{len(games) - len(shown)} more", "Show all saved games", kind="main")
@@ -103,7 +103,7 @@ class RunningGames(Card):
     def act(self, name: str) -> None:
         match name.split(" "):
             case ["rejoin", number]:
-                go_back(self.context, self._games[int(number)])
+                rejoin(self.context, self._games[int(number)])
             case ["forget", number]:
                 self.context.saved.forget(Path(self._games[int(number)].folder))
                 self._games = running_games(self.context.saved)

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Literal, Protocol
 
 from demo_game.window.drawing.fields import Field
-from demo_game.window.drawing.look import Look
+from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Page
 
 if TYPE_CHECKING:
@@ -23,11 +23,11 @@ class Screen:
     name = "scene"
     """Identifies the screen to the game and to tests."""
     is_overlay = False
-    shows_told = False
+    shows_toasts = False
     """True if the screen draws the toasts (`ScreenContext.toast_messages`) itself."""
 
     @property
-    def calls(self) -> bool:
+    def needs_attention(self) -> bool:
         """True if the game is waiting for the player, in which case a background window requests attention."""
         return False
 
@@ -37,7 +37,7 @@ class Screen:
         self.first_focus = ""
         """Name of the target that has keyboard focus when the screen opens."""
 
-    def page(self, look: Look) -> Page:
+    def page(self, look: FrameContext) -> Page:
         """Build the page for the current frame."""
         raise NotImplementedError
 
@@ -85,7 +85,7 @@ class ScreenContext(Protocol):
     """The ticket or code from the last join attempt. It is cleared once the join succeeds."""
 
     @property
-    def told(self) -> tuple[str, ...]:
+    def toast_messages(self) -> tuple[str, ...]:
         """The messages of the visible toasts, oldest first."""
 
     def sound(self, name: str) -> None:
@@ -97,7 +97,7 @@ class ScreenContext(Protocol):
     def go(self, name: ScreenName, given: str = "") -> None:
         """Switch to the named screen. `given` is an error message for the menu, or the file path for a replay."""
 
-    def over(self, overlay: Screen) -> None:
+    def open_overlay(self, overlay: Screen) -> None:
         """Open an overlay on top of the current screen."""
 
     def back(self) -> None:

@@ -98,13 +98,13 @@ class SidePanel:
         """Add the network status row, which opens the network dialog, and return the y coordinate below it."""
         if link.status is None or link.solo:
             return row.y
-        said, names = texts.network_trouble(link.status)
+        said, names = texts.network_problem(link.status)
         if link.host_changes.quorum is not None:
             said, names = "game paused", ()
         lit = page.target("network", row)
         page.panel(row, mixed(ROW, TEXT, 12) if lit else ROW, radius=8.0)
         page.draw(shapes.disc(row.x + 16, row.middle[1], 4.5, ink(AMBER if said else GREEN)), 2)
-        words = page.filled(f"Network: {said or 'OK'}", names, 14.0, row.width - 66)
+        words = page.format_to_fit(f"Network: {said or 'OK'}", names, 14.0, row.width - 66)
         page.write(words, row.x + 30, row.middle[1], 14.0, AMBER if said else TEXT, room=row.width - 66, layer=2)
         page.write("F2", row.right - 10, row.middle[1], 13.0, QUIET, room=24, anchor="right", layer=2)
         if not self._context.dev:

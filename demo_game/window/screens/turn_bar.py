@@ -23,7 +23,7 @@ def clock_bar(page: Page, bar: Box, link: Link) -> None:
         page.write("Game over", bar.x, bar.y + 28, 19.0, TEXT, room=170, bold=True)
         return
     mine = seat.member == link.me and seat.is_person
-    limit_ms = table.running_ms
+    limit_ms = table.enforced_limit_ms
     left_ms = max(0, limit_ms - link.used_ms(page.look.now)) if limit_ms else 0
     urgent = mine and limit_ms is not None and left_ms <= LAST_SECONDS_MS
     if limit_ms:
@@ -31,8 +31,8 @@ def clock_bar(page: Page, bar: Box, link: Link) -> None:
         wide, colour = max(8.0, round(bar.width * left_ms / limit_ms)), AMBER if urgent else SEATS[seat.colour]
         page.draw(shapes.rounded(bar.x, bar.y, wide, bar.height, 4, ink(colour)), 2)
     if link.host_changes.quorum is None:
-        time_left = f" · {texts.clock_words(left_ms + 999)}" if limit_ms else ""
-        whose = "Your turn" if mine else page.fitted(seat.name, 19.0, 170, bold=True)
+        time_left = f" · {texts.format_clock(left_ms + 999)}" if limit_ms else ""
+        whose = "Your turn" if mine else page.truncated(seat.name, 19.0, 170, bold=True)
         colour = AMBER if urgent else TEXT
         page.write(whose + time_left, bar.x, bar.y + 30, 19.0, colour, room=250, bold=True)
 

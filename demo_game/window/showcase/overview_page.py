@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from demo_game.rules.palette import AMBER, GREEN, QUIET, RAISED, RED, ROW, TEXT, Colour
 from demo_game.showcase.figures import Departure, Failover, gap_at
 from demo_game.window.drawing import glyphs, shapes
-from demo_game.window.drawing.look import Look
+from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import ink
-from demo_game.window.member.texts import clock_words
+from demo_game.window.member.texts import format_clock
 
 FAILOVERS_SHOWN = 6
-STORY_SHOWN = 5
+EVENTS_SHOWN = 5
 _GAP = 16.0
 _CAPTIONS = {
     Departure.QUIT: ("after a quit", "the host hands over"),
@@ -53,19 +53,19 @@ class Overview:
     complaints: tuple[str, ...] = ()
 
 
-def overview_page(shown: Overview, look: Look) -> Page:
+def overview_page(shown: Overview, look: FrameContext) -> Page:
     """Lay out the overview page for one frame."""
     page = Page(look)
     whole = Box(20, 18, look.width - 40, look.height - 36)
     _heading(page, Box(whole.x, whole.y, whole.width, 62), shown)
     y = whole.y + 74
     third = (whole.width - 2 * _GAP) / 3
-    for number, (value, label, under, colour) in enumerate(_large(shown)):
+    for number, (value, label, under, colour) in enumerate(_large_tiles(shown)):
         box = Box(whole.x + number * (third + _GAP), y, third, 150)
         _figure(page, box, value, label, under, colour, 64.0)
     y += 150 + _GAP
     fourth = (whole.width - 3 * _GAP) / 4
-    for number, (value, label, under, colour) in enumerate(_small(shown)):
+    for number, (value, label, under, colour) in enumerate(_small_tiles(shown)):
         box = Box(whole.x + number * (fourth + _GAP), y, fourth, 112)
         _figure(page, box, value, label, under, colour, 40.0)
     y += 112 + _GAP
@@ -74,7 +74,7 @@ def overview_page(shown: Overview, look: Look) -> Page:
     middle = Box(left.right + _GAP, y, whole.width * 0.19, left.height)
     _changes(page, left, shown)
     _player_list(page, middle, shown)
-    _story(page, Box(middle.right + _GAP, y, whole.right - middle.right - _GAP, left.height), shown)
+    _event_log(page, Box(middle.right + _GAP, y, whole.right - middle.right - _GAP, left.height), shown)
     if not shown.is_over and not shown.complaints and shown.round:
         button = Box(foot.right - 250, foot.y, 250, foot.height)
         page.button("plug", button, "Pull the plug now", "P", kind="danger")
@@ -90,14 +90,14 @@ def _heading(page: Page, box: Box, shown: Overview) -> None:
     game = f"round {shown.round}" if shown.round else "not started yet"
     count = f"{len(shown.players)} players on this computer, {game}"
     page.write(count, box.x + 236, box.y + 40, 17.0, QUIET, room=box.width - 236 - 130)
-    page.write(clock_words(shown.now_ms), box.right - 2, box.y + 22, 30.0, room=120, bold=True, anchor="right")
+    page.write(format_clock(shown.now_ms), box.right - 2, box.y + 22, 30.0, room=120, bold=True, anchor="right")
 
 
 Figure = tuple[str, str, str, Colour]
 """One statistic tile, as (value, label, caption, color of the value)."""
 
 
-def _large(shown: Overview) -> tuple[Figure, ...]:
+def _large_tiles(shown: Overview) -> tuple[Figure, ...]:
     """Return a tile with the median failover time for each way that the host can leave."""
     figures = []
     for departure, (when, how) in _CAPTIONS.items():
@@ -106,7 +106,7 @@ def _large(shown: Overview) -> tuple[Figure, ...]:
     return tuple(figures)
 
 
-def _small(shown: Overview) -> tuple[Figure, ...]:
+def _small_tiles(shown: Overview) -> tuple[Figure, ...]:
     agreed = shown.agreed
     same = agreed is not None and agreed[1] == agreed[2]
     return (
@@ -187,14 +187,14 @@ def _player_list(page: Page, box: Box, shown: Overview) -> None:
         )
 
 
-def _story(page: Page, box: Box, shown: Overview) -> None:
+def _event_log(page: Page, box: Box, shown: Overview) -> None:
     """Add the most recent lines of the event log."""
     page.card(box)
     page.write("EVENT LOG", box.x + 18, box.y + 22, 14.0, QUIET, room=box.width - 36, bold=True)
     rows: list[tuple[str, str]] = []
-    for at_ms, words in shown.story[-STORY_SHOWN:]:
+    for at_ms, words in shown.story[-EVENTS_SHOWN:]:
         first, *more = page.wrapped(words, 15.0, box.width - 86)
-        rows += [(clock_words(at_ms), first), *(("", line) for line in more)]
+        rows += [(format_clock(at_ms), first), *(("", line) for line in more)]
     fit = int((box.height - 46) // 22)
     y = box.y + 40
     for when, words in rows[-fit:]:

@@ -14,13 +14,13 @@ from dataclasses import replace
 
 import pyglet
 
-from demo_game.play.ending_signals import ending_signals
+from demo_game.play.ending_signals import shutdown_signals
 from demo_game.rules.palette import BACKGROUND
 from demo_game.showcase.display import Display
 from demo_game.showcase.figures import Figures
 from demo_game.showcase.players import Area, Players
-from demo_game.showcase.showcase import Show, run
-from demo_game.window.drawing.look import Look, page_size
+from demo_game.showcase.showcase import ShowcaseConfig, run
+from demo_game.window.drawing.frame_context import FrameContext, page_size
 from demo_game.window.drawing.page import Page
 from demo_game.window.drawing.painter import Painter
 from demo_game.window.drawing.screenshots import ScreenshotRequests
@@ -31,9 +31,9 @@ from demo_game.window.showcase.window_display import NoWindow, WindowDisplay
 
 FRAME_S = 1 / 30
 POLL_S = 0.1
-PICTURE_WIDTH = 1280
+SCREENSHOT_WIDTH = 1280
 """Maximum window width while recording screenshots, so that they look alike on every display."""
-LAST_FIGURES_S = 12.0
+RESULTS_SHOWN_S = 12.0
 """Seconds for which the final results stay visible before the window closes itself."""
 
 
@@ -43,7 +43,7 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
     def __init__(self, area: Area, shots: ScreenshotRequests | None) -> None:
         config = pyglet.gl.Config(double_buffer=True, sample_buffers=0, samples=0)  # type: ignore[abstract]
         super().__init__(area.width, area.height, "Hexhold showcase", resizable=True, config=config, visible=False)
-        self.set_minimum_size(*tiles.LEAST)
+        self.set_minimum_size(*tiles.SIZE_MIN)
         self._painter = Painter()
         self._shots = shots
         self._dirty = True
@@ -51,7 +51,7 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
         self._page: Page | None = None
         self.kill_now = threading.Event()
         """Set when the user asks to kill the host immediately."""
-        self.is_told_to_end = False
+        self.close_requested = False
         """Set by `close_soon`. The window closes at its next poll."""
         self.set_visible(True)
         # X11 window managers choose their own position when a window is first shown.
@@ -67,11 +67,11 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
         """The most recently published overview."""
         return self._next
 
-    def look_around(self, _: float) -> None:
+    def on_poll_timer(self, _: float) -> None:
         """Pick up the latest published overview, or close the window if that was requested."""
         if self.context is None:
             return
-        if self.is_told_to_end:
+        if self.close_requested:
             self.close()
             return
         self._dirty |= self._next != self._shown or (self._shots is not None and self._shots.wanted())
@@ -79,7 +79,7 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
 
     def close_soon(self, _: float = 0.0) -> None:
         """Close the window at the next poll. Safe to call from a signal handler."""
-        self.is_told_to_end = True
+        self.close_requested = True
 
     def draw(self, dt: float) -> None:
         """Draw a frame if anything has changed."""
@@ -91,7 +91,9 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
         red, green, blue = BACKGROUND
         pyglet.gl.glClearColor(red / 255, green / 255, blue / 255, 1.0)
         self.clear()
-        self._page = overview_page(self._shown, Look(width, height, self._painter.measure, hover=self._hover))
+        self._page = overview_page(
+            self._shown, FrameContext(width, height, self._painter.measure, hover=self._hover)
+        )
         self._painter.show(self._page)
         if self._shots is not None:
             self._shots.take()
@@ -115,7 +117,7 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
         look = self._page.look if self._page is not None else None
         if self._page is None or look is None:
             return ""
-        return self._page.press_at(x * look.width / max(1, width), (height - y) * look.height / max(1, height))
+        return self._page.target_at(x * look.width / max(1, width), (height - y) * look.height / max(1, height))
 
     def on_mouse_motion(self, x: int, y: int, dx: int, dy: int) -> None:
         before, self._hover = self._hover, self._name_at(x, y)
@@ -136,13 +138,13 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
         self._dirty = True
 
 
-def run_in_windows(show: Show) -> Figures:
+def run_in_windows(show: ShowcaseConfig) -> Figures:
     """Run the showcase in windows and return its measurements.
 
     Raises:
         NoWindow: If no window can be opened. No player has been started at that point.
     """
-    areas, overlap = _spots(show)
+    areas, overlap = _window_areas(show)
     overview = _window(areas[-1], show)
     stop, result = threading.Event(), Future[Figures]()
 
@@ -161,13 +163,13 @@ def run_in_windows(show: Show) -> Figures:
     thread = threading.Thread(target=work, name="showcase")
 
     def look(dt: float) -> None:
-        overview.look_around(dt)
+        overview.on_poll_timer(dt)
         if not thread.is_alive():
             pyglet.clock.unschedule(look)
-            pyglet.clock.schedule_interval(overview.look_around, POLL_S)
-            pyglet.clock.schedule_once(overview.close_soon, 0.0 if show.record is not None else LAST_FIGURES_S)
+            pyglet.clock.schedule_interval(overview.on_poll_timer, POLL_S)
+            pyglet.clock.schedule_once(overview.close_soon, 0.0 if show.record is not None else RESULTS_SHOWN_S)
 
-    for number in ending_signals():  # repeated signals have no extra effect, since shutdown takes only seconds
+    for number in shutdown_signals():  # repeated signals have no extra effect, since shutdown takes only seconds
         signal.signal(number, lambda *_: overview.close_soon())
     thread.start()
     pyglet.clock.schedule_interval(look, POLL_S)
@@ -194,7 +196,7 @@ def _last(overview: OverviewWindow, figures: Figures) -> Overview:
     )
 
 
-def _spots(show: Show) -> tuple[list[Area], bool]:
+def _window_areas(show: ShowcaseConfig) -> tuple[list[Area], bool]:
     """Return the window areas, with the overview's last, and whether any of them overlap."""
     pyglet.options.dpi_scaling = dpi_scaling(in_pixels=True)
     try:
@@ -202,12 +204,12 @@ def _spots(show: Show) -> tuple[list[Area], bool]:
     except Exception as error:  # pyglet's platform-specific errors have no common base class
         raise NoWindow(_one_line(error)) from error
     whole = Area(screen.x, screen.y, screen.width, screen.height)
-    width_max = PICTURE_WIDTH if show.record is not None else screen.width
+    width_max = SCREENSHOT_WIDTH if show.record is not None else screen.width
     found = tiles.tiles(whole, show.windows + 1, below_title=sys.platform != "darwin", width_max=width_max)
     return found, tiles.overlap(found)
 
 
-def _window(area: Area, show: Show) -> OverviewWindow:
+def _window(area: Area, show: ShowcaseConfig) -> OverviewWindow:
     try:
         return OverviewWindow(area, ScreenshotRequests(show.record) if show.record is not None else None)
     except pyglet.window.WindowException as error:

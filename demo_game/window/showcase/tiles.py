@@ -9,8 +9,8 @@ import math
 
 from demo_game.showcase.players import Area
 
-LEAST = 960, 540
-TITLE = 30
+SIZE_MIN = 960, 540
+TITLE_BAR_HEIGHT = 30
 """Approximate height of a window's title bar, in pixels."""
 
 
@@ -25,13 +25,13 @@ def tiles(screen: Area, windows: int, *, below_title: bool = False, width_max: i
     """
     columns = max(range(1, windows + 1), key=lambda columns: _width(screen, windows, columns))
     width = min(width_max, _width(screen, windows, columns))
-    if width < LEAST[0]:
-        columns, width = math.ceil(math.sqrt(windows)), LEAST[0]
+    if width < SIZE_MIN[0]:
+        columns, width = math.ceil(math.sqrt(windows)), SIZE_MIN[0]
     height = width * 9 // 16
     rows = math.ceil(windows / columns)
     xs = _spread(screen.x, screen.width - width, columns)
-    ys = _spread(screen.y, screen.height - height - TITLE, rows)
-    down = TITLE if below_title else 0
+    ys = _spread(screen.y, screen.height - height - TITLE_BAR_HEIGHT, rows)
+    down = TITLE_BAR_HEIGHT if below_title else 0
     return [Area(xs[k % columns], ys[k // columns] + down, width, height) for k in range(windows)]
 
 
@@ -47,7 +47,7 @@ def overlap(areas: list[Area]) -> bool:
 def _width(screen: Area, windows: int, columns: int) -> int:
     """Return the largest window width that fits the screen with this many columns."""
     rows = math.ceil(windows / columns)
-    high = max(0, screen.height // rows - TITLE)
+    high = max(0, screen.height // rows - TITLE_BAR_HEIGHT)
     return min(screen.width // columns, high * 16 // 9)
 
 

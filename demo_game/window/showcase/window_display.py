@@ -16,11 +16,11 @@ from demo_game.portability import replace_file
 from demo_game.showcase.display import BANNER_S
 from demo_game.showcase.figures import Figures, RunningFigures
 from demo_game.showcase.players import Players
-from demo_game.showcase.showcase import Show
+from demo_game.showcase.showcase import ShowcaseConfig
 from demo_game.window.showcase.overview_page import Overview, PlayerRow
 
 SHOWN_EVERY_S = 0.1
-PICTURE_S_MAX = 5.0
+SCREENSHOT_TIMEOUT_S = 5.0
 
 Publish = Callable[[Overview], None]
 
@@ -39,15 +39,15 @@ class WindowDisplay:
         publish: Receives each new `Overview`. It is called in the showcase's thread.
     """
 
-    def __init__(self, show: Show, players: Players, figures: Figures, publish: Publish) -> None:
+    def __init__(self, show: ShowcaseConfig, players: Players, figures: Figures, publish: Publish) -> None:
         self._show, self._players, self._figures, self._publish = show, players, figures, publish
         self._running = RunningFigures()
         self._began = time.monotonic()
-        self._story: list[tuple[int, str]] = []
+        self._event_log: list[tuple[int, str]] = []
         self._banner, self._banner_at = "", -BANNER_S
         self._shown_at = -1.0
         self._agreed: tuple[str, int, int] | None = None
-        self._pictures: dict[str, int] = {}
+        self._screenshot_counts: dict[str, int] = {}
 
     def __enter__(self) -> Self:
         return self
@@ -64,13 +64,13 @@ class WindowDisplay:
 
     def tell(self, words: str) -> None:
         """Add a line to the event log."""
-        self._story.append((int((time.monotonic() - self._began) * 1_000), words))
+        self._event_log.append((int((time.monotonic() - self._began) * 1_000), words))
         self._shown_at = -1.0
         self.show()
 
     def show(self) -> None:
         """Publish the current overview, at most ten times a second."""
-        self._running.look(self._players.records, self._players.looked_at)
+        self._running.update(self._players.records, self._players.looked_at)
         now = time.monotonic()
         if now - self._shown_at >= SHOWN_EVERY_S:
             self._shown_at = now
@@ -90,8 +90,8 @@ class WindowDisplay:
             lost=verdict.lost if verdict else None,
             doubled=verdict.doubled if verdict else None,
             agreed=self._agreed,
-            players=tuple(PlayerRow(m.name, m.role, players.has_window(m.name)) for m in players.machines()),
-            story=tuple(self._story),
+            players=tuple(PlayerRow(m.name, m.role, players.has_window(m.name)) for m in players.network_rows()),
+            story=tuple(self._event_log),
             banner=self._banner if now - self._banner_at < BANNER_S else "",
             now_ms=int(now - self._began) * 1_000,
             round=position.round if position is not None else 0,
@@ -104,11 +104,11 @@ class WindowDisplay:
         into, player = self._show.record, self._player_to_show()
         if into is None or player is None:
             return
-        count = self._pictures[name] = self._pictures.get(name, 0) + 1
-        taken = self._picture(self._players.shots(player), name)
+        count = self._screenshot_counts[name] = self._screenshot_counts.get(name, 0) + 1
+        taken = self._request_screenshot(self._players.shots(player), name)
         replace_file(taken, into / (f"{name}.png" if count == 1 else f"{name}-{count}.png"))
         if name == "banner":
-            self._picture(into, "director")
+            self._request_screenshot(into, "director")
 
     def _player_to_show(self) -> str | None:
         """Return the player whose window to capture, or None if no window is left.
@@ -116,16 +116,16 @@ class WindowDisplay:
         The host is the last choice: a screenshot takes about 0.1 s of CPU time on a computer that all players
         share, which could distort the measurements.
         """
-        living = [m for m in self._players.machines() if m.role != "gone" and self._players.has_window(m.name)]
+        living = [m for m in self._players.network_rows() if m.role != "gone" and self._players.has_window(m.name)]
         return next((m.name for m in living if m.role != "host"), living[0].name if living else None)
 
-    def _picture(self, folder: Path, name: str) -> Path:
+    def _request_screenshot(self, folder: Path, name: str) -> Path:
         """Request a screenshot from a window and wait for the file, updating the overview in the meantime."""
         question, picture = folder / f"{name}.ask", folder / f"{name}.png"
         question.touch()
         self._players.wait_for(
             lambda: not question.exists() or None,
-            PICTURE_S_MAX,
+            SCREENSHOT_TIMEOUT_S,
             f"timed out waiting for screenshot {name}",
             self.show,
         )

@@ -121,6 +121,6 @@ class Channel:
         self.bytes_opened += len(frames)
         return frames
 
-    def arrived(self) -> tuple[int, int]:
+    def delivery_counts(self) -> tuple[int, int]:
         """Return how many of the peer's last thousand or so datagrams arrived, and how many it sent."""
-        return self._replay.arrived()
+        return self._replay.delivery_counts()

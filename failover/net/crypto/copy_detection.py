@@ -25,7 +25,7 @@ MET_MAX = 256
 
 
 @immutable
-class Run:
+class SealedIncarnation:
     """One start of a member's process: its incarnation number and the seal that authenticates it."""
 
     incarnation: int
@@ -33,14 +33,14 @@ class Run:
     seal: bytes
 
 
-NO_RUN = Run(0, bytes(SEAL_SIZE))
+NO_RUN = SealedIncarnation(0, bytes(SEAL_SIZE))
 
 
-def sealed_run(private_key: bytes, incarnation: int, nonce: bytes) -> Run:
+def sealed_run(private_key: bytes, incarnation: int, nonce: bytes) -> SealedIncarnation:
     """Seal an incarnation number with a MAC that only the owner of `private_key` can compute."""
     packed = incarnation.to_bytes(8, "little") + nonce
     mac = blake2s(packed, key=private_key, person=b"fo run 1", digest_size=MAC_SIZE).digest()
-    return Run(incarnation, nonce + mac)
+    return SealedIncarnation(incarnation, nonce + mac)
 
 
 class CopyDetector:
@@ -57,15 +57,15 @@ class CopyDetector:
     def __init__(
         self,
         private_key: bytes,
-        own: Run,
+        own: SealedIncarnation,
         previous: int,
-        met: Mapping[MemberId, Run],
+        met: Mapping[MemberId, SealedIncarnation],
         counters: Counter[str],
     ) -> None:
         self.own = own
         self.met = dict(met)
         """The newest authenticated incarnation of each peer. It is persisted, to detect copies after a restart."""
-        self.later: Run | None = None
+        self.later: SealedIncarnation | None = None
         """An incarnation of this member that its storage does not know, which proves that the storage is a copy or
         a backup. Peers that know that incarnation refuse this process, so it must stop.
         """
@@ -77,11 +77,11 @@ class CopyDetector:
         self._previous = previous
         self._counters = counters
 
-    def of(self, member: MemberId) -> Run:
+    def of(self, member: MemberId) -> SealedIncarnation:
         """Return the newest known incarnation of a member, or `NO_RUN`."""
         return self.met.get(member, NO_RUN)
 
-    def proved(self, member: MemberId, run: Run) -> None:
+    def record_incarnation(self, member: MemberId, run: SealedIncarnation) -> None:
         """Record an incarnation that a member has authenticated, if it is the newest so far."""
         if run.incarnation > self.of(member).incarnation:
             self.met.pop(member, None)
@@ -90,7 +90,7 @@ class CopyDetector:
                 del self.met[next(iter(self.met))]
             self.on_met()
 
-    def own_run_reported(self, run: Run) -> None:
+    def on_own_incarnation_reported(self, run: SealedIncarnation) -> None:
         """Handle a peer's report of another incarnation of this member. The seal is trusted, not the peer.
 
         If the storage was never copied, no incarnation is later than the current one, and none lies between the

@@ -40,7 +40,7 @@ from failover.ids import NO_GENERATION, ClusterId, Generation, immutable
 from failover.net import addresses
 from failover.net.addresses import Address
 from failover.net.crypto import cookies
-from failover.net.crypto.copy_detection import NO_RUN, SEAL_SIZE, Run
+from failover.net.crypto.copy_detection import NO_RUN, SEAL_SIZE, SealedIncarnation
 from failover.net.datagram import DATAGRAM_SIZE_MAX, VERSION
 
 TYPE_INITIATION, TYPE_RESPONSE = 1, 2
@@ -124,9 +124,9 @@ class InitiationPayload:
         )
 
     @property
-    def run(self) -> Run:
+    def run(self) -> SealedIncarnation:
         """The initiator's incarnation number and seal."""
-        return Run(self.incarnation, self.seal)
+        return SealedIncarnation(self.incarnation, self.seal)
 
 
 @immutable
@@ -144,7 +144,7 @@ class ResponsePayload:
     """
     seal: bytes = NO_RUN.seal
     """The seal of the responder's incarnation (see `copy_detection`)."""
-    met: Run = NO_RUN
+    met: SealedIncarnation = NO_RUN
     """An incarnation of the initiator that the initiator's storage does not know. If this is set, the RESPONSE is
     a rejection and creates no channel.
     """
@@ -176,12 +176,12 @@ class ResponsePayload:
         observed, offset = addresses.unpack_untrusted(data, _RESPONSE.size)
         if data.count(0, offset) != len(data) - offset:
             raise MalformedBytes("response padding")
-        return cls(incarnation, previous, version, observed, seal, Run(met, met_seal), generation)
+        return cls(incarnation, previous, version, observed, seal, SealedIncarnation(met, met_seal), generation)
 
     @property
-    def run(self) -> Run:
+    def run(self) -> SealedIncarnation:
         """The responder's incarnation number and seal."""
-        return Run(self.incarnation, self.seal)
+        return SealedIncarnation(self.incarnation, self.seal)
 
 
 def prologue(cluster: ClusterId) -> bytes:

@@ -24,7 +24,7 @@ cookies are required.
 SOURCES_MAX = 256
 
 
-class Load:
+class LoadDetector:
     """Detects whether more than `LOAD_PER_S` initiations arrived within the last second."""
 
     __slots__ = ("_moments",)
@@ -32,7 +32,7 @@ class Load:
     def __init__(self) -> None:
         self._moments: deque[float] = deque(maxlen=LOAD_PER_S)
 
-    def one_more(self, now: float) -> bool:
+    def record(self, now: float) -> bool:
         """Count an initiation and return True if under load. Excess ones count too, so load lasts the whole
         flood.
         """
@@ -51,7 +51,7 @@ class HandshakeLimits:
         self._all = TokenBucket(RATE_ALL, BURST_ALL, 0.0)
         self._sources: dict[bytes, TokenBucket] = {}
 
-    def allow(self, source: AnyAddress, now: float, *, has_own_place: Callable[[], bool]) -> str | None:
+    def allow(self, source: AnyAddress, now: float, *, is_exempt: Callable[[], bool]) -> str | None:
         """Take a token for `source`. Return None if the initiation is allowed, or else the reason for dropping it.
 
         A source for which `is_exempt` returns True may exceed the shared limit, but not its own.
@@ -63,7 +63,7 @@ class HandshakeLimits:
             del self._sources[next(iter(self._sources))]
         if not bucket.take(now):
             return "too many from one source"
-        if not self._all.take(now) and not has_own_place():
+        if not self._all.take(now) and not is_exempt():
             return "too many in all"
         return None
 

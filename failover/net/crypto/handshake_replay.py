@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections import deque
 
-from failover.net.crypto.copy_detection import NO_RUN, Run
+from failover.net.crypto.copy_detection import NO_RUN, SealedIncarnation
 
 ACCEPTED_MAX = 8
 """How many answered initiations are remembered individually: as many as fit into a few long round trips."""
@@ -20,7 +20,7 @@ class HandshakeReplayFilter:
 
     __slots__ = ("_accepted", "_before", "attempt", "run")
 
-    def __init__(self, run: Run = NO_RUN) -> None:
+    def __init__(self, run: SealedIncarnation = NO_RUN) -> None:
         self.run = run
         """The newest incarnation that the peer has authenticated."""
         self.attempt = 0
@@ -34,7 +34,7 @@ class HandshakeReplayFilter:
         """The number of the peer's newest authenticated incarnation."""
         return self.run.incarnation
 
-    def is_rolled_back(self, run: Run, previous: int) -> bool:
+    def is_rolled_back(self, run: SealedIncarnation, previous: int) -> bool:
         """Return whether the peer's process is unaware of an incarnation that this member has seen.
 
         That means that its storage was rolled back or copied, because a process with intact storage knows its
@@ -44,7 +44,7 @@ class HandshakeReplayFilter:
             return run.seal != self.run.seal
         return run.incarnation > self.incarnation > previous
 
-    def judge(self, incarnation: int, attempt: int, *, is_at_its_address: bool) -> str | None:
+    def check(self, incarnation: int, attempt: int, *, is_at_its_address: bool) -> str | None:
         """Return None if the initiation may be accepted, or else the reason for dropping it.
 
         An attempt older than the newest authenticated one may be delayed or replayed. It is still answered, which
@@ -59,13 +59,13 @@ class HandshakeReplayFilter:
             return "stale attempt"
         return None
 
-    def is_to_be_told(self, run: Run, previous: int, attempt: int) -> bool:
+    def needs_copy_warning(self, run: SealedIncarnation, previous: int, attempt: int) -> bool:
         """Return whether an initiation must be answered with a copy warning. Each initiation gets at most one."""
         if (run.incarnation, attempt) in self._accepted:
             return False
-        return self.is_rolled_back(run, previous) or self._outlived(run.incarnation, attempt)
+        return self.is_rolled_back(run, previous) or self._is_predecessor_alive(run.incarnation, attempt)
 
-    def _outlived(self, incarnation: int, attempt: int) -> bool:
+    def _is_predecessor_alive(self, incarnation: int, attempt: int) -> bool:
         """Return whether the preceding incarnation is still sending, so that two processes share one identity.
 
         A delayed or replayed initiation can also match, but only once, and no live process can decrypt the reply.
@@ -75,11 +75,11 @@ class HandshakeReplayFilter:
         self._before = (incarnation, attempt)
         return True
 
-    def accepted(self, incarnation: int, attempt: int) -> None:
+    def record_accepted(self, incarnation: int, attempt: int) -> None:
         """Record that an initiation was answered."""
         self._accepted.append((incarnation, attempt))
 
-    def proved(self, run: Run, attempt: int = 0) -> None:
+    def record_authenticated(self, run: SealedIncarnation, attempt: int = 0) -> None:
         """Record an incarnation and an attempt number that the peer has authenticated."""
         if run.incarnation > self.incarnation:
             self._before = (self.incarnation, self.attempt)

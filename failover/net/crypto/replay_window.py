@@ -39,7 +39,7 @@ class ReplayWindow:
             return False
         return not self._words[(counter >> 6) % _WORDS] >> (counter & 63) & 1
 
-    def arrived(self) -> tuple[int, int]:
+    def delivery_counts(self) -> tuple[int, int]:
         """Return how many counters were marked, and how many were expected, in the newer half of the window."""
         if not self._words[(self._highest >> 6) % _WORDS]:
             return 0, 0  # no counter has been marked yet

@@ -54,7 +54,7 @@ class CaptureWriter:
         """How many datagrams were omitted from the capture, by reason."""
         self._unix_time = unix_time
         self._keys = KeyRing()
-        self._room = capture_size_max
+        self._bytes_left = capture_size_max
         self._queue: SimpleQueue[_Item] = SimpleQueue()
         self._key_log = _open_key_log(Path(key_log)) if key_log else -1
         self.captures = bool(capture)
@@ -111,13 +111,13 @@ class CaptureWriter:
         if self._capture < 0:
             return
         why = ""
-        if len(data) > self._room:
+        if len(data) > self._bytes_left:
             why = "the file has reached capture_size_max"
         else:
             try:
                 if os.write(self._capture, data) < len(data):
                     why = "the disk is full"
-                self._room -= len(data)
+                self._bytes_left -= len(data)
             except OSError as error:
                 why = str(error.strerror)
         if why:

@@ -23,7 +23,7 @@ WAITING_MAX = 8192
 Direction = Literal["sent", "received"]
 
 
-class Dice:
+class SeededRandom:
     """A random number generator whose sequence for a given seed is the same on every platform and Python
     version.
     """
@@ -48,7 +48,7 @@ class Dice:
         return low + (high - low) * self.draw()
 
 
-def _intervals(episodes: Episodes, rng: Dice, now: float) -> Iterator[tuple[float, float]]:
+def _intervals(episodes: Episodes, rng: SeededRandom, now: float) -> Iterator[tuple[float, float]]:
     """Yield the start and end of each episode after `now`, in order and forever."""
     start = now + rng.uniform(0, episodes.every_s) if episodes.is_periodic else now
     while True:
@@ -67,7 +67,7 @@ class _Timeline:
     """Merges several series of episodes, and reports whether one is in progress."""
 
     def __init__(self, series: tuple[Episodes, ...], seed: str, now: float) -> None:
-        rng = Dice(seed)
+        rng = SeededRandom(seed)
         self._upcoming = heapq.merge(*(_intervals(episodes, rng, now) for episodes in series))
         self._next = next(self._upcoming, None)
         self._busy_until = now
@@ -89,7 +89,7 @@ class AccessLink:
 
     def __init__(self, profile: LinkProfile, seed: str, now: float) -> None:
         self._profile = profile
-        self._rng = Dice(f"crossings {seed}")
+        self._rng = SeededRandom(f"crossings {seed}")
         self._stalls = _Timeline(profile.stalls, f"stalls {seed}", now)
         self._congestion = _Timeline(profile.congestion, f"congestion {seed}", now)
         self._last_exit: dict[Direction, float] = {"sent": now, "received": now}
@@ -113,11 +113,11 @@ class FaultyLink:
     loss rate therefore drops the same datagrams as before, plus more.
     """
 
-    __slots__ = ("_count", "_dice", "_faults", "_free_at", "_waiting", "lost", "overflowed")
+    __slots__ = ("_count", "_faults", "_free_at", "_rng", "_waiting", "lost", "overflowed")
 
     def __init__(self, faults: Faults, seed: str) -> None:
         self._faults = faults
-        self._dice = Dice(seed)
+        self._rng = SeededRandom(seed)
         self._waiting: list[tuple[float, int, bytes, Address]] = []
         self._free_at = 0.0
         self._count = 0
@@ -128,7 +128,7 @@ class FaultyLink:
 
     def put(self, data: bytes, address: Address, now: float) -> None:
         """Add a datagram that enters this link at `now`, which is in the future if a stall is holding it."""
-        faults, draw = self._faults, self._dice.draw
+        faults, draw = self._faults, self._rng.draw
         is_lost, is_doubled, is_held_back = (
             draw() < share for share in (faults.loss, faults.duplication, faults.reordering)
         )

@@ -47,14 +47,14 @@ class FaultyTransport:
         now = self._clock()
         before = self._sent.deadline
         self._put("sent", data, address, now)
-        self._let_leave(now)
+        self._send_due(now)
         if self._sent.deadline < before:
             self._waits.deadline = min(self._waits.deadline, self._trio_time(self._sent.deadline, now))
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
         """Return the next datagram whose injected delay has passed, or None."""
         now = self._clock()
-        self._take_in(now)
+        self._drain_transport(now)
         return self._received.take(now)
 
     async def wait_readable(self) -> None:
@@ -62,8 +62,8 @@ class FaultyTransport:
         await trio.lowlevel.checkpoint()
         while True:
             now = self._clock()
-            self._let_leave(now)
-            self._take_in(now)
+            self._send_due(now)
+            self._drain_transport(now)
             if self._received.deadline <= now:
                 return
             due = min(self._sent.deadline, self._received.deadline)
@@ -101,11 +101,11 @@ class FaultyTransport:
         else:
             link.put(data, address, released_at)
 
-    def _let_leave(self, now: float) -> None:
+    def _send_due(self, now: float) -> None:
         while (due := self._sent.take(now)) is not None:
             self._transport.send(*due)
 
-    def _take_in(self, now: float) -> None:
+    def _drain_transport(self, now: float) -> None:
         for _ in range(DRAIN_MAX):
             received = self._transport.receive_nowait()
             if received is None:

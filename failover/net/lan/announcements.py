@@ -51,7 +51,7 @@ def announcement(entry_key: bytes, member: MemberId, addresses: Sequence[Address
     return bytes([VERSION]) + random + packed + _mac(entry_key, random, packed, member)
 
 
-def is_near(address: Address, *, allow_loopback: bool) -> bool:
+def is_lan_address(address: Address, *, allow_loopback: bool) -> bool:
     """Return whether an address could be on the LAN: it must be non-global unicast, with a port of at least
     1024.
     """
@@ -103,18 +103,18 @@ class AnnouncementListener:
         self._seen_with: tuple[object, ...] = ()
         self._bucket: TokenBucket | None = None
 
-    def heard(self, data: bytes, now: float) -> MemberId | None:
+    def on_announcement(self, data: bytes, now: float) -> MemberId | None:
         """Handle an announcement. Return the ID of its member if the addresses are new, or else None.
 
         An invalid announcement is dropped and counted.
         """
         try:
-            return self._heard_untrusted(data, now)
+            return self._verify_untrusted(data, now)
         except MalformedBytes as error:
             self.counters[f"announcement: {error}"] += 1
             return None
 
-    def _heard_untrusted(self, data: bytes, now: float) -> MemberId | None:
+    def _verify_untrusted(self, data: bytes, now: float) -> MemberId | None:
         random, packed, addresses, mac = _split_untrusted(data)
         entry_keys, members = tuple(self._entry_keys()), sorted(self._members())[:MEMBERS_MAX]
         if (entry_keys, members) != self._seen_with:
@@ -125,7 +125,7 @@ class AnnouncementListener:
         self._bucket = self._bucket or TokenBucket(RATE, BURST, now)
         if not self._bucket.take(now):
             raise MalformedBytes("too many")
-        member = self._whose(entry_keys, [*members, self._me], random, packed, mac)
+        member = self._identify_member(entry_keys, [*members, self._me], random, packed, mac)
         if member is None:
             self._seen[data] = None
             if len(self._seen) > SEEN_MAX:
@@ -133,7 +133,7 @@ class AnnouncementListener:
             raise MalformedBytes("nobody we know")
         if member == self._me:
             return None
-        near = tuple(each for each in addresses if is_near(each, allow_loopback=self._allow_loopback))
+        near = tuple(each for each in addresses if is_lan_address(each, allow_loopback=self._allow_loopback))
         if not near:
             raise MalformedBytes("not of this network")
         found = self._found.setdefault(member, {})
@@ -145,7 +145,7 @@ class AnnouncementListener:
         return member if is_news else None
 
     @staticmethod
-    def _whose(
+    def _identify_member(
         entry_keys: EntryKeys, members: Sequence[MemberId], random: bytes, packed: bytes, mac: bytes
     ) -> MemberId | None:
         for entry_key in entry_keys:
@@ -159,7 +159,7 @@ class AnnouncementListener:
         said = reversed(self._found.get(member, {}))
         return tuple(dict.fromkeys(address for addresses in said for address in addresses))[:ADDRESSES_MAX]
 
-    def forget_others(self) -> None:
+    def forget_former_members(self) -> None:
         """Discard the addresses of peers that are no longer members."""
         members = self._members()
         self._found = {member: found for member, found in self._found.items() if member in members}

@@ -22,12 +22,12 @@ from failover.errors import PortInUse, Unreachable
 from failover.net.addresses import Address
 from failover.net.sockets import DATAGRAM_READ_SIZE
 
-CALL_PORT = 47474
-CALL_GROUP = "239.255.47.74"
+DISCOVERY_PORT = 47474
+DISCOVERY_GROUP = "239.255.47.74"
 """The multicast group for discovery queries, from the administratively scoped range (RFC 2365)."""
-EVERYBODY = "255.255.255.255"
-LOOPBACK_EVERYBODY = "127.255.255.255"
-REACH = 1
+BROADCAST_IP = "255.255.255.255"
+LOOPBACK_BROADCAST_IP = "127.255.255.255"
+TTL = 1
 """The IP time to live. One hop keeps datagrams on the local network."""
 
 
@@ -71,7 +71,7 @@ class UdpLanSockets:
             self._own = _open(bind, 0)
             self._sockets.append(self._own)
             if hears_calls:
-                self._sockets.append(self._open_calls())
+                self._sockets.append(self._open_discovery_socket())
         except BaseException as error:
             self.close()
             if isinstance(error, OSError):
@@ -80,16 +80,16 @@ class UdpLanSockets:
                 ) from None
             raise
 
-    def _open_calls(self) -> socket.socket:
+    def _open_discovery_socket(self) -> socket.socket:
         try:
             # Bind to all interfaces: on some systems, a socket bound to one address receives no broadcasts.
-            calls = _open("", CALL_PORT, shared=True)
+            calls = _open("", DISCOVERY_PORT, shared=True)
         except OSError as error:
             raise PortInUse(
-                f"cannot listen for short codes on UDP port {CALL_PORT} ({error.strerror}); use a ticket instead"
+                f"cannot listen for short codes on UDP port {DISCOVERY_PORT} ({error.strerror}); use a ticket instead"
             ) from None
         for ip, _ in self._networks:
-            wish = struct.pack("4s4s", socket.inet_aton(CALL_GROUP), socket.inet_aton(ip))
+            wish = struct.pack("4s4s", socket.inet_aton(DISCOVERY_GROUP), socket.inet_aton(ip))
             with suppress(OSError):  # without multicast, broadcasts still work
                 calls.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, wish)
         return calls
@@ -106,12 +106,12 @@ class UdpLanSockets:
 
     def call(self, data: bytes) -> None:
         """Send a discovery query by multicast and by broadcast on each network."""
-        for ip, everybody in self._networks:
+        for ip, broadcast_ip in self._networks:
             with suppress(OSError):
                 self._own.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, socket.inet_aton(ip))
-                self._send(data, CALL_GROUP, CALL_PORT)
-            if everybody:
-                self._send(data, everybody, CALL_PORT)
+                self._send(data, DISCOVERY_GROUP, DISCOVERY_PORT)
+            if broadcast_ip:
+                self._send(data, broadcast_ip, DISCOVERY_PORT)
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
         """Return the next datagram from any of the sockets, with its source, or None."""
@@ -152,8 +152,8 @@ def _open(bind: str, port: int, *, shared: bool = False) -> socket.socket:
     try:
         opened.setblocking(False)
         opened.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
-        opened.setsockopt(socket.IPPROTO_IP, socket.IP_TTL, REACH)
-        opened.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_TTL, REACH)
+        opened.setsockopt(socket.IPPROTO_IP, socket.IP_TTL, TTL)
+        opened.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_TTL, TTL)
         opened.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_LOOP, 1)
         if shared:
             opened.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -176,7 +176,7 @@ def _networks(bind: str) -> list[tuple[str, str | None]]:
             if name not in up or entry.family != socket.AF_INET:
                 continue
             is_loopback = ipaddress.ip_address(entry.address).is_loopback
-            everybody = LOOPBACK_EVERYBODY if is_loopback else (entry.broadcast or EVERYBODY)
+            broadcast_ip = LOOPBACK_BROADCAST_IP if is_loopback else (entry.broadcast or BROADCAST_IP)
             if bind in ("0.0.0.0", entry.address):  # noqa: S104  # only a comparison, not a bind
-                found.append((entry.address, everybody))
+                found.append((entry.address, broadcast_ip))
     return found

@@ -24,7 +24,7 @@ from failover.net.lan.short_code_exchange import (
     split_untrusted,
 )
 
-CALLS_AT = (0.0, 0.2, 0.5)
+QUERY_SCHEDULE = (0.0, 0.2, 0.5)
 """When the query is sent, as fractions of the search time. It is repeated because broadcasts are often lost."""
 ANSWERS_MAX = 32
 
@@ -60,11 +60,11 @@ class CodeLister:
         """When the search ends and `games` is final."""
         self._call = call
         self._nonce = entropy(NONCE_SIZE)
-        self._calls = [now + part * within_s for part in CALLS_AT]
-        self._heard: dict[Address, ListedGame] = {}
+        self._calls = [now + part * within_s for part in QUERY_SCHEDULE]
+        self._games: dict[Address, ListedGame] = {}
 
     def __repr__(self) -> str:
-        return f"CodeLister(answers={len(self._heard)})"
+        return f"CodeLister(answers={len(self._games)})"
 
     @property
     def games(self) -> tuple[ListedGame, ...]:
@@ -72,7 +72,7 @@ class CodeLister:
         once.
         """
         found: dict[tuple[str, str], ListedGame] = {}
-        for game in sorted(self._heard.values()):
+        for game in sorted(self._games.values()):
             found.setdefault((game.title, game.code), game)
         return tuple(found.values())
 
@@ -99,9 +99,9 @@ class CodeLister:
             shown = displayed_title(title)
             if not shown:
                 raise MalformedBytes("listed: no title")
-            if source not in self._heard and len(self._heard) >= ANSWERS_MAX:
+            if source not in self._games and len(self._games) >= ANSWERS_MAX:
                 raise MalformedBytes("listed: too many")
             # The latest reply wins, because the title may have changed.
-            self._heard[source] = ListedGame(shown, code, str(source))
+            self._games[source] = ListedGame(shown, code, str(source))
         except MalformedBytes as error:
             self.counters[f"code: {error}"] += 1

@@ -8,13 +8,13 @@ guessing is ever sent (see `short_code_exchange`). Like a ticket, a code must ne
 from __future__ import annotations
 
 from failover.errors import BadTicket
-from failover.net.tickets import LEFT_OUT
+from failover.net.tickets import IGNORED_CHARACTERS
 
 LETTERS = 8
 CODE_SIZE = 5
 """The number of random bytes in a code."""
 _ALPHABET = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
-_HEARD_AS = str.maketrans("OIL", "011")
+_LOOKALIKES = str.maketrans("OIL", "011")
 TYPED_SIZE_MAX = 24
 """The longest input, not counting whitespace and quotes, that is treated as a short code rather than a ticket."""
 _TICKETS_BEGIN = "failover"
@@ -30,7 +30,7 @@ def from_entropy(random: bytes) -> str:
 
 def is_code(typed: str) -> bool:
     """Return whether the input looks like a short code rather than a ticket. Use `parse` to validate it."""
-    plain = "".join(typed.translate(LEFT_OUT).split())
+    plain = "".join(typed.translate(IGNORED_CHARACTERS).split())
     return 0 < len(plain) <= TYPED_SIZE_MAX and not plain.lower().startswith(_TICKETS_BEGIN)
 
 
@@ -40,7 +40,7 @@ def parse(typed: str) -> str:
 
     Raises BadTicket if the code is invalid. The error message contains no part of the input.
     """
-    letters = "".join(typed.translate(LEFT_OUT).replace("-", " ").split()).upper().translate(_HEARD_AS)
+    letters = "".join(typed.translate(IGNORED_CHARACTERS).replace("-", " ").split()).upper().translate(_LOOKALIKES)
     if len(letters) != LETTERS:
         raise BadTicket(
             f"expected a short code of {LETTERS} letters and digits, such as K7QF-3MDA, or a ticket that "

@@ -12,7 +12,7 @@ from failover.ids import NO_GENERATION, ClusterId, Generation, MemberId, mutable
 from failover.net.addresses import ADDRESSES_MAX, Address, AnyAddress, RelayedAddress
 from failover.net.crypto.copy_detection import CopyDetector
 from failover.net.crypto.handshake_limits import BURST_ALL, RATE_ALL
-from failover.net.peer.complaint_log import ComplaintLog
+from failover.net.peer.rate_limited_log import RateLimitedLog
 from failover.net.peer.relay import Relayer
 from failover.net.peer.timings import NetTimings
 from failover.net.peer.unreliable_rate import UnreliableRate
@@ -85,7 +85,7 @@ class NetContext:
     """Caches the earliest deadline of all peers. A peer clears it when its deadline changes or it closes."""
     counters: Counter[str] = field(default_factory=Counter)
     unreliable: UnreliableRate = field(init=False)
-    complaints: ComplaintLog = field(default_factory=ComplaintLog)
+    unreadable_log: RateLimitedLog = field(default_factory=RateLimitedLog)
     budget: Budget = field(default_factory=Budget)
     unfinished: UnfinishedSnapshots = field(default_factory=UnfinishedSnapshots)
     inbox: list[tuple[MemberId, object]] = field(default_factory=list)

@@ -7,7 +7,7 @@ from functools import partial
 
 from failover.errors import MalformedBytes
 from failover.ids import MemberId, immutable
-from failover.net.addresses import AnyAddress, RelayedAddress, is_in_anothers_name
+from failover.net.addresses import AnyAddress, RelayedAddress, has_wrong_relay_sender
 from failover.net.crypto import cookies, handshake, noise
 from failover.net.crypto.channel import Channel
 from failover.net.crypto.cookies import ReceivedCookies
@@ -160,10 +160,10 @@ class HandshakeInitiator:
     def _may_try(self, address: AnyAddress, is_claimed: bool, now: float) -> bool:
         """Apply the rate limits. Relays, validated addresses and those from our own ticket are exempt."""
         path = self._paths.known.get(address)
-        if isinstance(address, RelayedAddress) or (path is not None and path.is_proved):
+        if isinstance(address, RelayedAddress) or (path is not None and path.was_validated):
             return True
         if not is_claimed:  # The address is known only as the source of a handshake datagram, which can be forged.
-            return path is not None and path.may_take(handshake.HANDSHAKE_SIZE, now)
+            return path is not None and path.try_charge(handshake.HANDSHAKE_SIZE, now)
         if self.invite is not None:
             return True
         context = self._context
@@ -222,7 +222,7 @@ class HandshakeInitiator:
             self._on_cookie(attempt, datagram, source, now)
         elif not handshake.has_valid_mac1(attempt.mac1_key, datagram):
             counters["response: wrong mac1"] += 1
-        elif is_in_anothers_name(source, self._member):
+        elif has_wrong_relay_sender(source, self._member):
             counters["relay: in another's name"] += 1
         elif not self._context.responses.take(now):
             counters["response: too many"] += 1
@@ -261,7 +261,7 @@ class HandshakeInitiator:
             context.counters["response: not authentic"] += 1
             return
         if payload.met.incarnation:
-            context.copy_detector.own_run_reported(payload.met)
+            context.copy_detector.on_own_incarnation_reported(payload.met)
             return
         if payload.version != VERSION or not self._accept(payload, source, now):
             context.counters["response: refused"] += 1

@@ -5,7 +5,7 @@ from __future__ import annotations
 from failover.net.addresses import AnyAddress, RelayedAddress
 from failover.net.transfers.congestion import RoundTripTime
 
-UNVALIDATED_FACTOR = 3
+AMPLIFICATION_FACTOR = 3
 """The anti-amplification limit: bytes sent to an unvalidated address, per byte received (RFC 9000, 8.1)."""
 VALID_S = 60.0
 """How long a path validation lasts. Within this time, the path can be used without another PING."""
@@ -15,10 +15,10 @@ INFINITE = float("inf")
 class Path:
     """The state of one route to a peer, which is either a direct address or a relay."""
 
-    __slots__ = ("heard_at", "place", "received", "round_trip", "sent", "validated_at")
+    __slots__ = ("address", "heard_at", "received", "round_trip", "sent", "validated_at")
 
     def __init__(self, place: AnyAddress) -> None:
-        self.place = place
+        self.address = place
         self.heard_at = -INFINITE
         self.validated_at = -INFINITE
         """When the path was last validated, by a PONG or a handshake reply from its address."""
@@ -29,25 +29,25 @@ class Path:
     @property
     def is_relayed(self) -> bool:
         """Whether the path goes through a relay."""
-        return isinstance(self.place, RelayedAddress)
+        return isinstance(self.address, RelayedAddress)
 
     def is_valid(self, now: float) -> bool:
         """Return whether the path was validated within the last `VALID_S` seconds."""
         return now - self.validated_at < VALID_S
 
     @property
-    def is_proved(self) -> bool:
+    def was_validated(self) -> bool:
         """Whether the path has ever been validated."""
         return self.validated_at != -INFINITE
 
-    def may_take(self, size: int, now: float) -> bool:
+    def try_charge(self, size: int, now: float) -> bool:
         """Charge `size` bytes against the anti-amplification limit, and return whether they may be sent.
 
         Validated paths are exempt. Relayed paths are too, because a relay forwards only to members.
         """
         if self.is_relayed or self.is_valid(now):
             return True
-        if self.sent + size > UNVALIDATED_FACTOR * self.received:
+        if self.sent + size > AMPLIFICATION_FACTOR * self.received:
             return False
         self.sent += size
         return True

@@ -17,7 +17,7 @@ from collections.abc import Callable
 
 from failover.ids import MemberId, mutable
 from failover.net import frames
-from failover.net.addresses import Address, AnyAddress, RelayedAddress, is_fair
+from failover.net.addresses import Address, AnyAddress, RelayedAddress, is_safe_target
 from failover.net.crypto.channel import Channel
 from failover.net.peer.channels import Channels
 from failover.net.peer.context import NetContext
@@ -46,11 +46,11 @@ DOUBTED_AGAIN_S = 5.0
 """A doubt that recurs within this time only revalidates the active path, and does not start a search."""
 REPLY_TIME_MAX_S = 1.0
 """Samples of the reply time are capped, because either computer may have slept in between."""
-NO_WAY_BACK_S = 2.0
+SWITCH_BACK_DELAY_S = 2.0
 """A path that was just abandoned is not chosen again for this long, unless its replacement fails."""
 PROBE_ROUNDS_S = (0.0, 0.1, 0.2, 0.4, 0.8)
 """The schedule of a search. It has several rounds because hole punching works only once both sides have sent."""
-SEARCH_AGAIN_S = 30.0
+SEARCH_INTERVAL_S = 30.0
 """The interval between searches for a direct path while the active one is relayed."""
 PROBES_PER_S, PROBES_BURST = 10.0, 12.0
 INFINITE = float("inf")
@@ -68,7 +68,7 @@ class PeerAddresses:
     def candidates(self, own: tuple[Address, ...]) -> list[Address]:
         """Return the addresses that a member with the addresses `own` may safely probe, claimed ones first."""
         unique = dict.fromkeys((*self.claimed, *self.known))
-        return [address for address in unique if is_fair(address, own)][:CANDIDATES_MAX]
+        return [address for address in unique if is_safe_target(address, own)][:CANDIDATES_MAX]
 
 
 class Paths:
@@ -110,7 +110,7 @@ class Paths:
         """How many times another path has taken over."""
         self.deadline = INFINITE
         """When `tick` must send the next round of probes."""
-        self._unproved: Path | None = None
+        self._unvalidated: Path | None = None
         """The active path, until it is validated. The last datagram of a handshake may have a forged source."""
         self._pings: dict[int, tuple[float, AnyAddress]] = {}
         """The send time and the destination of each unanswered PING, by token."""
@@ -154,7 +154,7 @@ class Paths:
         if now >= self._suspect_at:
             self._send_while_suspect(datagram, now, is_critical=is_critical, may_be_relayed=not is_relaying)
             return
-        if self._unproved is not None and not self._unproved.may_take(len(datagram), now):
+        if self._unvalidated is not None and not self._unvalidated.try_charge(len(datagram), now):
             self._context.counters["send: to an address that has not answered"] += 1
         elif type(active) is Address:  # Saves a call in the common case.
             self._context.transmit(datagram, active)
@@ -174,13 +174,13 @@ class Paths:
             self._searched_for = self._unanswered_since
             self.start_search(now)
         targets = [self.active]
-        if self._unproved is not None and not self._unproved.may_take(len(datagram), now):
+        if self._unvalidated is not None and not self._unvalidated.try_charge(len(datagram), now):
             self._context.counters["send: to an address that has not answered"] += 1
             targets.clear()
         other = self._best_other(now, may_be_relayed=may_be_relayed)
         works = other is not None and other.heard_at > min(self._unanswered_since, self._doubted_since)
-        if other is not None and (works or is_critical) and other.may_take(len(datagram), now):
-            targets.append(other.place)
+        if other is not None and (works or is_critical) and other.try_charge(len(datagram), now):
+            targets.append(other.address)
         if is_critical and not works and may_be_relayed:
             targets += self.relay_routes(now)[:1]
         for target in dict.fromkeys(targets if is_critical else targets[-1:]):
@@ -188,7 +188,7 @@ class Paths:
 
     def _best_other(self, now: float, *, may_be_relayed: bool) -> Path | None:
         """Return the most recently used inactive path, preferring validated ones."""
-        others = [path for path in reversed(self.known.values()) if path.place != self.active]
+        others = [path for path in reversed(self.known.values()) if path.address != self.active]
         if not may_be_relayed:
             others = [path for path in others if not path.is_relayed]
         return next((path for path in others if path.is_valid(now)), others[0] if others else None)
@@ -213,8 +213,8 @@ class Paths:
 
         The limit blocks these two frames only on an unvalidated active path. Elsewhere, hole punching needs them.
         """
-        if self._unproved is not None and self._unproved.place == address:
-            return self._unproved.may_take(size, now)
+        if self._unvalidated is not None and self._unvalidated.address == address:
+            return self._unvalidated.try_charge(size, now)
         path = self.known.get(address)
         if path is not None:
             path.sent += size
@@ -226,8 +226,8 @@ class Paths:
         """Record that an authenticated datagram of `size` bytes arrived from `source`."""
         if source == self.active:
             self._active_heard_at = now
-            if self._unproved is not None:
-                self._revalidate(self._unproved, size, now)
+            if self._unvalidated is not None:
+                self._revalidate(self._unvalidated, size, now)
             if self._unanswered_since != INFINITE:
                 self._reply_time.sample(min(now - self._unanswered_since, REPLY_TIME_MAX_S))
                 self._unanswered_since = INFINITE
@@ -246,7 +246,7 @@ class Paths:
     def _revalidate(self, path: Path, size: int, now: float) -> None:
         """Send another PING on the unvalidated active path, in case the one after the handshake was lost."""
         path.received += size
-        if now - self._pinged_at >= REVALIDATE_S and path.may_take(0, now):
+        if now - self._pinged_at >= REVALIDATE_S and path.try_charge(0, now):
             self._probe(now)
 
     def on_ping(self, token: int, source: AnyAddress, now: float) -> None:
@@ -287,7 +287,7 @@ class Paths:
             if self._doubted_since != INFINITE:
                 self._assured_until = now + self._assured_s
             self._doubted_since = self._suspect_at = INFINITE
-            self._unproved = None
+            self._unvalidated = None
             return now - sent_at
         self._consider(path, now)
         return None
@@ -343,7 +343,7 @@ class Paths:
         self.known[address] = path
         if len(self.known) > PATHS_MAX:
             others = [each for each in self.known if each not in (self.active, address)]
-            del self.known[next((each for each in others if not self.known[each].is_proved), others[0])]
+            del self.known[next((each for each in others if not self.known[each].was_validated), others[0])]
         return path
 
     # Choosing the active path.
@@ -351,11 +351,11 @@ class Paths:
     def _consider(self, path: Path, now: float) -> None:
         """Switch to a validated path if the active one is silent, unvalidated or clearly worse."""
         active = self.known.get(self.active) if self.active is not None else None
-        was_just_left = path.place == self._previous and now - self.active_since < NO_WAY_BACK_S
+        was_just_left = path.address == self._previous and now - self.active_since < SWITCH_BACK_DELAY_S
         if (
             active is None
             or self._is_silent(now)
-            or (self._unproved is not None and not path.is_relayed)
+            or (self._unvalidated is not None and not path.is_relayed)
             or (_is_better(path, active) and not was_just_left)
         ):
             self._activate(path, now)
@@ -367,13 +367,13 @@ class Paths:
         return now - since >= self._context.timings.path_silence_s
 
     def _activate(self, path: Path, now: float) -> None:
-        if path.place != self.active:
+        if path.address != self.active:
             self._previous, self.active_since = self.active, now
-            self.active = path.place
+            self.active = path.address
             self._reply_time = RoundTripTime()
             self._on_switch()
         self._active_heard_at = now
-        self._unproved = None if path.is_relayed or path.is_proved else path
+        self._unvalidated = None if path.is_relayed or path.was_validated else path
         self._unanswered_since = self._doubted_since = self._suspect_at = INFINITE
         self._assured_until = -INFINITE
         if not path.is_relayed:
@@ -391,7 +391,7 @@ class Paths:
         self._wake_at(now)
 
     def _search_later(self, now: float) -> None:
-        self.deadline = now + SEARCH_AGAIN_S * (1 + self._context.jitter() / 4)
+        self.deadline = now + SEARCH_INTERVAL_S * (1 + self._context.jitter() / 4)
         self._wake_at(self.deadline)
 
     def tick(self, now: float) -> None:

@@ -9,9 +9,9 @@ from failover.encoding.codec import UnknownKind
 from failover.errors import MalformedBytes
 from failover.ids import MemberId
 from failover.net import frames, message_log
-from failover.net.addresses import Address, AnyAddress, RelayedAddress, is_in_anothers_name
+from failover.net.addresses import Address, AnyAddress, RelayedAddress, has_wrong_relay_sender
 from failover.net.crypto.channel import Channel
-from failover.net.crypto.copy_detection import Run
+from failover.net.crypto.copy_detection import SealedIncarnation
 from failover.net.crypto.handshake import InitiationPayload, ResponsePayload
 from failover.net.crypto.handshake_replay import HandshakeReplayFilter
 from failover.net.peer.channels import Channels
@@ -209,7 +209,7 @@ class Peer:
 
     def _on_data(self, channel: Channel, datagram: bytes, source: AnyAddress, now: float) -> None:
         """Authenticate a DATA datagram that is addressed to `channel`, and handle its frames."""
-        if type(source) is RelayedAddress and is_in_anothers_name(source, self.member):
+        if type(source) is RelayedAddress and has_wrong_relay_sender(source, self.member):
             self.context.counters["relay: in another's name"] += 1
             return
         if not self.channels.keep_receiving(channel, now):
@@ -296,17 +296,17 @@ class Peer:
         for frame in found:
             match frame:
                 case frames.Chunk():
-                    self.receiver.chunk(frame, now)
+                    self.receiver.on_chunk(frame, now)
                 case frames.Ack():
-                    self.sender.acknowledged(frame, now)
+                    self.sender.on_ack(frame, now)
                 case frames.Open():
-                    self.receiver.opened(frame, now)
+                    self.receiver.on_open(frame, now)
                 case frames.Accept():
-                    self.sender.accepted(frame, now)
+                    self.sender.on_accept(frame, now)
                 case frames.End(by_sender=True):
-                    self.receiver.ended(frame)
+                    self.receiver.on_end(frame)
                 case frames.End():
-                    self.sender.ended(frame)
+                    self.sender.on_end(frame)
                 case _:
                     self.context.counters["data: frame not allowed"] += 1
         self._wake_at(min(self.sender.deadline, self.receiver.deadline))
@@ -356,7 +356,7 @@ class Peer:
     def _report_unreadable(self, reason: str, detail: object) -> None:
         """Count and log input that is authentic but cannot be parsed."""
         self.context.counters[reason] += 1
-        self.context.complaints.note(self.member, self.last_heard or 0.0, f"{reason}: {detail}")
+        self.context.unreadable_log.warn(self.member, self.last_heard or 0.0, f"{reason}: {detail}")
 
     # Paths.
 
@@ -390,7 +390,7 @@ class Peer:
         """Discard the measurements of the previous path."""
         self.round_trip = RoundTripTime()
         self.recent_round_trips_s.clear()
-        self.sender.controller.moved()
+        self.sender.controller.on_path_change()
 
     # Handshakes.
 
@@ -420,10 +420,10 @@ class Peer:
         if self.role is PeerRole.MEMBER:
             self.addresses.claimed = claims.addresses
 
-    def _record_run(self, run: Run, attempt: int = 0) -> None:
-        self.replay_filter.proved(run, attempt)
+    def _record_run(self, run: SealedIncarnation, attempt: int = 0) -> None:
+        self.replay_filter.record_authenticated(run, attempt)
         if self.role is PeerRole.MEMBER:
-            self.context.copy_detector.proved(self.member, run)
+            self.context.copy_detector.record_incarnation(self.member, run)
 
     def add_provisional(self, channel: Channel) -> None:
         """Add a channel that the peer initiated. It only receives until its first valid DATA confirms it."""

@@ -23,12 +23,12 @@ from hashlib import blake2s
 
 from failover.errors import MalformedBytes
 from failover.ids import MemberId, immutable
-from failover.net.addresses import Address, AnyAddress, RelayedAddress, is_in_anothers_name
+from failover.net.addresses import Address, AnyAddress, RelayedAddress, has_wrong_relay_sender
 from failover.net.crypto import cookies, handshake, noise
 from failover.net.crypto.channel import Channel
 from failover.net.crypto.cookies import CookieMaker
-from failover.net.crypto.copy_detection import NO_RUN, Run
-from failover.net.crypto.handshake_limits import HandshakeLimits, Load, network_of
+from failover.net.crypto.copy_detection import NO_RUN, SealedIncarnation
+from failover.net.crypto.handshake_limits import HandshakeLimits, LoadDetector, network_of
 from failover.net.datagram import VERSION
 from failover.net.peer.context import NetContext, PeerRole
 from failover.net.peer.peer import Peer
@@ -41,7 +41,7 @@ SEEN_MAX = 1024
 
 
 @immutable
-class _Question:
+class _Initiation:
     """A decrypted initiation from a member or from a joiner with an open invite."""
 
     responder: noise.Responder
@@ -66,7 +66,7 @@ class HandshakeResponder:
         self._keys: list[tuple[Secrets, blake2s]] = []
         """Each version of the secrets, with a BLAKE2s state that is already keyed with its mac1 key."""
         self._seen: dict[bytes, None] = {}
-        self._load = Load()
+        self._load = LoadDetector()
         self._limits = HandshakeLimits()
         self._cookies = CookieMaker()
         self.set_secrets()
@@ -81,11 +81,11 @@ class HandshakeResponder:
 
     def initiation_received(self, datagram: bytes, source: AnyAddress, now: float) -> None:
         """Handle an INITIATION whose size and version have been checked, and count the reason if it is dropped."""
-        reason = self._judge(datagram, source, now)
+        reason = self._check_and_respond(datagram, source, now)
         if reason is not None:
             self._context.counters[f"initiation: {reason}"] += 1
 
-    def _judge(self, datagram: bytes, source: AnyAddress, now: float) -> str | None:
+    def _check_and_respond(self, datagram: bytes, source: AnyAddress, now: float) -> str | None:
         """Answer an initiation, or return why it was dropped. Replays and outsiders fail the first two checks."""
         mac1 = datagram[handshake.MAC1_OFFSET : handshake.MAC2_OFFSET]
         if mac1 in self._seen:
@@ -95,11 +95,11 @@ class HandshakeResponder:
         if secrets is None:
             return "wrong mac1"
         is_at_its_address = self._has_valid_mac2(datagram, digest, mac1, source, now)
-        if self._load.one_more(now) and not is_at_its_address:
+        if self._load.record(now) and not is_at_its_address:
             self._answer_with_cookie(datagram, mac1, secrets, source, now)
             return "under load, answered with a cookie"
         refusal = self._limits.allow(
-            source, now, has_own_place=lambda: is_at_its_address and self._is_of_member(source)
+            source, now, is_exempt=lambda: is_at_its_address and self._is_member_network(source)
         )
         if refusal is not None:
             return refusal
@@ -135,7 +135,7 @@ class HandshakeResponder:
         )
         context.send(answer, source, now)
 
-    def _is_of_member(self, source: AnyAddress) -> bool:
+    def _is_member_network(self, source: AnyAddress) -> bool:
         """Return whether `source` is on a known member's network, where a restarted member usually reappears.
 
         Such sources are exempt from the shared rate limit, so that a flood cannot keep members from reconnecting.
@@ -168,32 +168,34 @@ class HandshakeResponder:
             return "static key in a second spelling"
         is_guest = payload.invite_id != handshake.NO_INVITE
         if isinstance(source, RelayedAddress) and (
-            is_guest or is_in_anothers_name(source, MemberId(responder.initiator_static))
+            is_guest or has_wrong_relay_sender(source, MemberId(responder.initiator_static))
         ):
             return "relayed for who is no member"
         found = self._admit(MemberId(responder.initiator_static), payload, source, now)
         if isinstance(found, str):
             return found
         peer, psk = found
-        question = _Question(responder, psk, secrets, payload, index, source)
-        return self._judge_run(peer, question, now, is_at_its_address=is_at_its_address)
+        initiation = _Initiation(responder, psk, secrets, payload, index, source)
+        return self._check_incarnation(peer, initiation, now, is_at_its_address=is_at_its_address)
 
-    def _judge_run(self, peer: Peer, question: _Question, now: float, *, is_at_its_address: bool) -> str | None:
+    def _check_incarnation(
+        self, peer: Peer, initiation: _Initiation, now: float, *, is_at_its_address: bool
+    ) -> str | None:
         """Check for replays and copied storage, and then respond. Return the reason if the initiation is
         rejected.
         """
-        claims, replay_filter = question.claims, peer.replay_filter
-        if replay_filter.is_to_be_told(claims.run, claims.previous_incarnation, claims.attempt):
+        claims, replay_filter = initiation.claims, peer.replay_filter
+        if replay_filter.needs_copy_warning(claims.run, claims.previous_incarnation, claims.attempt):
             peer.detect_rollback(claims)
-            replay_filter.accepted(claims.incarnation, claims.attempt)
-            self._tell_of_later_run(peer, question, now)
+            replay_filter.record_accepted(claims.incarnation, claims.attempt)
+            self._send_copy_warning(peer, initiation, now)
             return "stale incarnation"
-        refusal = replay_filter.judge(claims.incarnation, claims.attempt, is_at_its_address=is_at_its_address)
+        refusal = replay_filter.check(claims.incarnation, claims.attempt, is_at_its_address=is_at_its_address)
         if refusal is None and self._context.provisional_count >= PROVISIONAL_TOTAL_MAX:
             refusal = "too many provisional channels"
         if refusal is None:
-            replay_filter.accepted(claims.incarnation, claims.attempt)
-            self._respond(peer, question, now)
+            replay_filter.record_accepted(claims.incarnation, claims.attempt)
+            self._respond(peer, initiation, now)
         return refusal
 
     def _admit(
@@ -236,40 +238,40 @@ class HandshakeResponder:
         self.guests.pop(idle).close()
         return True
 
-    def _respond(self, peer: Peer, question: _Question, now: float) -> None:
+    def _respond(self, peer: Peer, initiation: _Initiation, now: float) -> None:
         """Send a RESPONSE and create the provisional channel."""
         context = self._context
         local_index = context.new_index()
-        keys = self._answer(peer, question, local_index, NO_RUN, now)
+        keys = self._send_response(peer, initiation, local_index, NO_RUN, now)
         channel = Channel(
             send_key=keys.responder_sends,
             receive_key=keys.initiator_sends,
             local_index=local_index,
-            remote_index=question.index,
+            remote_index=initiation.index,
             initiated=False,
             confirmed=False,
             created=now,
-            peer_incarnation=question.claims.incarnation,
-            generation=question.claims.generation,
-            address=question.source,
-            claims=question.claims,
+            peer_incarnation=initiation.claims.incarnation,
+            generation=initiation.claims.generation,
+            address=initiation.source,
+            claims=initiation.claims,
         )
         context.note_keys(
-            ours=local_index, receive=keys.initiator_sends, theirs=question.index, send=keys.responder_sends
+            ours=local_index, receive=keys.initiator_sends, theirs=initiation.index, send=keys.responder_sends
         )
         peer.add_provisional(channel)
 
-    def _tell_of_later_run(self, peer: Peer, question: _Question, now: float) -> None:
+    def _send_copy_warning(self, peer: Peer, initiation: _Initiation, now: float) -> None:
         """Reject an initiator whose storage is a copy or a backup, sending the sealed incarnation that proves
         it.
         """
-        self._answer(peer, question, self._context.new_index(), peer.replay_filter.run, now)
+        self._send_response(peer, initiation, self._context.new_index(), peer.replay_filter.run, now)
 
-    def _answer(
-        self, peer: Peer, question: _Question, local_index: int, met: Run, now: float
+    def _send_response(
+        self, peer: Peer, initiation: _Initiation, local_index: int, met: SealedIncarnation, now: float
     ) -> noise.TransportKeys:
         """Send a RESPONSE, which is the same size as the INITIATION, and return the transport keys."""
-        context, source = self._context, question.source
+        context, source = self._context, initiation.source
         payload = handshake.ResponsePayload(
             incarnation=context.incarnation,
             previous_incarnation=context.previous_incarnation,
@@ -279,14 +281,14 @@ class HandshakeResponder:
             seal=context.copy_detector.own.seal,
             met=met,
         )
-        message, keys = question.responder.respond(
-            ephemeral=context.entropy(32), psk=question.psk, payload=payload.pack()
+        message, keys = initiation.responder.respond(
+            ephemeral=context.entropy(32), psk=initiation.psk, payload=payload.pack()
         )
         response = handshake.response(
             sender_index=local_index,
-            receiver_index=question.index,
+            receiver_index=initiation.index,
             noise_message=message,
-            key=handshake.mac1_key(peer.member, question.secrets.entry_key),
+            key=handshake.mac1_key(peer.member, initiation.secrets.entry_key),
         )
         context.send(response, source, now)
         return keys

@@ -46,6 +46,6 @@ def loss(channels: Iterable[Channel]) -> float | None:
     """
     seen = expected = 0
     for channel in channels:
-        seen_here, expected_here = channel.arrived()
+        seen_here, expected_here = channel.delivery_counts()
         seen, expected = seen + seen_here, expected + expected_here
     return 1 - seen / expected if expected >= LOSS_SAMPLE_MIN else None

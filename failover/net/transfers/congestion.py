@@ -24,11 +24,11 @@ import math
 
 RTO_MIN_S = 0.005
 RTO_MAX_S = 1.0
-RTO_FIRST_S = 0.2
+RTO_INITIAL_S = 0.2
 """The retransmission timeout (RTO) before the first RTT sample."""
 ACK_DELAY_S = 0.005
 """The longest time that a receiver delays an acknowledgment."""
-WINDOW_FIRST = 8
+WINDOW_INITIAL = 8
 WINDOW_MIN = 4
 BATCH_WINDOW_MIN = 16
 WINDOW_MAX = 4096
@@ -86,7 +86,7 @@ class RoundTripTime:
     def timeout_s(self) -> float:
         """The retransmission timeout (RTO): how long to wait for an acknowledgment before assuming loss."""
         if self.smoothed_s is None:
-            return RTO_FIRST_S
+            return RTO_INITIAL_S
         timeout = self.smoothed_s + max(4 * self.deviation_s, 0.001) + ACK_DELAY_S
         return min(max(timeout, RTO_MIN_S), RTO_MAX_S)
 
@@ -114,7 +114,7 @@ class CongestionController:
         "_queued_samples",
         "_round_ends",
         "_standing_s",
-        "is_starting",
+        "in_slow_start",
         "round_trip",
         "window",
     )
@@ -122,9 +122,9 @@ class CongestionController:
     def __init__(self) -> None:
         self.round_trip = RoundTripTime()
         """The RTT from a chunk to its ACK, including queuing and ACK delay. It determines the RTO."""
-        self.window = float(WINDOW_FIRST)
+        self.window = float(WINDOW_INITIAL)
         """The congestion window: how many snapshot chunks may be in flight."""
-        self.is_starting = True
+        self.in_slow_start = True
         self._base_before_s = self._base_now_s = math.inf
         self._base_until = -math.inf
         self._drain_until = -math.inf
@@ -142,50 +142,50 @@ class CongestionController:
         """The base RTT: the lowest recent sample, or infinity before the first one."""
         return min(self._base_before_s, self._base_now_s)
 
-    def room(self, now: float, *, is_snapshot: bool) -> float:
+    def in_flight_limit(self, now: float, *, is_snapshot: bool) -> float:
         """Return how many chunks may be in flight. Batches get a larger limit, because the game waits for them."""
         window = max(self.window * DRAIN, WINDOW_MIN) if now < self._drain_until else self.window
         return window if is_snapshot else max(2 * window, BATCH_WINDOW_MIN)
 
     # Feedback from the sender.
 
-    def acknowledged(self, count: int, round_trip_s: float | None, under_way: int, now: float) -> None:
+    def on_ack(self, count: int, round_trip_s: float | None, in_flight: int, now: float) -> None:
         """Record an ACK for `count` of the `in_flight` chunks. `round_trip_s` is None if it gave no valid
         sample.
         """
         self._acked += count
-        self._is_full |= under_way >= self.window / 2
+        self._is_full |= in_flight >= self.window / 2
         if round_trip_s is not None and round_trip_s >= 0:
             self.round_trip.sample(round_trip_s)
-            self._note_base(round_trip_s, now)
+            self._update_base_rtt(round_trip_s, now)
             self._standing_s = min(self._standing_s, round_trip_s)
-            if self.is_starting:
-                self._start_up(count, round_trip_s, now)
+            if self.in_slow_start:
+                self._slow_start(count, round_trip_s, now)
         if now >= self._round_ends:
             self._end_round(now)
 
-    def lost(self, count: int) -> None:
+    def on_loss(self, count: int) -> None:
         """Record that `count` chunks were lost."""
         self._lost += count
 
-    def timed_out(self) -> None:
+    def on_timeout(self) -> None:
         """Reset the congestion window to its minimum after repeated retransmission timeouts."""
-        self.is_starting = False
+        self.in_slow_start = False
         self.window = float(WINDOW_MIN)
 
-    def moved(self) -> None:
+    def on_path_change(self) -> None:
         """Discard the RTT measurements, because the connection has switched to another path."""
         self.round_trip = RoundTripTime()
         self._base_before_s = self._base_now_s = math.inf
         self._standing_s = math.inf
 
-    def _note_base(self, round_trip_s: float, now: float) -> None:
+    def _update_base_rtt(self, round_trip_s: float, now: float) -> None:
         if now >= self._base_until:
             is_first = self._base_until == -math.inf
             self._base_before_s = self._base_now_s if now < self._base_until + BASE_KEPT_S else math.inf
             self._base_now_s = math.inf
             self._base_until = now + BASE_KEPT_S
-            if not is_first and not self.is_starting:
+            if not is_first and not self.in_slow_start:
                 self._drain(now)
         self._base_now_s = min(self._base_now_s, round_trip_s)
 
@@ -193,26 +193,26 @@ class CongestionController:
         """Shrink the window briefly, so that the queue drains and the base RTT can be measured."""
         self._drain_until = now + DRAIN_ROUND_TRIPS * (self.round_trip.smoothed_s or 0.0)
 
-    def _start_up(self, count: int, round_trip_s: float, now: float) -> None:
+    def _slow_start(self, count: int, round_trip_s: float, now: float) -> None:
         """Grow the window by half per round trip until queuing delay appears, and then drain the excess."""
         if self._is_full:
             self.window = min(self.window + count / 2, WINDOW_MAX)
         has_queue = round_trip_s > self.base_s * 9 / 8 + QUEUE_IGNORED_S
         self._queued_samples = self._queued_samples + 1 if has_queue else 0
         if self._queued_samples >= STARTUP_SAMPLES:
-            self.is_starting = False
+            self.in_slow_start = False
             self.window = max(self.window * (self.base_s + QUEUE_IGNORED_S) / round_trip_s, WINDOW_MIN)
             self._drain(now)
 
     def _end_round(self, now: float) -> None:
-        if self._has_heavy_loss():
-            self.is_starting = False
-        elif self._standing_s < math.inf and not self.is_starting:
-            self._steer()
+        if self._shrink_on_heavy_loss():
+            self.in_slow_start = False
+        elif self._standing_s < math.inf and not self.in_slow_start:
+            self._adjust_window()
         self._standing_s, self._is_full = math.inf, False
-        self._round_ends = now + (self.round_trip.smoothed_s or RTO_FIRST_S)
+        self._round_ends = now + (self.round_trip.smoothed_s or RTO_INITIAL_S)
 
-    def _has_heavy_loss(self) -> bool:
+    def _shrink_on_heavy_loss(self) -> bool:
         """Shrink the window in proportion to the recent loss rate if that is heavy, and return whether it was."""
         if self._acked + self._lost < LOSS_SAMPLE_MIN:
             return False
@@ -223,7 +223,7 @@ class CongestionController:
         self.window = max(self.window * (1 - part), WINDOW_MIN)
         return True
 
-    def _steer(self) -> None:
+    def _adjust_window(self) -> None:
         base_s = self.base_s + QUEUE_IGNORED_S
         if self._standing_s > base_s:
             wanted = self.window * base_s / self._standing_s + QUEUE_SHARE * math.sqrt(self.window / base_s)
@@ -238,9 +238,9 @@ class CongestionController:
         smoothed_s = self.round_trip.smoothed_s
         if smoothed_s is None:
             return PACE_UNMEASURED_S
-        return smoothed_s / (self.window * (PACE_GAIN_STARTUP if self.is_starting else PACE_GAIN))
+        return smoothed_s / (self.window * (PACE_GAIN_STARTUP if self.in_slow_start else PACE_GAIN))
 
-    def may_leave(self, now: float) -> int:
+    def pacing_credit(self, now: float) -> int:
         """Return how many chunks the pacer allows now. Report the number actually sent to `on_sent`."""
         interval_s = max(self._interval_s(), 1e-6)
         burst = min(max(BURST_MIN, BURST_S / interval_s), BURST_MAX)
@@ -248,7 +248,7 @@ class CongestionController:
         self._credit_at = now
         return int(self._credit)
 
-    def left(self, count: int) -> None:
+    def on_sent(self, count: int) -> None:
         """Charge `count` sent chunks against the pacing credit."""
         self._credit -= count
 

@@ -21,7 +21,7 @@ INFINITE = float("inf")
 class Incoming:
     """Tracks which chunks of one incoming transfer have arrived."""
 
-    __slots__ = ("_beyond", "ack_at", "below", "count", "size", "started_at", "transfer", "unanswered")
+    __slots__ = ("_beyond", "ack_at", "below", "count", "size", "started_at", "transfer", "unacknowledged")
 
     def __init__(self, opening: frames.Open, now: float) -> None:
         self.transfer, self.size = opening.transfer, opening.size
@@ -31,7 +31,7 @@ class Incoming:
         """The number of the first missing chunk. All earlier chunks have arrived."""
         self._beyond = 0
         """A bitmap of the chunks that arrived after the first gap. Bit 0 is chunk `below` + 1."""
-        self.unanswered = 0
+        self.unacknowledged = 0
         self.ack_at = INFINITE
 
     @property
@@ -48,7 +48,7 @@ class Incoming:
         """Return whether chunk `number` has arrived."""
         return number < self.below or bool(number > self.below and self._beyond >> (number - self.below - 1) & 1)
 
-    def take(self, number: int) -> None:
+    def mark_received(self, number: int) -> None:
         """Record the arrival of a chunk, which must not be a duplicate."""
         if number != self.below:
             self._beyond |= 1 << (number - self.below - 1)
@@ -58,7 +58,7 @@ class Incoming:
         self._beyond >>= in_order + 1
 
     @property
-    def arrived(self) -> tuple[int, int]:
+    def ack_fields(self) -> tuple[int, int]:
         """The `below` and `bitmap` fields for an ACK. The last chunk is withheld until the content is verified."""
         if self.is_complete:
             return self.count - 1, 0
@@ -68,44 +68,44 @@ class Incoming:
 class IncomingBatch(Incoming):
     """An incoming batch, which is reassembled in memory."""
 
-    __slots__ = ("_pieces", "held")
+    __slots__ = ("_chunks", "held")
 
     def __init__(self, opening: frames.Open, now: float) -> None:
         super().__init__(opening, now)
-        self._pieces: dict[int, bytes] = {}
+        self._chunks: dict[int, bytes] = {}
         self.held = 0
         """The total size of the stored chunks, in bytes."""
 
     def store(self, number: int, data: bytes) -> None:
         """Store a new chunk in memory."""
-        self._pieces[number] = data
+        self._chunks[number] = data
         self.held += len(data)
-        self.take(number)
+        self.mark_received(number)
 
     def content(self) -> bytes:
         """Return the reassembled message. All chunks must have arrived."""
-        return b"".join(self._pieces[number] for number in range(self.count))
+        return b"".join(self._chunks[number] for number in range(self.count))
 
 
 class IncomingSnapshot(Incoming):
     """An incoming snapshot, whose chunks are written to a sink."""
 
-    __slots__ = ("digest", "header", "is_checked", "sink")
+    __slots__ = ("digest", "header", "is_verifying", "sink")
 
     def __init__(self, opening: frames.Open, header: object, sink: SnapshotSink, now: float) -> None:
         super().__init__(opening, now)
         self.digest = opening.digest
         self.header = header
         self.sink = sink
-        self.is_checked = False
+        self.is_verifying = False
         """Whether all chunks have arrived and the sink has been asked to verify the digest."""
 
     def store(self, number: int, data: bytes) -> None:
         """Write a new chunk to the sink. Raises OSError if the sink fails."""
         self.sink.write(number * CHUNK_SIZE, data)
-        self.take(number)
+        self.mark_received(number)
 
-    def go_on_from(self, kept: InterruptedSnapshot) -> None:
+    def resume_from(self, kept: InterruptedSnapshot) -> None:
         """Resume from the sink and the chunks of an interrupted transfer, discarding this transfer's own sink."""
         self.sink.abort()
         self.sink, self.below, self._beyond = kept.sink, kept.below, kept.beyond

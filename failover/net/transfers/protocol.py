@@ -15,17 +15,17 @@ from failover.ids import MemberId
 from failover.net.frames import CHUNK_SIZE
 
 BATCH_SIZE_MAX = 1 << 20
-BATCHES_AT_ONCE = 4
+CONCURRENT_BATCHES_MAX = 4
 BATCHES_WAITING_MAX = 64
 BATCHES_WAITING_BYTES_MAX = 8 << 20
 """The most bytes of batches that may be queued for one peer. Further batches are dropped, and Raft resends
 them.
 """
-BATCH_SILENCE_S = 2.0
+BATCH_TIMEOUT_S = 2.0
 SNAPSHOT_SIZE_MAX = 256 << 20
-SNAPSHOT_SILENCE_S = 15.0
+SNAPSHOT_TIMEOUT_S = 15.0
 """Both sides abort a snapshot transfer if the other side is unresponsive for this long."""
-SNAPSHOTS_AT_ONCE = 2
+CONCURRENT_SNAPSHOTS_MAX = 2
 """The most concurrent incoming snapshots from all peers, since each may fill a temporary file. The second slot
 lets a new leader start before the old leader's transfer has timed out.
 """
@@ -99,16 +99,16 @@ class MemorySink:
     is_busy = False
 
     def __init__(self) -> None:
-        self._pieces: dict[int, bytes] = {}
+        self._chunks: dict[int, bytes] = {}
         self._outcome: bytes | bool | None = None
 
     def write(self, offset: int, data: bytes) -> None:
         """Store a chunk at `offset`."""
-        self._pieces[offset] = data
+        self._chunks[offset] = data
 
     def finish(self, digest: bytes) -> None:
         """Join the chunks and verify the digest immediately."""
-        content = b"".join(data for _, data in sorted(self._pieces.items()))
+        content = b"".join(data for _, data in sorted(self._chunks.items()))
         is_right = hmac.compare_digest(hashlib.sha256(content).digest(), digest)
         self._outcome = content if is_right else False
 
@@ -118,7 +118,7 @@ class MemorySink:
 
     def abort(self) -> None:
         """Discard the stored chunks."""
-        self._pieces.clear()
+        self._chunks.clear()
 
 
 def chunk_count(size: int) -> int:

@@ -13,13 +13,13 @@ from failover.net import frames
 from failover.net.transfers.congestion import ACK_DELAY_S, WINDOW_MAX
 from failover.net.transfers.incoming import KEPT_S, Incoming, IncomingBatch, IncomingSnapshot, UnfinishedSnapshots
 from failover.net.transfers.protocol import (
-    BATCH_SILENCE_S,
     BATCH_SIZE_MAX,
-    BATCHES_AT_ONCE,
+    BATCH_TIMEOUT_S,
+    CONCURRENT_BATCHES_MAX,
+    CONCURRENT_SNAPSHOTS_MAX,
     RECEIVED_BYTES_MAX,
-    SNAPSHOT_SILENCE_S,
     SNAPSHOT_SIZE_MAX,
-    SNAPSHOTS_AT_ONCE,
+    SNAPSHOT_TIMEOUT_S,
     SnapshotSink,
     chunk_size_at,
 )
@@ -28,9 +28,9 @@ ACK_EVERY = 8
 """An ACK is sent after this many new chunks."""
 ACK_EVERY_WITH_GAPS = 4
 """An ACK is sent after this many new chunks while there are gaps, to speed up loss recovery."""
-REMEMBERED = 256
+FINISHED_MAX = 256
 """How many finished transfers are remembered, so that a late chunk gets the final ACK instead of reopening one."""
-LOOK_AGAIN_S = 0.002
+VERIFY_POLL_INTERVAL_S = 0.002
 """The interval for polling a sink that is verifying a snapshot's digest."""
 INFINITE = float("inf")
 
@@ -71,7 +71,7 @@ class Receiver:
         """The chunk count of each recently finished transfer, by transfer number, or 0 if the transfer failed."""
         self._highest = 0
         self._heard_at = -INFINITE
-        self._quiet_at = INFINITE
+        self._timeout_at = INFINITE
         """A lower bound on the earliest transfer timeout. It is recomputed when it expires."""
         self._ack_at = INFINITE
         """A lower bound on the time when the next delayed ACK is due."""
@@ -84,16 +84,16 @@ class Receiver:
     @property
     def deadline(self) -> float:
         """When `tick` is due. This is read after every chunk, so it must be cheap."""
-        return min(self._quiet_at, self._ack_at) if self._active else INFINITE
+        return min(self._timeout_at, self._ack_at) if self._active else INFINITE
 
-    def opened(self, frame: frames.Open, now: float) -> None:
+    def on_open(self, frame: frames.Open, now: float) -> None:
         """Handle an OPEN frame, which starts a transfer or is a retransmission for a known one."""
         known = self._active.get(frame.transfer)
         if known is not None:
             if isinstance(known, IncomingSnapshot):
-                self._emit(frames.accept(frame.transfer, *known.arrived), now)
+                self._emit(frames.accept(frame.transfer, *known.ack_fields), now)
             return
-        if frame.transfer in self._finished or frame.transfer <= self._highest - REMEMBERED:
+        if frame.transfer in self._finished or frame.transfer <= self._highest - FINISHED_MAX:
             self._answer_finished(frame.transfer, now)
             return
         size_max = SNAPSHOT_SIZE_MAX if frame.is_snapshot else BATCH_SIZE_MAX
@@ -109,7 +109,7 @@ class Receiver:
 
     def _begin(self, arriving: IncomingBatch | IncomingSnapshot, now: float) -> None:
         self._active[arriving.transfer] = arriving
-        self._quiet_at = min(self._quiet_at, self._gives_up_at(arriving))
+        self._timeout_at = min(self._timeout_at, self._expires_at(arriving))
 
     def _begin_snapshot(self, frame: frames.Open, now: float) -> None:
         opened = self._open_sink(frame.header, frame.size)
@@ -119,28 +119,28 @@ class Receiver:
         arriving = IncomingSnapshot(frame, *opened, now)
         kept = self._unfinished.take(frame.digest, frame.size, now)
         if kept is not None:
-            arriving.go_on_from(kept)
-        elif len(self._unfinished.arriving) >= SNAPSHOTS_AT_ONCE:
+            arriving.resume_from(kept)
+        elif len(self._unfinished.arriving) >= CONCURRENT_SNAPSHOTS_MAX:
             arriving.sink.abort()
             self._refuse(frame.transfer, "transfer: too many snapshots", now)
             return
         self._begin(arriving, now)
         self._unfinished.arriving[arriving] = lambda: self._drop(arriving)
-        self._emit(frames.accept(frame.transfer, *arriving.arrived), now)
+        self._emit(frames.accept(frame.transfer, *arriving.ack_fields), now)
         if arriving.is_complete:
-            self._check(arriving, now)
+            self._verify(arriving, now)
 
     def _make_room(self, is_snapshot: bool) -> None:
         """Drop the oldest transfers beyond four batches or one snapshot, which the sender must have abandoned."""
         same = sorted(
             each.transfer for each in self._active.values() if isinstance(each, IncomingSnapshot) == is_snapshot
         )
-        keep = 0 if is_snapshot else BATCHES_AT_ONCE - 1
+        keep = 0 if is_snapshot else CONCURRENT_BATCHES_MAX - 1
         for transfer in same[: max(0, len(same) - keep)]:
             self._counters["transfer: superseded"] += 1
             self._drop(self._active[transfer])
 
-    def chunk(self, frame: frames.Chunk, now: float) -> None:
+    def on_chunk(self, frame: frames.Chunk, now: float) -> None:
         """Handle a CHUNK frame: validate and store it, and send or schedule an ACK."""
         arriving = self._active.get(frame.transfer)
         if arriving is None:
@@ -156,7 +156,7 @@ class Receiver:
             self._counters["transfer: chunk twice"] += 1
             if arriving.is_complete:
                 # The digest is still being verified, so tell the sender to keep waiting.
-                self._emit(frames.ack(arriving.transfer, *arriving.arrived), now)
+                self._emit(frames.ack(arriving.transfer, *arriving.ack_fields), now)
             else:
                 self._acknowledge_by(arriving, now + ACK_DELAY_S)
             return
@@ -179,14 +179,14 @@ class Receiver:
         return True
 
     def _after_chunk(self, arriving: IncomingBatch | IncomingSnapshot, now: float) -> None:
-        arriving.unanswered += 1
+        arriving.unacknowledged += 1
         if arriving.is_complete:
             if isinstance(arriving, IncomingSnapshot):
-                self._check(arriving, now)
+                self._verify(arriving, now)
             else:
                 self._finish(arriving, now)
                 self._batch_received(arriving.content())
-        elif arriving.unanswered >= (ACK_EVERY_WITH_GAPS if arriving.has_gaps else ACK_EVERY):
+        elif arriving.unacknowledged >= (ACK_EVERY_WITH_GAPS if arriving.has_gaps else ACK_EVERY):
             self._acknowledge(arriving, now)
         else:
             self._acknowledge_by(arriving, now + ACK_DELAY_S)
@@ -196,15 +196,15 @@ class Receiver:
         self._ack_at = min(self._ack_at, due)
 
     def _acknowledge(self, arriving: Incoming, now: float) -> None:
-        arriving.unanswered = 0
+        arriving.unacknowledged = 0
         arriving.ack_at = INFINITE
-        self._emit(frames.ack(arriving.transfer, *arriving.arrived), now)
+        self._emit(frames.ack(arriving.transfer, *arriving.ack_fields), now)
 
-    def _check(self, arriving: IncomingSnapshot, now: float) -> None:
+    def _verify(self, arriving: IncomingSnapshot, now: float) -> None:
         """Start verifying a complete snapshot, or poll the sink for the result and finish the transfer."""
         try:
-            if not arriving.is_checked:
-                arriving.is_checked = True
+            if not arriving.is_verifying:
+                arriving.is_verifying = True
                 arriving.sink.finish(arriving.digest)
                 self._acknowledge(arriving, now)
             outcome = arriving.sink.outcome()
@@ -213,7 +213,7 @@ class Receiver:
             return
         if outcome is None:
             self._heard_at = now  # the sender is waiting for this side, so do not time it out
-            self._acknowledge_by(arriving, now + LOOK_AGAIN_S)
+            self._acknowledge_by(arriving, now + VERIFY_POLL_INTERVAL_S)
         elif outcome is False:
             self._fail(arriving, "transfer: wrong digest", now)
         else:
@@ -224,7 +224,7 @@ class Receiver:
         self._emit(frames.ack(arriving.transfer, arriving.count, 0), now)
         self._forget(arriving, arriving.count)
 
-    def ended(self, frame: frames.End) -> None:
+    def on_end(self, frame: frames.End) -> None:
         """Handle an END frame, with which the sender aborts a transfer."""
         arriving = self._active.get(frame.transfer)
         if arriving is not None:
@@ -235,21 +235,21 @@ class Receiver:
         self._unfinished.expire(now)
         if now < self.deadline:
             return
-        self._ack_at = self._quiet_at = INFINITE
+        self._ack_at = self._timeout_at = INFINITE
         for arriving in list(self._active.values()):
-            if now >= self._gives_up_at(arriving):
+            if now >= self._expires_at(arriving):
                 self._counters["transfer: sender silent"] += 1
                 self._drop(arriving)
                 continue
             if now >= arriving.ack_at:
-                if isinstance(arriving, IncomingSnapshot) and arriving.is_checked:
+                if isinstance(arriving, IncomingSnapshot) and arriving.is_verifying:
                     arriving.ack_at = INFINITE
-                    self._check(arriving, now)
+                    self._verify(arriving, now)
                 else:
                     self._acknowledge(arriving, now)
         for arriving in self._active.values():
             self._ack_at = min(self._ack_at, arriving.ack_at)
-            self._quiet_at = min(self._quiet_at, self._gives_up_at(arriving))
+            self._timeout_at = min(self._timeout_at, self._expires_at(arriving))
 
     def reset(self) -> None:
         """Drop all transfers and their history, because a restarted peer numbers its transfers from the start."""
@@ -258,11 +258,11 @@ class Receiver:
         self._finished.clear()
         self._highest = 0
 
-    def _gives_up_at(self, arriving: Incoming) -> float:
+    def _expires_at(self, arriving: Incoming) -> float:
         """Return when a transfer times out. A chunk of any transfer counts, since all share the sender's
         window.
         """
-        silence_s = SNAPSHOT_SILENCE_S if isinstance(arriving, IncomingSnapshot) else BATCH_SILENCE_S
+        silence_s = SNAPSHOT_TIMEOUT_S if isinstance(arriving, IncomingSnapshot) else BATCH_TIMEOUT_S
         return max(arriving.started_at, self._heard_at) + silence_s
 
     def _answer_finished(self, transfer: int, now: float) -> None:
@@ -288,7 +288,7 @@ class Receiver:
     def _drop(self, arriving: IncomingBatch | IncomingSnapshot) -> None:
         """End an incomplete transfer, keeping a partial snapshot so that a later transfer can resume it."""
         if isinstance(arriving, IncomingSnapshot):
-            if arriving.is_checked or not (arriving.below or arriving.has_gaps):
+            if arriving.is_verifying or not (arriving.below or arriving.has_gaps):
                 arriving.sink.abort()
             else:
                 self._unfinished.put(arriving.keep(max(arriving.started_at, self._heard_at) + KEPT_S))
@@ -304,5 +304,5 @@ class Receiver:
 
     def _remember(self, transfer: int, count: int) -> None:
         self._finished[transfer] = count
-        while len(self._finished) > REMEMBERED:
+        while len(self._finished) > FINISHED_MAX:
             del self._finished[next(iter(self._finished))]

@@ -10,21 +10,21 @@ from failover.net import frames
 from failover.net.frames import CHUNK_SIZE
 from failover.net.transfers.congestion import RTO_MAX_S, WINDOW_MAX, CongestionController, RoundTripTime
 from failover.net.transfers.protocol import (
-    BATCH_SILENCE_S,
-    BATCHES_AT_ONCE,
+    BATCH_TIMEOUT_S,
     BATCHES_WAITING_BYTES_MAX,
     BATCHES_WAITING_MAX,
-    SNAPSHOT_SILENCE_S,
+    CONCURRENT_BATCHES_MAX,
+    SNAPSHOT_TIMEOUT_S,
     MemorySource,
     SnapshotSource,
     chunk_count,
 )
 
-PROBES = 2
+TAIL_LOSS_PROBES = 2
 """How many chunks are retransmitted on a timeout, as tail loss probes (RFC 8985). The originals may only be
 delayed. If they were lost, the ACKs for the probes reveal which other chunks are missing.
 """
-SILENT_TIMEOUTS = 3
+TIMEOUTS_UNTIL_ALL_LOST = 3
 """After this many consecutive retransmission timeouts, each twice as long, all chunks in flight count as lost."""
 INFINITE = float("inf")
 
@@ -37,12 +37,12 @@ class Outgoing:
         "_source",
         "accepted",
         "acknowledged",
-        "arrived_sent_at",
         "below",
         "count",
         "in_flight",
         "is_snapshot",
         "lost",
+        "newest_acked_sent_at",
         "next_new",
         "open_at",
         "opening",
@@ -72,42 +72,42 @@ class Outgoing:
         self.next_new = 0
         self.in_flight: dict[int, tuple[float, bool]] = {}
         """The send time of each chunk in flight and whether it is a retransmission, in the order of sending."""
-        self.arrived_sent_at = -INFINITE
+        self.newest_acked_sent_at = -INFINITE
         """The send time of the most recently sent chunk that has been acknowledged, for loss detection."""
         self.lost: deque[int] = deque()
         self._beyond = 0
         """A bitmap of the selectively acknowledged chunks. Bit 0 is chunk `below` + 1."""
         self._source = source
 
-    def begin_after(self, below: int, bitmap: int) -> bool:
+    def apply_accept(self, below: int, bitmap: int) -> bool:
         """Apply an ACCEPT, skipping the chunks that the receiver already has. Return False if its claim is
         invalid.
         """
-        reach = _reach(below, bitmap)
+        reach = _ack_end(below, bitmap)
         if reach > self.count or below >= self.count:
             return False
         self.accepted = self.acknowledged = True
         self.below, self._beyond = below, bitmap
         self.next_new = reach
-        self.lost.extend(number for number in range(below, reach) if not self.has_arrived(number))
+        self.lost.extend(number for number in range(below, reach) if not self.is_acked(number))
         return True
 
-    def news(self, below: int, bitmap: int) -> list[int]:
+    def apply_ack(self, below: int, bitmap: int) -> list[int]:
         """Apply an ACK, and return the numbers of the newly acknowledged chunks."""
         found = list(range(self.below, below))
         if self._beyond:
-            found = [number for number in found if not self.has_arrived(number)]
+            found = [number for number in found if not self.is_acked(number)]
         known = self._beyond >> (below - self.below)
         found += _set_bits(bitmap & ~known, below + 1)
         self.below, self._beyond = below, bitmap | known
         return found
 
-    def has_arrived(self, number: int) -> bool:
+    def is_acked(self, number: int) -> bool:
         """Return whether chunk `number` has been acknowledged."""
         return number < self.below or bool(number > self.below and self._beyond >> (number - self.below - 1) & 1)
 
     @property
-    def waits_for_the_end(self) -> bool:
+    def awaits_final_ack(self) -> bool:
         """Whether no chunk is left to send or in flight, but the final ACK, which may be lost, has not arrived."""
         return self.accepted and not self.in_flight and not self.lost and self.next_new == self.count
 
@@ -163,7 +163,7 @@ class Sender:
             return INFINITE
         deadline = min(self._rto_at, self._pace_at)
         for each in self._active.values():
-            deadline = min(deadline, self._gives_up_at(each))
+            deadline = min(deadline, self._expires_at(each))
             if not each.accepted and self._pace_at == INFINITE:  # otherwise OPEN waits for pacing credit as well
                 deadline = min(deadline, each.open_at)
         return deadline
@@ -195,42 +195,42 @@ class Sender:
         self._start(source, header, True, now)
         self.send_more(now)
 
-    def accepted(self, frame: frames.Accept, now: float) -> None:
+    def on_accept(self, frame: frames.Accept, now: float) -> None:
         """Handle an ACCEPT frame by starting to send the snapshot chunks that the receiver lacks."""
         outgoing = self._active.get(frame.transfer)
         if outgoing is None or outgoing.accepted:
             return
-        if not outgoing.begin_after(frame.below, frame.bitmap):
+        if not outgoing.apply_accept(frame.below, frame.bitmap):
             self._counters["transfer: impossible ACCEPT"] += 1
             return
         self._heard_at = now
         self.send_more(now)
 
-    def ended(self, frame: frames.End) -> None:
+    def on_end(self, frame: frames.End) -> None:
         """Handle an END frame: the receiver refused the transfer, could not store it, or found a wrong digest."""
         outgoing = self._active.get(frame.transfer)
         if outgoing is not None:
             self._counters["transfer: refused by the receiver"] += 1
             self._close(outgoing, False)
 
-    def acknowledged(self, frame: frames.Ack, now: float) -> None:
+    def on_ack(self, frame: frames.Ack, now: float) -> None:
         """Handle an ACK frame: update the RTT and the congestion window, detect losses and send more chunks."""
         outgoing = self._active.get(frame.transfer)
         if outgoing is None:
             return
-        if frame.below < outgoing.below or _reach(frame.below, frame.bitmap) > outgoing.next_new:
+        if frame.below < outgoing.below or _ack_end(frame.below, frame.bitmap) > outgoing.next_new:
             self._counters["transfer: impossible or late ACK"] += 1
             return
         self._heard_at = now
         self._timeouts = 0
         outgoing.acknowledged = True
-        arrived = outgoing.news(frame.below, frame.bitmap)
-        self._count_arrived(outgoing, arrived, now)
+        arrived = outgoing.apply_ack(frame.below, frame.bitmap)
+        self._record_acked(outgoing, arrived, now)
         if outgoing.below == outgoing.count:
             self._close(outgoing, True)
         self.send_more(now)
 
-    def _count_arrived(self, outgoing: Outgoing, arrived: list[int], now: float) -> None:
+    def _record_acked(self, outgoing: Outgoing, arrived: list[int], now: float) -> None:
         newest_at, sample_from, fresh = -INFINITE, -INFINITE, 0
         for number in arrived:
             known = outgoing.in_flight.pop(number, None)
@@ -245,24 +245,24 @@ class Sender:
             newest_at = max(newest_at, sent_at)
         if not fresh:
             return
-        under_way = self._in_flight
+        in_flight = self._in_flight
         self._in_flight -= fresh
         sample_s = now - sample_from if sample_from > -INFINITE else None
-        self.controller.acknowledged(fresh, sample_s, under_way, now)
+        self.controller.on_ack(fresh, sample_s, in_flight, now)
         self._rto_at = now + self.round_trip.timeout_s if self._in_flight else INFINITE
-        outgoing.arrived_sent_at = max(outgoing.arrived_sent_at, newest_at)
+        outgoing.newest_acked_sent_at = max(outgoing.newest_acked_sent_at, newest_at)
         self._find_lost(outgoing)
 
     def _find_lost(self, outgoing: Outgoing) -> None:
         """Mark chunks as lost if they were sent more than the reordering window before an acknowledged one."""
-        lost_before, missing = outgoing.arrived_sent_at - self.round_trip.reordering_s, []
+        lost_before, missing = outgoing.newest_acked_sent_at - self.round_trip.reordering_s, []
         for number, (sent_at, _) in outgoing.in_flight.items():
             if sent_at >= lost_before:
                 break
             missing.append(number)
         if missing:
             self._mark_lost(outgoing, missing)
-            self.controller.lost(len(missing))
+            self.controller.on_loss(len(missing))
 
     def _mark_lost(self, outgoing: Outgoing, missing: list[int]) -> None:
         for number in missing:
@@ -276,16 +276,18 @@ class Sender:
         snapshot.
         """
         self._pace_at = INFINITE
-        while self._waiting and sum(not each.is_snapshot for each in self._active.values()) < BATCHES_AT_ONCE:
+        while (
+            self._waiting and sum(not each.is_snapshot for each in self._active.values()) < CONCURRENT_BATCHES_MAX
+        ):
             body = self._waiting.popleft()
             self._waiting_bytes -= len(body)
             self._start(MemorySource(body), b"", False, now)
-        credit = before = self.controller.may_leave(now)
+        credit = before = self.controller.pacing_credit(now)
         for outgoing in sorted(self._active.values(), key=_is_snapshot):
             credit = self._send_more_of(outgoing, credit, now)
             if credit <= 0:
                 break
-        self.controller.left(before - credit)
+        self.controller.on_sent(before - credit)
         if credit <= 0 and self._active:
             self._pace_at = self.controller.next_at(now)
 
@@ -295,17 +297,17 @@ class Sender:
             later_s = max(self.round_trip.timeout_s * 2, now - outgoing.started_at)
             outgoing.open_at = now + min(later_s, RTO_MAX_S)
             self._emit(outgoing.opening, now)
-        room = self.controller.room(now, is_snapshot=outgoing.is_snapshot)
+        room = self.controller.in_flight_limit(now, is_snapshot=outgoing.is_snapshot)
         while credit > 0 and self._in_flight < room:
             number = outgoing.next_chunk()
             if number is None:
                 break
-            if outgoing.has_arrived(number):
+            if outgoing.is_acked(number):
                 continue  # the chunk was marked as lost, but has been acknowledged since
             if not self._send_chunk(outgoing, number, now):
                 return credit
             credit -= 1
-        if outgoing.waits_for_the_end and self._rto_at == INFINITE:
+        if outgoing.awaits_final_ack and self._rto_at == INFINITE:
             self._rto_at = now + self._timeout_s()
         return credit
 
@@ -330,28 +332,28 @@ class Sender:
     def tick(self, now: float) -> None:
         """Abort transfers that have timed out, handle the retransmission timeout, and send more chunks."""
         for outgoing in list(self._active.values()):
-            if now >= self._gives_up_at(outgoing):
+            if now >= self._expires_at(outgoing):
                 self._counters["transfer: receiver silent"] += 1
                 self._give_up(outgoing, now)
-                if now - self._heard_at >= BATCH_SILENCE_S:
+                if now - self._heard_at >= BATCH_TIMEOUT_S:
                     # The queued batches would be tried for another half minute and are stale. Raft resends them.
                     self._counters["transfer: receiver silent"] += len(self._waiting)
                     self._drop_waiting()
         if now >= self._rto_at:
-            self._nothing_came_back()
+            self._on_retransmission_timeout()
         self.send_more(now)
 
-    def _nothing_came_back(self) -> None:
+    def _on_retransmission_timeout(self) -> None:
         self._timeouts = min(self._timeouts + 1, 16)
         self._rto_at = INFINITE
-        all_of_it = self._timeouts >= SILENT_TIMEOUTS
+        all_of_it = self._timeouts >= TIMEOUTS_UNTIL_ALL_LOST
         for outgoing in self._active.values():
-            if outgoing.waits_for_the_end:
+            if outgoing.awaits_final_ack:
                 outgoing.lost.append(outgoing.below)
                 continue
-            self._mark_lost(outgoing, list(islice(outgoing.in_flight, None if all_of_it else PROBES)))
+            self._mark_lost(outgoing, list(islice(outgoing.in_flight, None if all_of_it else TAIL_LOSS_PROBES)))
         if all_of_it:
-            self.controller.timed_out()
+            self.controller.on_timeout()
 
     def reset(self) -> None:
         """Fail all transfers and drop the queued batches, for example because the peer has restarted."""
@@ -368,10 +370,10 @@ class Sender:
         self._next_transfer += 1
         self._active[outgoing.transfer] = outgoing
 
-    def _gives_up_at(self, outgoing: Outgoing) -> float:
+    def _expires_at(self, outgoing: Outgoing) -> float:
         """Return when a transfer times out. An ACK for any transfer counts, since all of them share the window."""
         heard_at = max(outgoing.started_at, self._heard_at) if outgoing.accepted else outgoing.started_at
-        return heard_at + (SNAPSHOT_SILENCE_S if outgoing.is_snapshot else BATCH_SILENCE_S)
+        return heard_at + (SNAPSHOT_TIMEOUT_S if outgoing.is_snapshot else BATCH_TIMEOUT_S)
 
     def _give_up(self, outgoing: Outgoing, now: float) -> None:
         self._emit(frames.end(outgoing.transfer, True), now)
@@ -394,7 +396,7 @@ def _is_snapshot(outgoing: Outgoing) -> bool:
     return outgoing.is_snapshot
 
 
-def _reach(below: int, bitmap: int) -> int:
+def _ack_end(below: int, bitmap: int) -> int:
     """Return one more than the highest chunk number that an ACK covers."""
     return below + bitmap.bit_length() + (1 if bitmap else 0)
 

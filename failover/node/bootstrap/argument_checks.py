@@ -23,7 +23,7 @@ from failover.state.state_machine import StateMachine, WitnessMachine
 
 log = logging.getLogger("failover")
 
-GIVEN_MAX = 4
+CONFIGURED_ADDRESSES_MAX = 4
 INVITE_ID_SIZE_MAX = 32
 """The longest invite id that a log record can hold, in bytes."""
 
@@ -68,9 +68,10 @@ def _check_loop() -> None:
 def _check_addresses(given: Sequence[str]) -> tuple[str, ...]:
     parsed = [host_names.parse(text) for text in ([given] if isinstance(given, str) else given)]
     named = [each for each in parsed if isinstance(each, host_names.HostName)]
-    if len(parsed) > GIVEN_MAX or len(named) > host_names.NAMES_MAX:
+    if len(parsed) > CONFIGURED_ADDRESSES_MAX or len(named) > host_names.NAMES_MAX:
         raise BadAddress(
-            f"a member may have at most {GIVEN_MAX} addresses, of which at most {host_names.NAMES_MAX} may be "
+            f"a member may have at most {CONFIGURED_ADDRESSES_MAX} addresses, of which at most "
+            f"{host_names.NAMES_MAX} may be "
             "host names"
         )
     unfit = next((each for each in parsed if each.port == 0), None)
@@ -123,7 +124,7 @@ def _check_machine(machine: StateMachine) -> None:
         None,
     )
     if not isinstance(machine, WitnessMachine):
-        for fault in faults(machine):
+        for fault in find_defects(machine):
             log.warning("%s.%s", name, fault)
 
 
@@ -138,7 +139,7 @@ def _check_call(function: Callable[..., Any], name: str, wanted: str, hint: str,
         raise UsageError(f"{name} must be callable as {wanted}: {error}; {hint}") from None
 
 
-def faults(machine: StateMachine) -> Iterator[str]:
+def find_defects(machine: StateMachine) -> Iterator[str]:
     """Yield a warning for each defect of a new state machine that would otherwise only show up much later."""
     try:
         view = machine.view()
@@ -153,7 +154,7 @@ def faults(machine: StateMachine) -> Iterator[str]:
         digest = machine.digest()
         if not isinstance(digest, bytes) or len(digest) > DIGEST_SIZE_MAX:
             yield (
-                f"digest() must return 4 to {DIGEST_SIZE_MAX} bytes, got {_kind(digest)}; members will stop "
+                f"digest() must return 4 to {DIGEST_SIZE_MAX} bytes, got {_describe(digest)}; members will stop "
                 "when they compare states"
             )
     except Exception as error:
@@ -162,12 +163,14 @@ def faults(machine: StateMachine) -> Iterator[str]:
         pieces = iter(machine.snapshot())
         piece = next(pieces, b"")
         if not isinstance(piece, bytes | bytearray | memoryview):
-            yield (f"snapshot() must yield bytes, got {_kind(piece)}; members will stop when the log is compacted")
+            yield (
+                f"snapshot() must yield bytes, got {_describe(piece)}; members will stop when the log is compacted"
+            )
         if inspect.isgenerator(pieces):
             pieces.close()
     except Exception as error:
         yield f"snapshot() raises {type(error).__name__}: {error}; members will stop when the log is compacted"
 
 
-def _kind(value: object) -> str:
+def _describe(value: object) -> str:
     return f"{len(value)} bytes" if isinstance(value, bytes) else type(value).__name__

@@ -23,14 +23,14 @@ from failover.net.addresses import Address
 from failover.net.datagram import DATAGRAM_SIZE_MAX
 from failover.net.host_names import HostName
 from failover.net.sockets import Transport, UdpTransport
-from failover.node.bootstrap.joint_founding import FOUNDERS_MAX, JointFounding
+from failover.node.bootstrap.static_bootstrap import INITIAL_MEMBERS_MAX, StaticBootstrap
 from failover.state.log_records import Name, Versions
 
 SECRET_SIZE_MIN = 16
 FIRST_BYTE = b"G"
 """Marks a bootstrap datagram. The datagrams of members start with a byte from 1 to 15."""
 NONCE_SIZE = 12
-WAITING_MAX = 64
+QUEUED_DATAGRAMS_MAX = 64
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -52,8 +52,8 @@ class Group:
 
     def __post_init__(self) -> None:
         """Validate the size, the secret and the addresses."""
-        if not self.addresses or not 1 <= self.machines <= FOUNDERS_MAX:
-            raise UsageError(f"a group must have 1 to {FOUNDERS_MAX} machines, got {self.machines}")
+        if not self.addresses or not 1 <= self.machines <= INITIAL_MEMBERS_MAX:
+            raise UsageError(f"a group must have 1 to {INITIAL_MEMBERS_MAX} machines, got {self.machines}")
         if len(self.secret) < SECRET_SIZE_MIN:
             raise UsageError(f"a group's secret must be at least {SECRET_SIZE_MIN} bytes long")
         if unfit := [text for text in self.addresses if host_names.parse(text).port == 0]:
@@ -92,7 +92,7 @@ class Hello:
     name: Name
     addresses: Annotated[tuple[Annotated[str, MaxSize(64)], ...], MaxSize(2)]
     versions: Versions
-    hears: Annotated[tuple[MemberId, ...], MaxSize(FOUNDERS_MAX)]
+    hears: Annotated[tuple[MemberId, ...], MaxSize(INITIAL_MEMBERS_MAX)]
     """The other computers whose `Hello` the sender has received recently. Only computers that can reach each other
     in both directions may create a cluster together.
     """
@@ -103,10 +103,10 @@ class Hello:
 
 
 @dataclass(frozen=True, slots=True)
-class Founded:
+class ClusterCreated:
     """Announces that the cluster has been created, and lists its initial members."""
 
-    founding: JointFounding
+    founding: StaticBootstrap
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,49 +124,49 @@ class NoHost:
 
 
 @dataclass(frozen=True, slots=True)
-class Lost:
+class NeverHadHost:
     """Announces that the sender is a member of `cluster` and has never had a host."""
 
     cluster: ClusterId
 
 
 @dataclass(frozen=True, slots=True)
-class Elsewhere:
+class OtherCluster:
     """Answers `NeverHadHost`: the group's computers have formed a different cluster, which has a host."""
 
     cluster: ClusterId
 
 
-SAID = Codec({1: Hello, 2: Founded, 3: Welcome, 4: NoHost, 5: Lost, 6: Elsewhere})
+BOOTSTRAP_CODEC = Codec({1: Hello, 2: ClusterCreated, 3: Welcome, 4: NoHost, 5: NeverHadHost, 6: OtherCluster})
 
 
-class Seal:
+class BootstrapCipher:
     """Encrypts and decrypts bootstrap datagrams with a key that is derived from the group's secret."""
 
     def __init__(self, secret: bytes) -> None:
         self._cipher = ChaCha20Poly1305(blake2s(b"failover group" + secret).digest())
 
-    def close(self, message: object, nonce: bytes) -> bytes:
+    def encrypt(self, message: object, nonce: bytes) -> bytes:
         """Return the encrypted datagram for `message`. A nonce must never be used twice."""
-        sealed = self._cipher.encrypt(nonce, SAID.encode(message), None)
+        sealed = self._cipher.encrypt(nonce, BOOTSTRAP_CODEC.encode(message), None)
         datagram = FIRST_BYTE + nonce + sealed
         assert len(datagram) <= DATAGRAM_SIZE_MAX
         return datagram
 
-    def open_untrusted(self, datagram: bytes) -> object:
+    def decrypt_untrusted(self, datagram: bytes) -> object:
         """Decrypt and decode a datagram. Raises MalformedBytes if it is invalid or uses a different secret."""
         try:
             content = self._cipher.decrypt(datagram[1 : 1 + NONCE_SIZE], datagram[1 + NONCE_SIZE :], None)
         except (InvalidTag, ValueError):
             raise MalformedBytes("it was not encrypted with this group's secret") from None
-        return SAID.decode_untrusted(content)
+        return BOOTSTRAP_CODEC.decode_untrusted(content)
 
 
 @runtime_checkable
-class KeepsApart(Transport, Protocol):
+class BootstrapTransport(Transport, Protocol):
     """A transport that diverts bootstrap datagrams into a separate queue."""
 
-    of_group: deque[tuple[bytes, Address]]
+    bootstrap_datagrams: deque[tuple[bytes, Address]]
     """The most recent unread bootstrap datagrams, each with its source address."""
 
 
@@ -175,10 +175,10 @@ class GroupTransport(UdpTransport):
 
     def __init__(self, bind: str, port: int) -> None:
         super().__init__(bind, port)
-        self.of_group: deque[tuple[bytes, Address]] = deque(maxlen=WAITING_MAX)
+        self.bootstrap_datagrams: deque[tuple[bytes, Address]] = deque(maxlen=QUEUED_DATAGRAMS_MAX)
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
         """Return the next datagram for the member, and queue any bootstrap datagrams that precede it."""
         while (received := super().receive_nowait()) is not None and received[0][:1] == FIRST_BYTE:
-            self.of_group.append(received)
+            self.bootstrap_datagrams.append(received)
         return received

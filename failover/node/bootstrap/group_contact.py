@@ -20,64 +20,64 @@ from failover.net.secrets import Secrets
 from failover.net.sockets import Transport
 from failover.net.tickets import Ticket
 from failover.node.bootstrap.group import (
+    BOOTSTRAP_CODEC,
     NONCE_SIZE,
-    SAID,
-    Founded,
+    BootstrapCipher,
+    BootstrapTransport,
+    ClusterCreated,
     Group,
     Hello,
-    KeepsApart,
     NoHost,
-    Seal,
     Welcome,
 )
-from failover.node.bootstrap.group_start import GroupStart
-from failover.node.bootstrap.joint_founding import JointFounding
+from failover.node.bootstrap.group_start import CreatorElection
+from failover.node.bootstrap.static_bootstrap import StaticBootstrap
 from failover.node.runtime.surroundings import Surroundings
-from failover.node.runtime.trio_tools import open_hidden_nursery
+from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.raft.effects import HardState
 from failover.state.log_records import MemberInfo, Versions
 from failover.storage.contract import Identity, Storage
 
 log = logging.getLogger("failover")
 
-LOOK_S = 0.1
-TELL_S = 10.0
+POLL_INTERVAL_S = 0.1
+LOG_INTERVAL_S = 10.0
 """The interval between log lines that explain what this computer is waiting for."""
 RESOLVE_S = 5.0
-NAMED_MAX = 16
+ADDRESSES_PER_NAME_MAX = 16
 """The maximum number of IP addresses that are used for one DNS name."""
 ADDRESSES_MAX = 2
 """The maximum number of addresses per computer in a bootstrap message. Members publish the rest later."""
-FOUNDED_SIZE_MAX = 1_100
+CREATED_SIZE_MAX = 1_100
 """The maximum encoded size of a `ClusterCreated` message in bytes, so that it fits into one datagram."""
-TOLD_TIMES = 3
+ANNOUNCE_COUNT = 3
 NO_HOST_S = 5.0
 """After receiving `NoHost`, a computer refrains from creating a second cluster for this long."""
 NOTE_FOUNDING = "founding"
 NOT_STARTED = "(not started yet)"
 
 
-class GroupLine:
+class BootstrapChannel:
     """Sends and receives bootstrap messages on the member's socket."""
 
     def __init__(self, group: Group, transport: Transport, surroundings: Surroundings) -> None:
-        if not isinstance(transport, KeepsApart):
+        if not isinstance(transport, BootstrapTransport):
             raise UsageError("`group` cannot be combined with a custom `transport`; omit one of them")
         self.group = group
         self._transport = transport
         self.surroundings = surroundings
-        self._seal = Seal(group.secret)
-        self._named: dict[str, tuple[str, ...]] = {}
-        self._told: set[object] = set()
+        self._cipher = BootstrapCipher(group.secret)
+        self._resolved: dict[str, tuple[str, ...]] = {}
+        self._warned: set[object] = set()
 
     def send(self, message: object, address: Address) -> None:
         """Send a bootstrap message to one address."""
-        self._transport.send(self._seal.close(message, self.surroundings.entropy(NONCE_SIZE)), address)
+        self._transport.send(self._cipher.encrypt(message, self.surroundings.entropy(NONCE_SIZE)), address)
 
     def send_to_all(self, message: object) -> None:
         """Send a bootstrap message to every address of the group, including this computer's own."""
         for place in self.group.places():
-            for ip in self._named.get(place.host, ()) if isinstance(place, HostName) else (place.ip,):
+            for ip in self._resolved.get(place.host, ()) if isinstance(place, HostName) else (place.ip,):
                 self.send(message, Address(ip, place.port))
 
     async def keep_resolving(self) -> NoReturn:
@@ -89,53 +89,53 @@ class GroupLine:
                 if isinstance(place, HostName):
                     with trio.move_on_after(RESOLVE_S), suppress(OSError, UnicodeError):
                         found = await self.surroundings.resolve(place.host)
-                        self._named[place.host] = tuple(dict.fromkeys(found))[:NAMED_MAX]
+                        self._resolved[place.host] = tuple(dict.fromkeys(found))[:ADDRESSES_PER_NAME_MAX]
             await trio.sleep(RESOLVE_S)
 
-    def take_in(self) -> None:
+    def drain_socket(self) -> None:
         """Read the socket before the member runs, queuing bootstrap datagrams and discarding all others."""
         while self._transport.receive_nowait() is not None:
             pass
 
     def received(self) -> Iterator[tuple[object, Address]]:
         """Yield each queued message with its source, skipping those with a different secret or address list."""
-        while self._transport.of_group:
-            datagram, source = self._transport.of_group.popleft()
+        while self._transport.bootstrap_datagrams:
+            datagram, source = self._transport.bootstrap_datagrams.popleft()
             try:
-                message = self._seal.open_untrusted(datagram)
+                message = self._cipher.decrypt_untrusted(datagram)
             except MalformedBytes as error:
-                self.tell_once((source.ip, "seal"), f"cannot read a bootstrap message from {source}: {error}")
+                self.warn_once((source.ip, "seal"), f"cannot read a bootstrap message from {source}: {error}")
                 continue
             if isinstance(message, Hello) and message.group != self.group.digest():
-                self.tell_once((source.ip, "group"), f"{source} is configured with a different group")
+                self.warn_once((source.ip, "group"), f"{source} is configured with a different group")
                 continue
             yield message, source
 
-    def tell_once(self, what: object, words: str) -> None:
+    def warn_once(self, what: object, words: str) -> None:
         """Log a warning about mismatched configuration, once for each distinct key."""
-        if what not in self._told and len(self._told) < 1000:
-            self._told.add(what)
+        if what not in self._warned and len(self._warned) < 1000:
+            self._warned.add(what)
             log.warning("%s; all machines need the same addresses and secret", words)
 
 
-class FirstContact:
+class GroupBootstrap:
     """Bootstraps a computer that is not in a cluster yet: creates one with its group, or obtains a ticket."""
 
     def __init__(
-        self, line: GroupLine, storage: Storage, name: str, addresses: tuple[str, ...], versions: Versions
+        self, line: BootstrapChannel, storage: Storage, name: str, addresses: tuple[str, ...], versions: Versions
     ) -> None:
-        self._line, self._storage = line, storage
+        self._channel, self._storage = line, storage
         self._clock, self._entropy = line.surroundings.clock, line.surroundings.entropy
         self._private_key = self._entropy(32)
         me = MemberId(public_key(self._private_key))
-        self._info = MemberInfo(me, name, addresses[:ADDRESSES_MAX], versions).shown()
-        self._start = GroupStart(me, line.group.machines, self._clock())
-        self._places: dict[MemberId, str] = {}
+        self._info = MemberInfo(me, name, addresses[:ADDRESSES_MAX], versions).sanitized()
+        self._start = CreatorElection(me, line.group.machines, self._clock())
+        self._source_addresses: dict[MemberId, str] = {}
         """The source address of each computer's `Hello`, which is where the others can reach it. This computer is
         included, because it receives its own `Hello`.
         """
-        self._may_found_at = -math.inf
-        self._tell_at = self._clock() + TELL_S
+        self._may_create_at = -math.inf
+        self._log_at = self._clock() + LOG_INTERVAL_S
 
     async def run(self, promise_ceiling_s: float) -> str | None:
         """Wait until the group has a cluster.
@@ -152,85 +152,87 @@ class FirstContact:
                 "an earlier attempt to create or join a cluster with this storage was interrupted; use a new "
                 "storage"
             )
-        async with open_hidden_nursery() as nursery:
-            nursery.start_soon(self._line.keep_resolving)
+        async with open_unwrapping_nursery() as nursery:
+            nursery.start_soon(self._channel.keep_resolving)
             ticket = await self._contact(promise_ceiling_s)
             nursery.cancel_scope.cancel()
         return ticket
 
     async def _contact(self, promise_ceiling_s: float) -> str | None:
         while True:
-            self._line.take_in()
-            for message, source in self._line.received():
+            self._channel.drain_socket()
+            for message, source in self._channel.received():
                 match message:
                     case Hello():
-                        self._places[message.member] = str(source)
-                        self._start.heard(message, self._clock())
-                    case Founded(founding) if self._info.member in {each.member for each in founding.members}:
-                        self._found(founding, promise_ceiling_s)
+                        self._source_addresses[message.member] = str(source)
+                        self._start.on_hello(message, self._clock())
+                    case ClusterCreated(founding) if self._info.member in {
+                        each.member for each in founding.members
+                    }:
+                        self._create(founding, promise_ceiling_s)
                         return None
                     case Welcome(member, ticket) if member == self._info.member:
                         self._join(Ticket.parse(ticket), promise_ceiling_s)
                         return ticket
                     case NoHost():
-                        self._may_found_at = self._clock() + NO_HOST_S
+                        self._may_create_at = self._clock() + NO_HOST_S
                     case _:
                         pass
             founders = self._start.founders(self._clock())
-            if founders is not None and self._clock() >= self._may_found_at:
-                founding = self._agreed(founders)
-                for _ in range(TOLD_TIMES):
-                    self._line.send_to_all(Founded(founding))
-                self._found(founding, promise_ceiling_s)
+            if founders is not None and self._clock() >= self._may_create_at:
+                founding = self._draft_cluster(founders)
+                for _ in range(ANNOUNCE_COUNT):
+                    self._channel.send_to_all(ClusterCreated(founding))
+                self._create(founding, promise_ceiling_s)
                 return None
-            self._say_hello()
-            await trio.sleep(LOOK_S)
+            self._send_hello()
+            await trio.sleep(POLL_INTERVAL_S)
 
-    def _say_hello(self) -> None:
-        info, group, now = self._info, self._line.group, self._clock()
-        hears, supports = self._start.hears(now), bytes(self._start.supports)
-        self._line.send_to_all(
+    def _send_hello(self) -> None:
+        info, group, now = self._info, self._channel.group, self._clock()
+        hears, supports = self._start.recent_senders(now), bytes(self._start.supports)
+        self._channel.send_to_all(
             Hello(info.member, group.digest(), info.name, info.addresses, info.versions, hears, supports)
         )
-        if now >= self._tell_at:
-            self._tell_at = now + TELL_S
-            has_cluster = now < self._may_found_at
+        if now >= self._log_at:
+            self._log_at = now + LOG_INTERVAL_S
+            has_cluster = now < self._may_create_at
             why = "the cluster exists but has no host" if has_cluster else "a majority must be reachable"
-            here = 1 + len(self._start.others(now))
+            here = 1 + len(self._start.mutual_peers(now))
             if here > group.machines:
                 why = "there are more machines than the cluster file specifies"
             log.warning(
                 "%d of the group's %d machines are reachable; waiting because %s", here, group.machines, why
             )
 
-    def _agreed(self, founders: list[Hello]) -> JointFounding:
+    def _draft_cluster(self, founders: list[Hello]) -> StaticBootstrap:
         """Draft the new cluster. Each absent computer gets a placeholder voter, so that it counts for the
         quorum.
         """
         infos = [self._info, *(MemberInfo(h.member, h.name, h.addresses, h.versions) for h in founders)]
         infos = [replace(info, addresses=self._reachable(info)) for info in infos]
-        while len(infos) < self._line.group.machines:
-            nobody = MemberId(public_key(self._entropy(32)))
-            infos.append(MemberInfo(nobody, NOT_STARTED, (), self._info.versions))
-        founding = JointFounding(
+        while len(infos) < self._channel.group.machines:
+            placeholder = MemberId(public_key(self._entropy(32)))
+            infos.append(MemberInfo(placeholder, NOT_STARTED, (), self._info.versions))
+        founding = StaticBootstrap(
             ClusterId(self._entropy(16)),
             Generation(self._entropy(16)),
             Secrets(1, SecretKey(self._entropy(32)), SecretKey(self._entropy(32))),
-            Term(max(1, int(self._line.surroundings.unix_time()))),
+            Term(max(1, int(self._channel.surroundings.unix_time()))),
             tuple(infos),
         )
         # This can happen with seven members, long names and IPv6.
-        if len(SAID.encode(Founded(founding))) > FOUNDED_SIZE_MAX:
+        if len(BOOTSTRAP_CODEC.encode(ClusterCreated(founding))) > CREATED_SIZE_MAX:
             short = (replace(info, name=info.name[:8], addresses=info.addresses[:1]) for info in infos)
             founding = replace(founding, members=tuple(short))
         return founding
 
     def _reachable(self, info: MemberInfo) -> tuple[str, ...]:
-        heard = self._places.get(info.member)
+        heard = self._source_addresses.get(info.member)
         return tuple(dict.fromkeys((*((heard,) if heard else ()), *info.addresses)))[:ADDRESSES_MAX]
 
-    def _found(self, founding: JointFounding, promise_ceiling_s: float) -> None:
-        self._storage.set_note(NOTE_FOUNDING, SAID.encode(Founded(founding)))
+    def _create(self, founding: StaticBootstrap, promise_ceiling_s: float) -> None:
+        self._storage.set_note(NOTE_FOUNDING, BOOTSTRAP_CODEC.encode(ClusterCreated(founding)))
         founding.write_to(self._storage, self._private_key, promise_ceiling_s)
 
     def _join(self, ticket: Ticket, promise_ceiling_s: float) -> None:

@@ -16,55 +16,55 @@ from dataclasses import dataclass
 from failover.ids import MemberId
 from failover.node.bootstrap.group import Hello
 
-LISTENS_S = 1.0
+LISTEN_S = 1.0
 """How long a computer waits before it supports its first candidate, and before it switches to another."""
-HERE_S = 1.0
+REACHABLE_S = 1.0
 """A computer counts as reachable for this long after its last `Hello`."""
-COUNTS_S = 0.5
+SUPPORT_VALID_S = 0.5
 """The support in a `Hello` stays valid for this long. It must be shorter than `LISTEN_S`."""
-WAITS_FOR_ALL_S = 2.0
+WAIT_FOR_ALL_S = 2.0
 """How long a candidate with a majority waits for the remaining computers before it creates the cluster."""
 
 
 @dataclass(slots=True)
-class _Heard:
+class _ReceivedHello:
     hello: Hello
     at: float
 
 
-class GroupStart:
+class CreatorElection:
     """One computer's state in the election of the cluster's creator."""
 
     def __init__(self, me: MemberId, machines: int, now: float) -> None:
         self._me, self._machines = me, machines
-        self._heard: dict[MemberId, _Heard] = {}
-        self._free_at = now + LISTENS_S
+        self._hellos: dict[MemberId, _ReceivedHello] = {}
+        self._free_at = now + LISTEN_S
         self._majority_since: float | None = None
         self.supports = b""
 
-    def heard(self, hello: Hello, now: float) -> None:
+    def on_hello(self, hello: Hello, now: float) -> None:
         """Record a `Hello` from another computer that has no cluster."""
         if hello.member != self._me:
-            self._heard[hello.member] = _Heard(hello, now)
+            self._hellos[hello.member] = _ReceivedHello(hello, now)
 
-    def hears(self, now: float) -> tuple[MemberId, ...]:
+    def recent_senders(self, now: float) -> tuple[MemberId, ...]:
         """Return the computers whose `Hello` arrived recently, limited to the size of the group."""
-        heard = [member for member, heard in self._heard.items() if now - heard.at <= HERE_S]
+        heard = [member for member, heard in self._hellos.items() if now - heard.at <= REACHABLE_S]
         return tuple(sorted(heard)[-self._machines :])
 
-    def others(self, now: float) -> list[Hello]:
+    def mutual_peers(self, now: float) -> list[Hello]:
         """Return the latest `Hello` of each computer that is reachable in both directions."""
-        heard = [self._heard[member].hello for member in self.hears(now)]
+        heard = [self._hellos[member].hello for member in self.recent_senders(now)]
         return [hello for hello in heard if self._me in hello.hears]
 
     def founders(self, now: float) -> list[Hello] | None:
         """Update this computer's choice. Return its supporters if it should create the cluster now, else None."""
-        here = {hello.member: hello for hello in self.others(now)}
+        here = {hello.member: hello for hello in self.mutual_peers(now)}
         self._choose(here, now)
         supporters = [
             heard.hello
-            for heard in self._heard.values()
-            if heard.hello.supports == self._me and now - heard.at <= COUNTS_S
+            for heard in self._hellos.values()
+            if heard.hello.supports == self._me and now - heard.at <= SUPPORT_VALID_S
         ]
         is_too_many = len(here) + 1 > self._machines  # extra computers would make two disjoint majorities possible
         if is_too_many or self.supports != self._me or 2 * (len(supporters) + 1) <= self._machines:
@@ -73,7 +73,7 @@ class GroupStart:
         if self._majority_since is None:
             self._majority_since = now
         is_complete = len(supporters) + 1 >= self._machines
-        return supporters if is_complete or now - self._majority_since >= WAITS_FOR_ALL_S else None
+        return supporters if is_complete or now - self._majority_since >= WAIT_FOR_ALL_S else None
 
     def _choose(self, here: dict[MemberId, Hello], now: float) -> None:
         chosen = self.supports
@@ -81,6 +81,6 @@ class GroupStart:
             yields = chosen != self._me and here.get(MemberId(chosen)) is None
             yields |= chosen in here and here[MemberId(chosen)].supports not in (b"", chosen)
             if yields or min([self._me, *here]) < chosen:
-                self.supports, self._free_at = b"", now + LISTENS_S
+                self.supports, self._free_at = b"", now + LISTEN_S
         elif now >= self._free_at:
             self.supports = min([self._me, *here])

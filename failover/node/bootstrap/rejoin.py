@@ -26,22 +26,22 @@ from failover.ids import Generation, LogIndex, Term, immutable
 from failover.messages import WIRE, JoinAccepted
 from failover.net.secrets import SECRETS_MAX
 from failover.net.tickets import CONTACTS_MAX, Contact
-from failover.node.bootstrap.newcomer import NOTE_CLUSTER, Newcomer
+from failover.node.bootstrap.join_client import NOTE_CLUSTER, JoinClient
 from failover.raft.effects import HardState
 from failover.raft.messages import Entry
 from failover.state import versions
 from failover.state.log_records import RECORDS, Ancestor, AppCommand, KeyedCommand, MemberInfo
 from failover.storage.contract import Storage
-from failover.storage.scanned_files import when_free
+from failover.storage.scanned_files import retry_if_locked
 
 log = logging.getLogger("failover")
 
 NOTE_REJOIN = "rejoin"
 """The metadata key of an encoded `Rejoin`. The next start attempts the rejoin once and clears the record."""
-NOTE_BEEN = "been"
+NOTE_PAST_GENERATIONS = "been"
 """The metadata key of the ids of the generations that this storage has left, 16 bytes each."""
-BEEN_MAX = 64
-MET_MAX = 16
+PAST_GENERATIONS_MAX = 64
+REJOIN_CONTACTS_MAX = 16
 """The maximum number of contacts in a `Rejoin`."""
 
 
@@ -52,23 +52,23 @@ class Rejoin:
     generation: Generation
     left: Generation
     shared: Ancestor
-    been: Annotated[tuple[Generation, ...], MaxSize(BEEN_MAX)]
+    been: Annotated[tuple[Generation, ...], MaxSize(PAST_GENERATIONS_MAX)]
     """The generations that this member has belonged to. Their quorums still count it, so it must never return to
     them with an empty log.
     """
-    contacts: Annotated[tuple[MemberInfo, ...], MaxSize(MET_MAX)]
+    contacts: Annotated[tuple[MemberInfo, ...], MaxSize(REJOIN_CONTACTS_MAX)]
 
 
-NOTES = Codec({1: Rejoin})
+REJOIN_CODEC = Codec({1: Rejoin})
 
 
-def noted_rejoin(storage: Storage) -> Rejoin | None:
+def stored_rejoin(storage: Storage) -> Rejoin | None:
     """Return the plan that `Generations.rejoin` stored, or None if there is no readable plan."""
     note = storage.get_note(NOTE_REJOIN)
     if not note:
         return None
     try:
-        found = NOTES.decode_untrusted(note)
+        found = REJOIN_CODEC.decode_untrusted(note)
     except MalformedBytes:
         return None  # the checksums passed, so another version wrote the plan; resume as usual
     assert isinstance(found, Rejoin)
@@ -76,7 +76,7 @@ def noted_rejoin(storage: Storage) -> Rejoin | None:
 
 
 async def rejoin(
-    newcomer: Newcomer, plan: Rejoin, storage: Storage, known: JoinAccepted
+    newcomer: JoinClient, plan: Rejoin, storage: Storage, known: JoinAccepted
 ) -> tuple[JoinAccepted, Rejoined] | None:
     """Ask the other generation for admission, then discard the local log.
 
@@ -109,18 +109,18 @@ async def rejoin(
         )
         return None
     versions.check(newcomer.request.versions, told.version, told.level)
-    kept, place = keep_what_only_we_had(storage, plan)
+    kept, place = save_unshared_commands(storage, plan)
     by_version = {each.version: each for each in (*known.secrets, *told.secrets)}
     newest = tuple(by_version[version] for version in sorted(by_version, reverse=True)[:SECRETS_MAX])
     told = replace(told, secrets=newest)
     newcomer.peers.set_secrets(newest)
     ceiling_s = storage.load().hard_state.promise_ceiling_s
-    notes = {NOTE_CLUSTER: WIRE.encode(told), NOTE_BEEN: b"".join(plan.been)}
+    notes = {NOTE_CLUSTER: WIRE.encode(told), NOTE_PAST_GENERATIONS: b"".join(plan.been)}
     storage.begin_anew(HardState(Term(0), None, ceiling_s), notes)
     return told, Rejoined(plan.left, told.generation, kept, place)
 
 
-def keep_what_only_we_had(storage: Storage, plan: Rejoin) -> tuple[int, str]:
+def save_unshared_commands(storage: Storage, plan: Rejoin) -> tuple[int, str]:
     """Save the commands that the other generation may lack to a file next to the storage file.
 
     Returns the number of commands and the file's path, which is empty if no file was written.
@@ -140,9 +140,9 @@ def keep_what_only_we_had(storage: Storage, plan: Rejoin) -> tuple[int, str]:
         )
         return len(lines), ""
     beside = _free_name(path, plan.left)
-    _write_whole(beside, (f"{each}\n".encode() for each in lines))
+    _write_atomically(beside, (f"{each}\n".encode() for each in lines))
     if has_snapshot:  # commands that were compacted survive only in the snapshot
-        _write_whole(beside.with_suffix(".snapshot"), storage.read_snapshot())
+        _write_atomically(beside.with_suffix(".snapshot"), storage.read_snapshot())
     return len(lines), str(beside)
 
 
@@ -190,19 +190,19 @@ def _free_name(path: Path, left: Generation) -> Path:
     raise AssertionError("unreachable: count() never ends")
 
 
-def _write_whole(path: Path, pieces: Iterable[bytes]) -> None:
+def _write_atomically(path: Path, pieces: Iterable[bytes]) -> None:
     """Write a file atomically and durably, readable only by its owner."""
     from failover.storage.sqlite_file import sync_directory  # noqa: PLC0415
 
-    unborn = path.with_name(path.name + ".new")
+    temporary = path.with_name(path.name + ".new")
     try:
-        descriptor = os.open(unborn, os.O_CREAT | os.O_TRUNC | os.O_WRONLY | getattr(os, "O_BINARY", 0), 0o600)
+        descriptor = os.open(temporary, os.O_CREAT | os.O_TRUNC | os.O_WRONLY | getattr(os, "O_BINARY", 0), 0o600)
         with os.fdopen(descriptor, "wb") as file:
             for piece in pieces:
                 file.write(piece)
             file.flush()
             os.fsync(file.fileno())
-        when_free(partial(unborn.replace, path))
+        retry_if_locked(partial(temporary.replace, path))
         sync_directory(path.parent)
     except OSError as error:
         raise StorageFailed(f"cannot save this member's unshared commands to {path}: {error.strerror}") from error

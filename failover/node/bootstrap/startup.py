@@ -15,7 +15,7 @@ import trio
 from failover.errors import BadTicket, FailoverError, PortInUse, StorageCopied, StorageMissing, UsageError
 from failover.events import Rejoined
 from failover.ids import ClusterId, Generation, LogIndex, MemberId, SecretKey, Term, immutable
-from failover.messages import GUEST_KINDS, WIRE, JoinAccepted, JoinAsWitness, JoinRequest
+from failover.messages import JOINER_KINDS, WIRE, JoinAccepted, JoinAsWitness, JoinRequest
 from failover.net.addresses import ADDRESSES_MAX
 from failover.net.crypto.handshake import NO_INVITE
 from failover.net.crypto.noise import public_key
@@ -24,16 +24,16 @@ from failover.net.peers import Peers
 from failover.net.secrets import Secrets
 from failover.net.sockets import Transport, UdpTransport
 from failover.net.tickets import Ticket
-from failover.node.bootstrap.newcomer import (
+from failover.node.bootstrap.join_client import (
     NOTE_CLUSTER,
     NOTE_TICKET,
-    Newcomer,
-    guest_secrets,
+    JoinClient,
+    joiner_secrets,
     known_cluster,
-    with_news,
+    ticket_for_refresh,
 )
-from failover.node.bootstrap.rejoin import noted_rejoin, rejoin
-from failover.node.bootstrap.storage_copies import NOTE_MET, mark_copy, read_met, refuse_copy
+from failover.node.bootstrap.rejoin import rejoin, stored_rejoin
+from failover.node.bootstrap.storage_copies import NOTE_INCARNATIONS, mark_copy, read_incarnations, refuse_copy
 from failover.node.discovery.dns_cache import DnsCache
 from failover.node.discovery.short_codes import ticket_by_code
 from failover.node.runtime.opened_transport import OpenedTransport
@@ -48,7 +48,7 @@ from failover.storage.memory import MemoryStorage
 
 if TYPE_CHECKING:
     from failover.node.bootstrap.group import Group
-    from failover.node.bootstrap.group_contact import GroupLine
+    from failover.node.bootstrap.group_contact import BootstrapChannel
 
 log = logging.getLogger("failover")
 
@@ -62,7 +62,7 @@ PORT_RETRY_INTERVAL_S = 0.02
 
 
 @immutable
-class Opened:
+class StartupState:
     """The result of bootstrap: everything that a member needs to start running."""
 
     identity: Identity
@@ -152,7 +152,7 @@ def all_addresses(given: Sequence[str], transport: Transport) -> tuple[str, ...]
 
 
 @immutable
-class Start:
+class StartOptions:
     """The application's arguments that determine how a member starts."""
 
     _: KW_ONLY
@@ -167,39 +167,41 @@ class Start:
     is_witness: bool
 
 
-async def reach_group(line: GroupLine, storage: Storage, transport: OpenedTransport, start: Start) -> Start:
+async def bootstrap_group(
+    line: BootstrapChannel, storage: Storage, transport: OpenedTransport, start: StartOptions
+) -> StartOptions:
     """Create a cluster with the group, or obtain a ticket from it. Returns at once if the storage has a
     cluster.
     """
-    from failover.node.bootstrap.group_contact import FirstContact  # noqa: PLC0415
+    from failover.node.bootstrap.group_contact import GroupBootstrap  # noqa: PLC0415
 
     if known_cluster(storage) is not None:
         return start
     addresses = all_addresses(start.addresses, transport.real)
-    contact = FirstContact(line, storage, start.name, addresses, start.versions)
+    contact = GroupBootstrap(line, storage, start.name, addresses, start.versions)
     ticket = await contact.run(start.promise_ceiling_s)
     return replace(start, ticket=Ticket.parse(ticket) if ticket is not None else None)
 
 
 async def open_identity(
-    storage: Storage, transport: OpenedTransport, surroundings: Surroundings, start: Start
-) -> Opened:
+    storage: Storage, transport: OpenedTransport, surroundings: Surroundings, start: StartOptions
+) -> StartupState:
     """Resume from the storage if possible; otherwise join with the ticket, or create a cluster."""
     _check_start(storage, start)
     _check_kind(storage, is_witness=start.is_witness)
-    identity = storage.identity() or _draw_identity(storage, start, surroundings.entropy)
+    identity = storage.identity() or _generate_identity(storage, start, surroundings.entropy)
     info = MemberInfo(
         identity.member, start.name, all_addresses(start.addresses, transport.real), start.versions
-    ).shown()
+    ).sanitized()
     if start.ticket is None and storage.get_note(NOTE_CLUSTER) is None:
-        _found(storage, identity, info, start.promise_ceiling_s, surroundings.entropy)
+        _create_cluster(storage, identity, info, start.promise_ceiling_s, surroundings.entropy)
     known, rejoined = known_cluster(storage), None
     has_joined = known is None
     peers, incarnation = _open_peers(storage, identity, info, start.ticket, transport, surroundings)
     kind = JoinAsWitness if start.is_witness else JoinRequest
     request = kind(NO_INVITE, info.name, info.addresses, start.versions)
-    newcomer = Newcomer(peers, transport, request, surroundings.clock)
-    with _copies_marked(storage, peers):
+    newcomer = JoinClient(peers, transport, request, surroundings.clock)
+    with _mark_if_copied(storage, peers):
         if known is not None:
             known, rejoined = await _resume(newcomer, start.ticket, storage, known, surroundings)
         else:
@@ -208,10 +210,10 @@ async def open_identity(
     peers.set_generation(known.generation)
     peers.set_members({other.member: other.parsed_addresses() for other in known.members})
     has_joined |= rejoined is not None
-    return Opened(identity, known, peers, info, incarnation, has_joined, start.addresses, rejoined)
+    return StartupState(identity, known, peers, info, incarnation, has_joined, start.addresses, rejoined)
 
 
-def _draw_identity(storage: Storage, start: Start, entropy: Entropy) -> Identity:
+def _generate_identity(storage: Storage, start: StartOptions, entropy: Entropy) -> Identity:
     """Generate and store a new identity, in the ticket's cluster or in a new cluster."""
     private_key = entropy(32)
     cluster = start.ticket.cluster if start.ticket else ClusterId(entropy(16))
@@ -221,21 +223,21 @@ def _draw_identity(storage: Storage, start: Start, entropy: Entropy) -> Identity
 
 
 async def _resume(
-    newcomer: Newcomer, ticket: Ticket | None, storage: Storage, known: JoinAccepted, surroundings: Surroundings
+    newcomer: JoinClient, ticket: Ticket | None, storage: Storage, known: JoinAccepted, surroundings: Surroundings
 ) -> tuple[JoinAccepted, Rejoined | None]:
     """Resume with the stored information, after executing a stored rejoin plan or fetching newer secrets."""
     newcomer.peers.set_generation(known.generation)
-    plan = noted_rejoin(storage)
+    plan = stored_rejoin(storage)
     if plan is not None and (outcome := await rejoin(newcomer, plan, storage, known)) is not None:
         return outcome
-    news = with_news(ticket, known, storage) if ticket is not None else None
+    news = ticket_for_refresh(ticket, known, storage) if ticket is not None else None
     if news is None:
         return known, None
     return await _join(newcomer, news, storage, known, surroundings), None
 
 
 async def _join(
-    newcomer: Newcomer, ticket: Ticket, storage: Storage, known: JoinAccepted | None, surroundings: Surroundings
+    newcomer: JoinClient, ticket: Ticket, storage: Storage, known: JoinAccepted | None, surroundings: Surroundings
 ) -> JoinAccepted:
     """Join with the ticket, and store the secrets and members from the response."""
     names = DnsCache(surroundings.resolve, surroundings.clock, allow_loopback=newcomer.transport.is_on_loopback)
@@ -247,7 +249,7 @@ async def _join(
     return told
 
 
-def _check_start(storage: Storage, start: Start) -> None:
+def _check_start(storage: Storage, start: StartOptions) -> None:
     """Raise an error if there is no way to start, or if the ticket belongs to a different cluster."""
     identity = storage.identity()
     if storage.get_note(NOTE_CLUSTER) is None and start.ticket is None and not start.found:
@@ -266,7 +268,7 @@ def _check_start(storage: Storage, start: Start) -> None:
 
 
 @contextmanager
-def _copies_marked(storage: Storage, peers: Peers) -> Iterator[None]:
+def _mark_if_copied(storage: Storage, peers: Peers) -> Iterator[None]:
     """Mark the storage as a copy if the block raises StorageCopied, so that later starts fail as well."""
     try:
         yield
@@ -292,7 +294,7 @@ def _check_kind(storage: Storage, *, is_witness: bool) -> None:
     storage.set_note(NOTE_KIND, kind)
 
 
-def _found(
+def _create_cluster(
     storage: Storage, identity: Identity, info: MemberInfo, promise_ceiling_s: float, entropy: Entropy
 ) -> None:
     """Create the cluster by writing its first log entry, or reuse the entry from an interrupted attempt."""
@@ -327,7 +329,7 @@ def _open_peers(
         secrets = known.secrets
     else:
         assert ticket is not None, "without a ticket, the storage must have a cluster"
-        secrets = (guest_secrets(ticket),)
+        secrets = (joiner_secrets(ticket),)
     previous, incarnation = storage.begin_incarnation(int(surroundings.unix_time() * 1_000))
     peers = Peers(
         private_key=identity.private_key,
@@ -340,10 +342,10 @@ def _open_peers(
         transmit=transport.transport.send,
         entropy=surroundings.entropy,
         addresses=info.parsed_addresses(),
-        guest_kinds=GUEST_KINDS,
+        guest_kinds=JOINER_KINDS,
         open_sink=_no_snapshots_yet,
-        note_key=transport.note_key,
-        met=read_met(storage.get_note(NOTE_MET)),
+        note_key=transport.log_key,
+        met=read_incarnations(storage.get_note(NOTE_INCARNATIONS)),
     )
     return peers, incarnation
 

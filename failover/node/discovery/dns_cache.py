@@ -16,18 +16,18 @@ import trio
 from failover.errors import Unreachable
 from failover.ids import MemberId, immutable
 from failover.net.addresses import Address
-from failover.net.host_names import NAMES_MAX, HostName, is_worth_a_try
+from failover.net.host_names import NAMES_MAX, HostName, is_usable_ip
 from failover.net.tickets import ADDRESSES_PER_CONTACT_MAX, Contact, Ticket
 from failover.node.runtime.surroundings import Clock, Resolve
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 
 log = logging.getLogger("failover")
 
 ADDRESSES_PER_NAME_MAX = 4
 RESOLVE_WITHIN_S = 5.0
-AGAIN_S = 30.0
+REFRESH_INTERVAL_S = 30.0
 """The interval at which a disconnected member's names are resolved again, in case they have changed."""
-LOOK_S = 1.0
+POLL_INTERVAL_S = 1.0
 NAMES_KEPT_MAX = 64 * NAMES_MAX
 
 
@@ -38,7 +38,7 @@ class _Entry:
     is_known: bool
 
 
-@unbroken
+@ki_protected
 class DnsCache:
     """Caches the IP addresses of DNS names.
 
@@ -59,7 +59,7 @@ class DnsCache:
         entries = (self._entries.get(name) for name in names)
         return tuple(dict.fromkeys(address for entry in entries if entry for address in entry.addresses))
 
-    async def ask(self, name: HostName) -> bool:
+    async def refresh(self, name: HostName) -> bool:
         """Resolve a name, and return whether its addresses changed. A failed lookup keeps the cached addresses."""
         known = self._entries.pop(name, None)
         ips: tuple[str, ...] = ()
@@ -68,7 +68,7 @@ class DnsCache:
                 ips = tuple(await self._resolve(name.host))
             except (OSError, UnicodeError):  # Python raises UnicodeError for a name that it cannot encode
                 ips = ()
-        fit = [ip for ip in dict.fromkeys(ips) if is_worth_a_try(ip, allow_loopback=self._allow_loopback)]
+        fit = [ip for ip in dict.fromkeys(ips) if is_usable_ip(ip, allow_loopback=self._allow_loopback)]
         found = tuple(Address(ip, name.port) for ip in fit[:ADDRESSES_PER_NAME_MAX])
         before = known.addresses if known is not None else ()
         if not found and (known is None or known.is_known):
@@ -81,7 +81,7 @@ class DnsCache:
     def is_due(self, name: HostName) -> bool:
         """Return whether the name has no cache entry, or its entry is old enough to be refreshed."""
         entry = self._entries.get(name)
-        return entry is None or self._clock() - entry.asked_at >= AGAIN_S
+        return entry is None or self._clock() - entry.asked_at >= REFRESH_INTERVAL_S
 
     async def with_addresses(self, ticket: Ticket) -> Ticket:
         """Return the ticket with its DNS names resolved, and without the contacts that have no address.
@@ -91,7 +91,7 @@ class DnsCache:
         names = list(dict.fromkeys(name for contact in ticket.contacts for name in contact.names))
         async with trio.open_nursery() as nursery:
             for name in names:
-                nursery.start_soon(self.ask, name)
+                nursery.start_soon(self.refresh, name)
         contacts = tuple(self._with_addresses(contact) for contact in ticket.contacts)
         if not any(contact.addresses for contact in contacts):
             raise Unreachable(
@@ -104,7 +104,7 @@ class DnsCache:
         both = dict.fromkeys((*self.addresses_of(contact.names), *contact.addresses))
         return Contact(contact.member, tuple(both)[:ADDRESSES_PER_CONTACT_MAX])
 
-    async def keep_asking(
+    async def keep_refreshing(
         self,
         missing: Callable[[], Mapping[MemberId, Collection[HostName]]],
         found: Callable[[MemberId], None],
@@ -116,8 +116,8 @@ class DnsCache:
             found: called with each member whose addresses have changed.
         """
         while True:
-            await trio.sleep(LOOK_S)  # sleep first, since most members connect without a lookup
+            await trio.sleep(POLL_INTERVAL_S)  # sleep first, since most members connect without a lookup
             for member, names in missing().items():
                 for name in list(names)[:NAMES_MAX]:
-                    if self.is_due(name) and await self.ask(name):
+                    if self.is_due(name) and await self.refresh(name):
                         found(member)

@@ -17,35 +17,35 @@ import trio
 
 from failover.ids import MemberId
 from failover.net.addresses import Address
-from failover.net.lan.announcements import RANDOM_SIZE, AnnouncementListener, announcement, is_near
-from failover.net.lan.zeroconf_board import Board
+from failover.net.lan.announcements import RANDOM_SIZE, AnnouncementListener, announcement, is_lan_address
+from failover.net.lan.mdns import Mdns
 from failover.net.sockets import Transport, UdpTransport
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.opened_transport import OpenedTransport
 from failover.node.runtime.surroundings import OpenBoard
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 
-KEY = "f"
+TXT_KEY = "f"
 """The key of the announcement in the TXT record."""
-LOOK_S = 1.0
-READ_S = 0.25
+POLL_INTERVAL_S = 1.0
+READ_INTERVAL_S = 0.25
 """The interval at which received mDNS records are processed during a search."""
 MISSING_S = 4.0
 """The search starts after a member has been disconnected for this long. By then its known addresses have been
 tried, and any resulting failover is over. That matters because starting mDNS delays the main loop by about 10 ms
 on a busy computer, and a lease can be as short as 50 ms.
 """
-CALM_S = 30.0
+LINGER_S = 30.0
 """The search continues for this long after all members have connected, because others may still be searching."""
-TRY_EVERY_S = 2.0
+RETRY_INTERVAL_S = 2.0
 """The minimum interval between attempts to reach a member at announced addresses, however many announcements
 arrive.
 """
-FRESH_S = 10.0
+REFRESH_INTERVAL_S = 10.0
 """The interval at which the published record is checked against the current addresses and entry key."""
 
 
-@unbroken
+@ki_protected
 class LanSearch:
     """Searches the LAN for disconnected members, and announces this member's addresses meanwhile.
 
@@ -88,9 +88,9 @@ class LanSearch:
         """Search whenever a member stays disconnected, until cancelled."""
         while True:
             await self._until_missing()
-            board = self._open_board(lan_side(self._transport), self._entropy)
+            board = self._open_board(lan_bind_address(self._transport), self._entropy)
             try:
-                await self._look(board)
+                await self._search(board)
             finally:
                 await board.aclose()
                 self._announcements.counters.update(board.counters)
@@ -98,48 +98,50 @@ class LanSearch:
     async def _until_missing(self) -> None:
         since = self._clock()
         while self._clock() - since < MISSING_S:
-            await trio.sleep(LOOK_S)
-            if not self._is_somebody_missing():
+            await trio.sleep(POLL_INTERVAL_S)
+            if not self._is_any_member_missing():
                 since = self._clock()
 
-    def _is_somebody_missing(self) -> bool:
+    def _is_any_member_missing(self) -> bool:
         return not all(self._engine.is_connected(member) for member in self._members())
 
-    async def _look(self, board: Board) -> None:
+    async def _search(self, board: Mdns) -> None:
         posted: tuple[object, ...] = ()
         looked_at = -math.inf
         calm_since = self._clock()
-        while self._clock() - calm_since < CALM_S:
+        while self._clock() - calm_since < LINGER_S:
             now = self._clock()
-            if now - looked_at >= FRESH_S:
+            if now - looked_at >= REFRESH_INTERVAL_S:
                 looked_at = now
-                posted = self._post(board, posted)
+                posted = self._publish(board, posted)
             for note in board.take():
-                self._take(note.get(KEY, b""), now)
-            self._try(now)
-            if self._is_somebody_missing():
+                self._on_announcement(note.get(TXT_KEY, b""), now)
+            self._try_new_addresses(now)
+            if self._is_any_member_missing():
                 calm_since = now
-            await trio.sleep(READ_S)
+            await trio.sleep(READ_INTERVAL_S)
 
-    def _post(self, board: Board, posted: tuple[object, ...]) -> tuple[object, ...]:
+    def _publish(self, board: Mdns, posted: tuple[object, ...]) -> tuple[object, ...]:
         near = [
-            each for each in self._transport.local_addresses if is_near(each, allow_loopback=self._is_loopback)
+            each
+            for each in self._transport.local_addresses
+            if is_lan_address(each, allow_loopback=self._is_loopback)
         ]
         entry_key = self._entry_keys()[0]
         if near and posted != (entry_key, near):
             random = self._entropy(RANDOM_SIZE)
-            board.post({KEY: announcement(entry_key, self._me, near, random)})
+            board.post({TXT_KEY: announcement(entry_key, self._me, near, random)})
         return entry_key, near
 
-    def _take(self, said: bytes, now: float) -> None:
-        self._announcements.forget_others()
-        member = self._announcements.heard(said, now)
+    def _on_announcement(self, data: bytes, now: float) -> None:
+        self._announcements.forget_former_members()
+        member = self._announcements.on_announcement(data, now)
         if member is not None and not self._engine.is_connected(member):
             self._due.add(member)
 
-    def _try(self, now: float) -> None:
+    def _try_new_addresses(self, now: float) -> None:
         """Call `on_found` for the members with new addresses, at most once per `RETRY_INTERVAL_S` for each."""
-        ready = {member for member in self._due if now - self._tried.get(member, -math.inf) >= TRY_EVERY_S}
+        ready = {member for member in self._due if now - self._tried.get(member, -math.inf) >= RETRY_INTERVAL_S}
         self._due -= ready
         for member in sorted(ready):
             self._tried[member] = now
@@ -151,7 +153,7 @@ class LanSearch:
         return self._announcements.counters
 
 
-def lan_side(transport: Transport) -> str:
+def lan_bind_address(transport: Transport) -> str:
     """Return the IPv4 address to bind for LAN discovery: the member's own, or "0.0.0.0" for all interfaces."""
     bound = transport.address.ip if isinstance(transport, UdpTransport) else ""
     if bound in ("::1", "127.0.0.1"):

@@ -20,11 +20,11 @@ from failover.net.lan.lan_sockets import LanSockets
 from failover.net.lan.short_code_exchange import TICKET_TEXT_MAX, TITLE_SIZE_MAX
 from failover.net.tickets import Ticket
 from failover.node.runtime.surroundings import Surroundings, system_clock
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 
 if TYPE_CHECKING:
-    from failover.net.lan.short_code_giver import CodeGiver
     from failover.net.lan.short_code_list import ListedGame
+    from failover.net.lan.short_code_server import CodeServer
 
 log = logging.getLogger("failover")
 
@@ -33,9 +33,9 @@ CODE_S = 600.0
 CODE_MAX_S = 86_400.0
 USES_MAX = 64
 LISTING_MIN_S, LISTING_MAX_S = 0.1, 60.0
-READ_AT_ONCE_MAX = 64
+RECEIVE_BATCH_SIZE = 64
 """The maximum number of datagrams to read between deadline checks, so that a flood cannot prolong a listing."""
-INVITE_LONGER_S = 60.0
+INVITE_GRACE_S = 60.0
 """The ticket outlives its code by this many seconds, so that a joiner that gets it at the last moment can use
 it.
 """
@@ -53,10 +53,10 @@ def check(uses: int, valid_s: float, listed: str) -> str:
         raise UsageError(f"a short code's uses must be from 1 to {USES_MAX}, got {uses}")
     if not 1 <= valid_s <= CODE_MAX_S:
         raise UsageError(f"a short code's lifetime must be from 1 to {CODE_MAX_S:g} seconds, got {valid_s:g}")
-    return title_of(listed) if listed else ""
+    return sanitize_title(listed) if listed else ""
 
 
-def title_of(listed: str) -> str:
+def sanitize_title(listed: str) -> str:
     """Return the sanitized title of a listed game. Raises UsageError if the result is empty or too long."""
     title = displayed_title(listed)
     size = len(title.encode())
@@ -65,7 +65,7 @@ def title_of(listed: str) -> str:
     return title
 
 
-@unbroken
+@ki_protected
 class OwnShortCode:
     """Serves this member's short code. At most one code is open at a time."""
 
@@ -74,7 +74,7 @@ class OwnShortCode:
         self._nursery = nursery
         self._bind = bind
         self._scope: trio.CancelScope | None = None
-        self._giver: CodeGiver | None = None
+        self._server: CodeServer | None = None
         """The server of the latest code, even if it has expired. None before the first code and after `close`."""
         self.dropped: Counter[str] = Counter()
         """The counts of dropped datagrams, by reason."""
@@ -92,14 +92,14 @@ class OwnShortCode:
 
         Raises PortInUse or Unreachable if the sockets cannot be opened. The previous code is closed even then.
         """
-        from failover.net.lan.short_code_giver import CodeGiver  # noqa: PLC0415
+        from failover.net.lan.short_code_server import CodeServer  # noqa: PLC0415
 
         self.close()
         world = self._surroundings
         short = Ticket.parse(ticket).text_within(TICKET_TEXT_MAX)
         code = short_code_text.from_entropy(world.entropy(short_code_text.CODE_SIZE))
         rendezvous = world.open_rendezvous(self._bind, hears_calls=True)
-        giver = CodeGiver(
+        giver = CodeServer(
             code=code,
             ticket=short,
             uses=uses,
@@ -108,9 +108,9 @@ class OwnShortCode:
             transmit=rendezvous.send,
             title=title,
         )
-        self._giver = giver
+        self._server = giver
         self._scope = trio.CancelScope()
-        self._nursery.start_soon(self._give, giver, rendezvous, self._scope, is_good)
+        self._nursery.start_soon(self._serve, giver, rendezvous, self._scope, is_good)
         return code
 
     def close(self) -> None:
@@ -118,17 +118,17 @@ class OwnShortCode:
         if self._scope is not None:
             self._scope.cancel()  # the cancelled task closes the sockets
             self._scope = None
-        self._giver = None
+        self._server = None
 
     def relist(self, title: str) -> None:
         """Change the title of the listed code. Raises UsageError if no code is listed or the title is invalid."""
-        shown = title_of(title)
-        if self._giver is None or not self._giver.title:
+        shown = sanitize_title(title)
+        if self._server is None or not self._server.title:
             raise UsageError("no short code is listed; open one with short_code(listed=...)")
-        self._giver.title = shown
+        self._server.title = shown
 
-    async def _give(
-        self, giver: CodeGiver, rendezvous: LanSockets, scope: trio.CancelScope, is_good: Callable[[], bool]
+    async def _serve(
+        self, giver: CodeServer, rendezvous: LanSockets, scope: trio.CancelScope, is_good: Callable[[], bool]
     ) -> None:
         clock = self._surroundings.clock
         try:
@@ -154,7 +154,7 @@ class OwnShortCode:
             rendezvous.close()
 
 
-@unbroken
+@ki_protected
 async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surroundings | None = None) -> str:  # noqa: S104
     """Exchange a short code for a ticket, by finding the member on this LAN that issued the code.
 
@@ -175,10 +175,10 @@ async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surr
     world = surroundings or Surroundings()
     letters = short_code_text.parse(code)
     await preload(world)
-    from failover.net.lan.short_code_seeker import CodeSeeker  # noqa: PLC0415
+    from failover.net.lan.short_code_client import CodeClient  # noqa: PLC0415
 
     rendezvous = world.open_rendezvous(bind, hears_calls=False)
-    seeker = CodeSeeker(
+    seeker = CodeClient(
         code=letters, entropy=world.entropy, transmit=rendezvous.send, call=rendezvous.call, now=world.clock()
     )
     try:
@@ -192,7 +192,7 @@ async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surr
         rendezvous.close()
     if seeker.ticket is not None:
         return seeker.ticket
-    if seeker.met:
+    if seeker.server_count:
         raise Unreachable("a different short code is open on this network; check the code, or ask for a new one")
     raise Unreachable(
         "nobody on this network has this short code open; check that both computers are on the same "
@@ -202,7 +202,7 @@ async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surr
     )
 
 
-@unbroken
+@ki_protected
 async def listed_games(
     *,
     within_s: float = 1.0,
@@ -239,7 +239,7 @@ async def listed_games(
             lister.tick(world.clock())
             with trio.move_on_after(max(0.0, lister.deadline - world.clock())):
                 await rendezvous.wait_readable()
-            for _ in range(READ_AT_ONCE_MAX):
+            for _ in range(RECEIVE_BATCH_SIZE):
                 datagram = rendezvous.receive_nowait()
                 if datagram is None:
                     break

@@ -15,13 +15,13 @@ from failover.errors import NotHost, OutcomeUnknown, Overloaded
 from failover.ids import Epoch, LogIndex, MemberId
 from failover.node.requests.host_session import HostSession, Request
 from failover.node.requests.unreliable import Unreliable
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 from failover.state.state_machine import View
 
 _OVERLOADED = "too many commands are waiting for a quorum; nothing was appended"
 
 
-@unbroken
+@ki_protected
 class Host(Generic[View]):
     """The server function's handle to the cluster. It is valid for one period as host."""
 
@@ -124,7 +124,7 @@ class Host(Generic[View]):
             UsageError: the size or the recipient is invalid.
         """
         self._session.check()
-        self._session.unreliable.host_sends(self._session.epoch, body, to)
+        self._session.unreliable.send_as_host(self._session.epoch, body, to)
 
     def poll_unreliable(self) -> list[Unreliable]:
         """Return the unreliable messages sent to this host since the last call, oldest first. This never blocks.
@@ -175,7 +175,7 @@ class Host(Generic[View]):
         return replies[0]
 
 
-@unbroken
+@ki_protected
 class _Requests:
     """Iterates over requests. An async generator would need garbage collector finalization if it were
     abandoned.
@@ -201,7 +201,7 @@ class _Requests:
         return request
 
 
-@unbroken
+@ki_protected
 class _UnreliableReader:
     def __init__(self, session: HostSession) -> None:
         self._session = session

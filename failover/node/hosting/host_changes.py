@@ -58,7 +58,7 @@ class HostChanges:
             self._election = None
         if view.quorum_loss is not None and not self._is_quorum_lost:
             self._is_quorum_lost = True
-            names = (self._info(member).shown().name for member in sorted(view.quorum_loss.missing))
+            names = (self._info(member).sanitized().name for member in sorted(view.quorum_loss.missing))
             voters = len(view.membership.voters) if view.membership else 0
             self._emit(QuorumLost(view.quorum_loss.reachable, voters, tuple(name for name in names if name)))
         elif view.quorum_loss is None and view.host is not None:

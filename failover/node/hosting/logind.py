@@ -76,5 +76,5 @@ def _hold(descriptor: int, inhibitor: ExitStack) -> None:
     """Keep the descriptor open until `inhibitor` closes. A copy in a child process would delay every suspend."""
     inhibitor.callback(os.close, descriptor)
     os.set_inheritable(descriptor, False)  # unlike those that Python opens, it arrives without close-on-exec
-    inherited_files.keep_from_children(descriptor)
-    inhibitor.callback(inherited_files.is_closed, descriptor)
+    inherited_files.close_on_fork(descriptor)
+    inhibitor.callback(inherited_files.unregister, descriptor)

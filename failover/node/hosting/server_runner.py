@@ -24,7 +24,7 @@ from failover.node.requests.host_session import PENDING_MAX, HostSession
 from failover.node.requests.unreliable import UnreliableMessages
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.lease_clock import LeaseClock
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.effects import StopReason
 from failover.raft.status import Role
@@ -55,7 +55,7 @@ def _is_expected_when_stopping(error: Exception) -> bool:
     return ExceptionGroup("", [error]).split((NotHost, OutcomeUnknown, ServeReturned))[1] is None
 
 
-@unbroken
+@ki_protected
 class ServerRunner:
     """Starts and stops one `HostSession` and one server function for each period as host."""
 

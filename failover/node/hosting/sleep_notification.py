@@ -22,7 +22,7 @@ from contextlib import suppress
 
 import trio
 
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 
 log = logging.getLogger("failover")
 
@@ -40,7 +40,7 @@ OnChange = Callable[[bool], Awaitable[None]]
 """Called with True before the computer sleeps, and with False after it wakes."""
 
 
-@unbroken
+@ki_protected
 async def watch_sleep(before_sleep: Callable[[], Awaitable[None]], after_wake: Callable[[], None]) -> None:
     """Report sleep and wake-up until cancelled. Returns early if this system cannot report them.
 

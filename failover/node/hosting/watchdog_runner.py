@@ -23,7 +23,7 @@ from failover.net.sockets import Transport, UdpTransport
 from failover.node.hosting.watchdog_command import watchdog_command
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.surroundings import system_clock
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 
 log = logging.getLogger("failover")
 
@@ -34,7 +34,7 @@ RESTART_DELAY_MAX_S = 60.0
 _REPLY_SIZE_MAX = 512
 
 
-@unbroken
+@ki_protected
 async def run_watchdog(context: NodeContext, transport: Transport) -> None:
     """Keep a watchdog running until cancelled, from the moment that this member could become the others' host."""
     if not context.settings.exit_notice or context.replica.is_witness:
@@ -114,13 +114,13 @@ async def _open_process(command: list[str], socket_descriptor: int) -> AsyncIter
     if sys.platform != "win32":
         descriptors = [cast(trio.lowlevel.FdStream, pipe).fileno() for pipe in (process.stdin, process.stdout)]
     for descriptor in descriptors:
-        inherited_files.keep_from_children(descriptor)
+        inherited_files.close_on_fork(descriptor)
     try:
         yield process
     finally:
         process.kill()
         for descriptor in descriptors:
-            inherited_files.is_closed(descriptor)
+            inherited_files.unregister(descriptor)
         with trio.CancelScope(shield=True):
             await process.stdio.aclose()
             await process.wait()

@@ -22,11 +22,11 @@ INACTIVE_MAX = 40
 """The maximum number of inactive members. Each knows the secrets, and its addresses and last replies take up space
 in every snapshot.
 """
-HERE_S = 5.0
+CONNECTED_S = 5.0
 """A member counts as connected for this long after its last message."""
-AWAY_S = 20.0
+EVICT_AFTER_S = 20.0
 """A learner may be evicted after it has been unresponsive for this long."""
-CLOSED_S = 1.0
+EVICT_AFTER_CLOSE_S = 1.0
 """A learner that announced its shutdown may be evicted after this long. The delay allows for a quick restart."""
 
 
@@ -36,28 +36,30 @@ class AbsentMembers:
     def __init__(self, context: NodeContext) -> None:
         self._context = context
         self._loop = context.loop
-        self._hosts_since = context.loop.clock()
+        self._hosting_since = context.loop.clock()
         """The start of this period as host. Before then, this member may not have known which members were
         connected.
         """
 
-    def are_all_here(self) -> bool:
+    def are_all_connected(self) -> bool:
         """Return whether all learners are connected, so that none can be evicted now or soon."""
         now = self._loop.clock()
-        return all(now - self._heard_at(each) < HERE_S and not self._has_closed(each) for each in self._learners())
+        return all(
+            now - self._heard_at(each) < CONNECTED_S and not self._has_closed(each) for each in self._learners()
+        )
 
     def next_inactive(self) -> MemberId | None:
         """Return the learner to make inactive, or None if none has been disconnected long enough."""
-        return self._longest_away(filter(self._is_gone, self._learners()))
+        return self._longest_disconnected(filter(self._is_evictable, self._learners()))
 
-    def next_forgotten(self, cluster_info: ClusterInfo) -> MemberId | None:
+    def next_to_remove(self, cluster_info: ClusterInfo) -> MemberId | None:
         """Return an inactive member to remove for good, because it exceeds the limit or blocks a version
         upgrade.
         """
         inactive = self._context.inactive_members()
         if len(inactive) > INACTIVE_MAX:
-            return self._longest_away(inactive)
-        due = replace(cluster_info, members=self._context.active_members()).known_to_all()
+            return self._longest_disconnected(inactive)
+        due = replace(cluster_info, members=self._context.active_members()).supported_by_all()
         for member in inactive:
             versions = cluster_info.members[member].versions
             if versions.newest < due.version or versions.level < due.level:
@@ -70,17 +72,17 @@ class AbsentMembers:
         learners = membership.learners - membership.witnesses
         return [member for member in self._context.active_members() if member in learners]
 
-    def _longest_away(self, members: Iterable[MemberId]) -> MemberId | None:
+    def _longest_disconnected(self, members: Iterable[MemberId]) -> MemberId | None:
         # Members that this host has never received a message from are ordered by the session of their last
         # request.
         asked = self._context.replica.answered_requests.newest_session
         return min(members, key=lambda member: (self._heard_at(member), asked(member)), default=None)
 
-    def _is_gone(self, member: MemberId) -> bool:
+    def _is_evictable(self, member: MemberId) -> bool:
         """Return whether the member has been disconnected long enough to be evicted."""
         heard_at, now = self._heard_at(member), self._loop.clock()
-        return now - max(heard_at, self._hosts_since) >= AWAY_S or (
-            self._has_closed(member) and now - heard_at >= CLOSED_S
+        return now - max(heard_at, self._hosting_since) >= EVICT_AFTER_S or (
+            self._has_closed(member) and now - heard_at >= EVICT_AFTER_CLOSE_S
         )
 
     def _heard_at(self, member: MemberId) -> float:

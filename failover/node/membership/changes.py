@@ -45,7 +45,7 @@ from failover.net.crypto.handshake import INVITE_ID_SIZE
 from failover.net.crypto.noise import is_usable
 from failover.net.secrets import Secrets
 from failover.node.membership.absent_members import AbsentMembers
-from failover.node.membership.join_approval import JoinApproval, Verdict
+from failover.node.membership.join_approval import Decision, JoinApproval
 from failover.node.requests.host_session import HostSession
 from failover.node.runtime.context import NodeContext
 from failover.raft.membership import Membership
@@ -58,16 +58,16 @@ from failover.state.log_records import (
     AdmitWitness,
     Caller,
     CloseInvite,
-    Depart,
-    Moved,
     NewSecrets,
     OpenInvite,
     OpenInviteFor,
-    Raise,
+    RemoveMember,
     SystemAction,
     SystemCommand,
+    UpdateAddresses,
+    UpgradeVersion,
 )
-from failover.state.versions import why_not, why_not_yet
+from failover.state.versions import feature_gate_error, incompatibility
 
 log = logging.getLogger("failover")
 
@@ -78,7 +78,7 @@ CHANGES_MAX = 16
 @mutable
 class _Change:
     caller: Caller
-    action: Admit | Depart | OpenInvite
+    action: Admit | RemoveMember | OpenInvite
 
 
 class MembershipChanges:
@@ -93,20 +93,20 @@ class MembershipChanges:
         self._session = session
         self._approval = approval
         self._absent = AbsentMembers(self._context)
-        self._back: list[MemberId] = []
+        self._returning: list[MemberId] = []
         """Inactive members that have reconnected and are waiting to receive the log again."""
-        self._kept_out: set[MemberId] = set()
+        self._warned_full: set[MemberId] = set()
         """Returning members for which the cluster was full. The warning is logged once for each."""
         self._changes: list[_Change] = []
         self._closing: dict[bytes, LogIndex] = {}
         """The log index of each unapplied `CloseInvite`, by invite id. These invites no longer admit joiners."""
-        self._secrets_begun = 0
+        self._appended_secrets_version = 0
         """The version of the latest secrets that this host has appended."""
-        self._raised_at = LogIndex(0)
+        self._upgrade_index = LogIndex(0)
         """The log index of this host's latest version upgrade. Admissions wait for it, so that they use the new
         version.
         """
-        self._looked_at: ClusterInfo | None = None
+        self._checked_info: ClusterInfo | None = None
         """The latest cluster info that was found to need neither a version upgrade nor a removal."""
 
     # --- requests from members ---
@@ -114,17 +114,17 @@ class MembershipChanges:
     def on_request(self, caller: Caller, body: bytes) -> None:
         """Validate a member's request for a system action, then refuse, queue or append it."""
         try:
-            action = self._replica.kinds.asked.decode_untrusted(body)
+            action = self._replica.kinds.requested_actions.decode_untrusted(body)
         except MalformedBytes:
             self._session.refuse(caller, "the host does not support this action")
             return
         if isinstance(action, OpenInviteFor):
             action = action.from_now(self._surroundings.unix_time())
         assert isinstance(action, SystemAction)
-        if (reason := _why_not(action, caller) or self._why_not_yet(action)) is not None:
+        if (reason := _refusal_reason(action, caller) or self._feature_gate_error(action)) is not None:
             self._session.refuse(caller, reason)
-        elif isinstance(action, Admit | Depart | OpenInvite):
-            self._take_change(caller, action)
+        elif isinstance(action, Admit | RemoveMember | OpenInvite):
+            self._enqueue(caller, action)
         elif (index := self._propose(caller, action)) is None:
             self._session.answer(caller, None)
         elif isinstance(action, CloseInvite):
@@ -132,7 +132,7 @@ class MembershipChanges:
             self._closing = {invite: at for invite, at in self._closing.items() if at > applied}
             self._closing[action.invite] = index
 
-    def _take_change(self, caller: Caller, action: Admit | Depart | OpenInvite) -> None:
+    def _enqueue(self, caller: Caller, action: Admit | RemoveMember | OpenInvite) -> None:
         if isinstance(action, Admit) and not self._is_confirmed(caller, action):
             return
         if len(self._changes) < CHANGES_MAX:
@@ -143,8 +143,8 @@ class MembershipChanges:
 
     def on_member_without_host(self, member: MemberId) -> None:
         """Reactivate the member if it is inactive. Members that have no leader trigger this twice a second."""
-        if member not in self._back and member in self._context.inactive_members():
-            self._back.append(member)
+        if member not in self._returning and member in self._context.inactive_members():
+            self._returning.append(member)
             self.advance()
 
     # --- pending work ---
@@ -153,10 +153,10 @@ class MembershipChanges:
         """Start all work that is no longer blocked: queued changes, secret rotation, evictions and version
         upgrades.
         """
-        if self._back and self._is_free() and self._activate(self._back[0]):
-            del self._back[0]
+        if self._returning and self._is_idle() and self._activate(self._returning[0]):
+            del self._returning[0]
         for change in tuple(self._changes):
-            if not self._is_free():
+            if not self._is_idle():
                 return
             # A change that cannot start yet, for example because it would leave no quorum, does not block the
             # others.
@@ -165,14 +165,18 @@ class MembershipChanges:
         cluster_info = self._replica.cluster_info
         if cluster_info is None:
             return
-        if cluster_info.are_new_secrets_due and not self._replica.only_made_room and self._is_free():
-            self._renew_secrets(cluster_info)
-        if cluster_info is not self._looked_at and self._is_free():
-            if (forgotten := self._absent.next_forgotten(cluster_info)) is not None:
-                self._change_learners(self._membership.learners, self._record(None, Depart(forgotten)))
+        if (
+            cluster_info.are_new_secrets_due
+            and not self._replica.only_evictions_since_rotation
+            and self._is_idle()
+        ):
+            self._rotate_secrets(cluster_info)
+        if cluster_info is not self._checked_info and self._is_idle():
+            if (forgotten := self._absent.next_to_remove(cluster_info)) is not None:
+                self._change_learners(self._membership.learners, self._record(None, RemoveMember(forgotten)))
             else:
-                self._raise(cluster_info)
-        if len(self._membership.members) > MEMBERS_MAX and self._is_free():
+                self._upgrade_version(cluster_info)
+        if len(self._membership.members) > MEMBERS_MAX and self._is_idle():
             self._make_room()  # an older version of the library may have admitted more members
 
     @property
@@ -181,38 +185,38 @@ class MembershipChanges:
         assert membership is not None
         return membership
 
-    def _is_free(self) -> bool:
+    def _is_idle(self) -> bool:
         """Return whether the last membership change or version upgrade is complete and applied."""
-        return max(self._loop.engine.view.membership_index, self._raised_at) <= self._replica.applied_index
+        return max(self._loop.engine.view.membership_index, self._upgrade_index) <= self._replica.applied_index
 
-    def _renew_secrets(self, cluster_info: ClusterInfo) -> None:
+    def _rotate_secrets(self, cluster_info: ClusterInfo) -> None:
         version = cluster_info.secrets[0].version + 1
-        if self._membership.is_joint or self._secrets_begun >= version:
+        if self._membership.is_joint or self._appended_secrets_version >= version:
             return
-        if why_not_yet(NewSecrets, cluster_info) is not None:
+        if feature_gate_error(NewSecrets, cluster_info) is not None:
             return  # the rotation stays due until all members support it
         entropy = self._surroundings.entropy
         secrets = Secrets(version, SecretKey(entropy(32)), SecretKey(entropy(32)))
         if self._propose(None, NewSecrets(secrets)) is not None:
-            self._secrets_begun = version  # prevents a second rotation while this one is unapplied
+            self._appended_secrets_version = version  # prevents a second rotation while this one is unapplied
 
-    def _raise(self, cluster_info: ClusterInfo) -> None:
+    def _upgrade_version(self, cluster_info: ClusterInfo) -> None:
         """Raise the cluster's version and feature level to the highest that all members support."""
-        due = cluster_info.known_to_all()
+        due = cluster_info.supported_by_all()
         is_news = (due.version, due.level) != (cluster_info.version, cluster_info.level)
         # The cluster info may still list the versions of a different program that ran this member earlier, so
         # check that this program supports the upgrade.
-        if not is_news or why_not(self._replica.versions, due.version, due.level) is not None:
-            self._looked_at = cluster_info
+        if not is_news or incompatibility(self._replica.versions, due.version, due.level) is not None:
+            self._checked_info = cluster_info
         elif (index := self._propose(None, due)) is not None:
-            self._raised_at = index
+            self._upgrade_index = index
 
     def _begin(self, change: _Change) -> bool:
         match change.action:
             case Admit():
                 return self._admit(change.caller, change.action)
-            case Depart():
-                return self._dismiss(change.caller, change.action.member)
+            case RemoveMember():
+                return self._remove(change.caller, change.action.member)
             case OpenInvite():
                 return self._open_invite(change.caller, change.action)
 
@@ -222,7 +226,7 @@ class MembershipChanges:
         """
         return not self._membership.is_joint and self._propose(caller, invite) is not None
 
-    def _is_settled(self, caller: Caller, action: Admit) -> bool:
+    def _answer_if_decided(self, caller: Caller, action: Admit) -> bool:
         """Answer the request and return True if the joiner is already a member or must be refused."""
         cluster_info = self._replica.cluster_info
         assert cluster_info is not None
@@ -232,20 +236,22 @@ class MembershipChanges:
             self._session.refuse(caller, "this member has been permanently removed; join with a new storage")
         elif action.info.member in cluster_info.members:
             self._session.answer(caller, ADMITTED)
-        elif isinstance(action, AdmitWitness) and self._has_witness_beside(action.info.member):
+        elif isinstance(action, AdmitWitness) and self._has_other_witness(action.info.member):
             self._session.refuse(
                 caller,
                 "the cluster already has a witness, and a second would not help; remove the existing one first",
             )
         elif action.invite in self._closing or not cluster_info.admits(action, self._surroundings.unix_time()):
             self._session.refuse(caller, "the invite is used up, expired or closed; ask for a new ticket")
-        elif (reason := why_not(action.info.versions, cluster_info.version, cluster_info.level)) is not None:
+        elif (
+            reason := incompatibility(action.info.versions, cluster_info.version, cluster_info.level)
+        ) is not None:
             self._session.refuse(caller, reason)
         else:
             return False
         return True
 
-    def _has_witness_beside(self, joiner: MemberId) -> bool:
+    def _has_other_witness(self, joiner: MemberId) -> bool:
         """Return whether the cluster has a witness other than the joiner.
 
         One witness makes an even number of voters odd, so a second would never be useful. The joiner is excluded
@@ -256,20 +262,20 @@ class MembershipChanges:
 
     def _is_confirmed(self, caller: Caller, action: Admit) -> bool:
         """Return whether the application has approved the joiner. Only approved joiners enter the queue."""
-        if self._is_settled(caller, action):
+        if self._answer_if_decided(caller, action):
             return False
         cluster_info = self._replica.cluster_info
         if cluster_info is not None and action.info.member in cluster_info.former:
             return True  # a member of an earlier generation has already been approved
-        verdict, reason = self._approval.judge(action.info, is_witness=isinstance(action, AdmitWitness))
-        if verdict is Verdict.OPEN:
+        verdict, reason = self._approval.on_request(action.info, is_witness=isinstance(action, AdmitWitness))
+        if verdict is Decision.OPEN:
             self._session.answer(caller, b"", messages.Verdict.WAITING)
-        elif verdict is Verdict.NO:
+        elif verdict is Decision.NO:
             self._session.refuse(caller, reason)
-        return verdict is Verdict.YES
+        return verdict is Decision.YES
 
     def _admit(self, caller: Caller, action: Admit) -> bool:
-        if self._is_settled(caller, action):
+        if self._answer_if_decided(caller, action):
             return True
         membership = self._membership
         if len(membership.members) >= MEMBERS_MAX:
@@ -286,21 +292,21 @@ class MembershipChanges:
             return True
         if len(self._membership.members) < MEMBERS_MAX:
             return self._change_learners(self._membership.learners | {member})
-        if (is_full := self._make_room()) and member not in self._kept_out:
-            self._kept_out.add(member)
+        if (is_full := self._make_room()) and member not in self._warned_full:
+            self._warned_full.add(member)
             log.warning("cannot reactivate a returning member yet: %s", is_full)
         return bool(is_full)
 
     def _make_room(self) -> str:
         """Try to make a disconnected learner inactive. Returns an error message if all are connected, else ""."""
-        if self._absent.are_all_here():
+        if self._absent.are_all_connected():
             return f"the cluster is full: all {MEMBERS_MAX} members are connected, so one must leave first"
         if (member := self._absent.next_inactive()) is not None:
-            self._looked_at = None
+            self._checked_info = None
             self._change_learners(self._membership.learners - {member})
         return ""
 
-    def _dismiss(self, caller: Caller, member: MemberId) -> bool:
+    def _remove(self, caller: Caller, member: MemberId) -> bool:
         membership = self._membership
         if member not in membership.members and member not in self._context.inactive_members():
             if member != caller.member:  # a member that asked to leave gets a removal notice instead
@@ -312,7 +318,7 @@ class MembershipChanges:
         if member == self._me:  # the next host removes this member when the request is retransmitted
             self._loop.command(lambda core, now: core.hand_over(None, now))
             return False
-        depart = self._record(caller, Depart(member, is_removal=member != caller.member))
+        depart = self._record(caller, RemoveMember(member, is_removal=member != caller.member))
         return self._change(membership.voters - {member}, membership.learners - {member}, depart)
 
     def _change_learners(self, learners: frozenset[MemberId], record: bytes = b"") -> bool:
@@ -335,26 +341,26 @@ class MembershipChanges:
     def _propose(self, caller: Caller | None, action: SystemAction) -> LogIndex | None:
         return self._loop.propose(self._record(caller, action), self._loop.clock())
 
-    def _why_not_yet(self, action: SystemAction) -> str | None:
+    def _feature_gate_error(self, action: SystemAction) -> str | None:
         cluster_info = self._replica.cluster_info
         assert cluster_info is not None
-        return why_not_yet(type(action), cluster_info)
+        return feature_gate_error(type(action), cluster_info)
 
     def _record(self, caller: Caller | None, action: SystemAction) -> bytes:
-        assert self._why_not_yet(action) is None, "this action would stop members that do not support it"
+        assert self._feature_gate_error(action) is None, "this action would stop members that do not support it"
         return RECORDS.encode(
             SystemCommand(self._session.time_us(self._loop.clock()), caller, ACTIONS.encode(action))
         )
 
 
-def _why_not(action: SystemAction, caller: Caller) -> str | None:
+def _refusal_reason(action: SystemAction, caller: Caller) -> str | None:
     """Return the reason why the caller may not request this action, or None if it may."""
     match action:
-        case Moved() if action.info.member != caller.member:
+        case UpdateAddresses() if action.info.member != caller.member:
             return "a member may update only its own addresses"
         case NewSecrets():
             return "only the host may generate new secrets"
-        case Raise():
+        case UpgradeVersion():
             return "only the host may raise the cluster version"
         case OpenInvite() if not (
             len(action.invite) == INVITE_ID_SIZE and len(action.secret) == 32 and 1 <= action.uses <= USES_MAX

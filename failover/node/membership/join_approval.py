@@ -17,7 +17,7 @@ from failover.ids import MemberId, fingerprint, mutable
 from failover.node.runtime.context import NodeContext
 from failover.state.log_records import MemberInfo
 
-QUESTIONS_MAX = 16
+APPROVALS_MAX = 16
 """The maximum number of pending and recently decided approvals. Further joiners wait for a free slot."""
 GIVEN_UP_S = 5.0
 """A joiner retransmits four times a second, so it is assumed to have given up after this long without a
@@ -28,7 +28,7 @@ REMEMBERED_S = 30.0
 REASON_SIZE_MAX = 160
 
 
-class Verdict(Enum):
+class Decision(Enum):
     """The state of a joiner's approval."""
 
     OPEN = "open"
@@ -37,17 +37,17 @@ class Verdict(Enum):
 
 
 @mutable
-class _Question:
+class _Approval:
     event: JoinRequested
     asked_at: float
     heard_at: float
-    verdict: Verdict = Verdict.OPEN
+    verdict: Decision = Decision.OPEN
     answered_at: float = 0.0
     reason: str = ""
 
-    def answer(self, verdict: Verdict, now: float, reason: str = "") -> None:
+    def answer(self, verdict: Decision, now: float, reason: str = "") -> None:
         """Record the decision, unless one has already been made."""
-        if self.verdict is Verdict.OPEN:
+        if self.verdict is Decision.OPEN:
             self.verdict, self.answered_at, self.reason = verdict, now, reason
 
 
@@ -58,39 +58,39 @@ class JoinApproval:
         self._settings = context.settings
         self._clock = context.surroundings.clock
         self._emit = context.events.put
-        self._questions: dict[MemberId, _Question] = {}
+        self._approvals: dict[MemberId, _Approval] = {}
 
     def clear(self) -> None:
         """Forget all approvals, because this member is no longer the host."""
-        self._questions.clear()
+        self._approvals.clear()
 
-    def judge(self, info: MemberInfo, *, is_witness: bool = False) -> tuple[Verdict, str]:
+    def on_request(self, info: MemberInfo, *, is_witness: bool = False) -> tuple[Decision, str]:
         """Return the decision on a join request and the reason for a refusal. A new joiner emits
         `JoinRequested`.
         """
         if not self._settings.confirm_identity:
-            return Verdict.YES, ""
+            return Decision.YES, ""
         now = self._clock()
         self._forget(now)
-        question = self._questions.get(info.member)
+        question = self._approvals.get(info.member)
         if question is None:
-            if len(self._questions) < QUESTIONS_MAX:
-                name, key = info.shown().name, fingerprint(info.member)
+            if len(self._approvals) < APPROVALS_MAX:
+                name, key = info.sanitized().name, fingerprint(info.member)
                 event = JoinRequested(info.member, name, key, is_witness)
-                self._questions[info.member] = _Question(event, now, now)
+                self._approvals[info.member] = _Approval(event, now, now)
                 self._emit(event)
-            return Verdict.OPEN, ""
+            return Decision.OPEN, ""
         question.heard_at = now
         if now - question.asked_at > self._settings.confirm_within_s:
             seconds = f"{self._settings.confirm_within_s:g}"
-            question.answer(Verdict.NO, now, f"the request was not approved within {seconds} s; try again")
+            question.answer(Decision.NO, now, f"the request was not approved within {seconds} s; try again")
         return question.verdict, question.reason
 
     def answer(self, member: MemberId, *, is_yes: bool, reason: str = "") -> None:
         """Record the application's decision. Does nothing if the joiner is no longer waiting."""
-        question = self._questions.get(member)
+        question = self._approvals.get(member)
         if question is not None:
-            verdict = Verdict.YES if is_yes else Verdict.NO
+            verdict = Decision.YES if is_yes else Decision.NO
             question.answer(verdict, self._clock(), (reason or "the host refused the request")[:REASON_SIZE_MAX])
 
     @property
@@ -98,16 +98,16 @@ class JoinApproval:
         """The joiners that are waiting for a decision, oldest first."""
         now = self._clock()
         return tuple(
-            q.event for q in self._questions.values() if q.verdict is Verdict.OPEN and not _has_gone(q, now)
+            q.event for q in self._approvals.values() if q.verdict is Decision.OPEN and not _has_given_up(q, now)
         )
 
     def _forget(self, now: float) -> None:
-        for member, question in list(self._questions.items()):
-            is_fresh = question.verdict is Verdict.NO and now - question.answered_at <= REMEMBERED_S
-            is_over = question.verdict is Verdict.NO or _has_gone(question, now)
+        for member, question in list(self._approvals.items()):
+            is_fresh = question.verdict is Decision.NO and now - question.answered_at <= REMEMBERED_S
+            is_over = question.verdict is Decision.NO or _has_given_up(question, now)
             if is_over and not is_fresh:
-                del self._questions[member]
+                del self._approvals[member]
 
 
-def _has_gone(question: _Question, now: float) -> bool:
+def _has_given_up(question: _Approval, now: float) -> bool:
     return now - question.heard_at > GIVEN_UP_S

@@ -10,7 +10,7 @@ from failover.messages import WIRE, JoinAccepted, JoinAsWitness, JoinPending, Jo
 from failover.net.frames import MESSAGE_SIZE_MAX
 from failover.node.requests.client import RequestClient, Undecided
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import Admit, AdmitWitness, MemberInfo
 
@@ -18,7 +18,7 @@ JOINERS_MAX = 16
 REASON_SIZE_MAX = 200
 
 
-@unbroken
+@ki_protected
 class Joiners:
     """Handles the joiners that contact this member."""
 
@@ -32,7 +32,7 @@ class Joiners:
         cluster_info = self._context.replica.cluster_info
         if cluster_info is not None and joiner in cluster_info.members:
             self._accept(joiner, cluster_info)
-        elif not self._context.loop.with_peers(lambda peers, _: peers.may_use(joiner, request.invite)):
+        elif not self._context.loop.with_peers(lambda peers, _: peers.holds_invite(joiner, request.invite)):
             self._send(joiner, JoinRefused("the invite does not match the ticket that was used to connect"))
         elif joiner not in self._pending and len(self._pending) < JOINERS_MAX:
             self._pending.add(joiner)

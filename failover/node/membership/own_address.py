@@ -16,16 +16,16 @@ from failover.errors import FailoverError
 from failover.net.addresses import ADDRESSES_MAX, Address
 from failover.net.rate_limit import TokenBucket
 from failover.net.sockets import Transport, UdpTransport
-from failover.node.bootstrap.startup import Opened
+from failover.node.bootstrap.startup import StartupState
 from failover.node.requests.client import RequestClient
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import unbroken
-from failover.state.log_records import MemberInfo, Moved
+from failover.node.runtime.trio_tools import ki_protected
+from failover.state.log_records import MemberInfo, UpdateAddresses
 
-LOOK_S = 5.0
-MOVED_AGAIN_S = 1.0
+POLL_INTERVAL_S = 5.0
+RETRY_DELAY_S = 1.0
 """The pause after an attempt to publish the addresses, before they are checked again."""
-MOVED_PER_S, MOVED_BURST = 1 / 60, 6.0
+UPDATES_PER_S, UPDATES_BURST = 1 / 60, 6.0
 """The rate limit for address updates: a burst of six, then one per minute. Each update is a replicated log
 entry.
 """
@@ -33,18 +33,18 @@ ANNOUNCE_S = 5.0
 """How long an update waits for a host. The addresses are then checked again, since a new one may restore
 contact.
 """
-OUTSIDE_STEADY_S = 10.0
+PUBLIC_ADDRESS_STABLE_S = 10.0
 """The public address that peers observe is published only after being stable for this long, since some NATs vary
 it.
 """
 
 
-@unbroken
+@ki_protected
 class OwnAddress:
     """Tracks this member's local and public addresses, and keeps its entry in the cluster info up to date."""
 
     def __init__(
-        self, context: NodeContext, opened: Opened, transport: Transport, requests: RequestClient
+        self, context: NodeContext, opened: StartupState, transport: Transport, requests: RequestClient
     ) -> None:
         self._context = context
         self._opened = opened
@@ -54,7 +54,7 @@ class OwnAddress:
         self._local = tuple(transport.local_addresses)
         self._outside: Address | None = None
         self._outside_seen: tuple[Address | None, float] = (None, 0.0)
-        self._announcements = TokenBucket(MOVED_PER_S, MOVED_BURST, clock())
+        self._announcements = TokenBucket(UPDATES_PER_S, UPDATES_BURST, clock())
 
     def info(self) -> MemberInfo:
         """Return this member's info with its configured, local and public addresses."""
@@ -64,7 +64,7 @@ class OwnAddress:
         addresses = dict.fromkeys((*self._opened.given, *local[:1], *outside, *local[1:]))
         return replace(self._opened.info, addresses=tuple(addresses)[:ADDRESSES_MAX])
 
-    async def keep_known(self) -> NoReturn:
+    async def keep_published(self) -> NoReturn:
         """Poll the addresses, and publish them whenever they differ from the cluster info."""
         while True:
             cluster_info = self._context.replica.cluster_info
@@ -74,21 +74,21 @@ class OwnAddress:
             info = self.info()
             if cluster_info.members[self._context.me] != info and self._announcements.take(self._clock()):
                 with suppress(FailoverError), trio.move_on_after(ANNOUNCE_S):
-                    await self._requests.act(Moved(info))
-                await trio.sleep(MOVED_AGAIN_S)
+                    await self._requests.act(UpdateAddresses(info))
+                await trio.sleep(RETRY_DELAY_S)
             else:
-                await trio.sleep(LOOK_S)
-            await self._look()
+                await trio.sleep(POLL_INTERVAL_S)
+            await self._poll()
 
-    async def _look(self) -> None:
+    async def _poll(self) -> None:
         now, local = self._clock(), await _own_addresses(self._transport)
         if local != self._local:
             self._local = local
             self._context.loop.with_peers(lambda peers, now: peers.set_addresses(local, now))
-        outside = self._context.loop.with_peers(lambda peers, _: peers.outside_address())
+        outside = self._context.loop.with_peers(lambda peers, _: peers.public_address())
         if outside != self._outside_seen[0]:
             self._outside_seen = (outside, now)
-        elif now - self._outside_seen[1] >= OUTSIDE_STEADY_S:
+        elif now - self._outside_seen[1] >= PUBLIC_ADDRESS_STABLE_S:
             self._outside = outside
 
 

@@ -18,11 +18,11 @@ from failover.net.host_names import HostName
 from failover.net.peers import Peers
 from failover.net.secrets import SECRETS_MAX, Secrets
 from failover.net.tickets import ADDRESSES_PER_CONTACT_MAX, Contact, Ticket
-from failover.node.bootstrap.newcomer import NOTE_CLUSTER
-from failover.node.bootstrap.startup import Opened
+from failover.node.bootstrap.join_client import NOTE_CLUSTER
+from failover.node.bootstrap.startup import StartupState
 from failover.node.discovery.dns_cache import DnsCache
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.messages import Entry
 from failover.raft.status import Role
@@ -30,35 +30,37 @@ from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import (
     Admit,
     Ancestor,
-    Depart,
     Founding,
     MemberInfo,
     NewGeneration,
     NewSecrets,
     OpenInvite,
+    RemoveMember,
     SystemCommand,
-    is_of_application,
+    is_app_command,
 )
 from failover.state.versions import Kinds
 
 log = logging.getLogger("failover")
 
-ASK_WHO_S = 0.5
+PEER_LIST_INTERVAL_S = 0.5
 """The interval at which a member without a leader asks its peers for their member lists."""
-TRIED_MAX = 8
-TRIED_S = 3.0
+UNKNOWN_PEERS_MAX = 8
+UNKNOWN_PEERS_S = 3.0
 """Previously unknown members from a peer's list are tried for this long, and at most `UNKNOWN_PEERS_MAX` of them.
 The limits matter because the listed addresses may belong to uninvolved third parties.
 """
-NOBODY_S = 10.0
+NO_RESPONSE_S = 10.0
 """A member that has received nothing from any peer for this long after starting logs a possible cause."""
 
 
-@unbroken
+@ki_protected
 class PeerDirectory:
     """Keeps the network layer and the stored member list in sync with the cluster info and the Raft membership."""
 
-    def __init__(self, context: NodeContext, opened: Opened, stored: Iterable[Entry], names: DnsCache) -> None:
+    def __init__(
+        self, context: NodeContext, opened: StartupState, stored: Iterable[Entry], names: DnsCache
+    ) -> None:
         self._context = context
         self._id = context.me
         self._opened = opened
@@ -66,7 +68,7 @@ class PeerDirectory:
         self._engine = loop.engine
         self._replica = context.replica
         self._set_note = context.storage.set_note
-        self._stored_records = StoredRecords.by(stored, self._replica.kinds)
+        self._stored_records = StoredRecords.from_entries(stored, self._replica.kinds)
         """Facts from the log as stored at startup, including unapplied entries. `NOTE_CLUSTER` may be older,
         because it follows applied entries and a crash can prevent its update.
         """
@@ -76,11 +78,11 @@ class PeerDirectory:
         self._members_seen: dict[MemberId, Addresses] = {}
         self._departures = Departures(loop.clock)
         founded = [each for each, founder in self._stored_records.founders.items() if founder == self._id]
-        self.begun = founded[-1] if founded and founded[-1] != opened.known.generation else None
+        self.started_generation = founded[-1] if founded and founded[-1] != opened.known.generation else None
         """The generation that this member started, if it crashed before recording that in `NOTE_CLUSTER`; else
         None.
         """
-        if self.begun is not None:
+        if self.started_generation is not None:
             loop.with_peers(lambda peers, _: peers.set_generation(founded[-1]))
         status = loop.engine.with_core(Core.status)
         self._stored = status.last_index, status.last_term
@@ -89,7 +91,7 @@ class PeerDirectory:
         """
         self._was_behind = False
         self.names = names
-        self.heard_at: Callable[[MemberId], Addresses] = lambda member: ()
+        self.lan_addresses: Callable[[MemberId], Addresses] = lambda member: ()
         """Returns the addresses that a member has announced on the LAN."""
         self._introduced: dict[MemberId, MemberInfo] = {}
         """Members that peers listed while this member had no leader. One of them may be the host."""
@@ -103,9 +105,11 @@ class PeerDirectory:
         is_replaying = cluster_info is None or self._id not in cluster_info.members
         is_behind = self._was_behind = self._is_behind()
         members = self._current_members(cluster_info, is_replaying=is_replaying)
-        just_departed = self._departures.follow(cluster_info, self._members_seen, members) if cluster_info else ()
-        self._members_seen, departed = members, self._departures.answered
-        former = {m: self._hints(info) for m, info in cluster_info.former.items()} if cluster_info else {}
+        just_departed = self._departures.update(cluster_info, self._members_seen, members) if cluster_info else ()
+        self._members_seen, departed = members, self._departures.recent
+        former = (
+            {m: self._candidate_addresses(info) for m, info in cluster_info.former.items()} if cluster_info else {}
+        )
         self._engine.departed = frozenset(departed)
         self._loop.with_peers(lambda peers, _: peers.set_members(members, departed, former))
         if self._engine.view.role is Role.LEADER:
@@ -142,7 +146,7 @@ class PeerDirectory:
         if is_replaying:  # a joiner must keep its initial contacts, or it would not receive the rest of the log
             infos |= {info.member: info for info in self._opened.known.members}
         infos = self._introduced_to(infos.keys()) | infos
-        members = {member: self._hints(info) for member, info in infos.items()}
+        members = {member: self._candidate_addresses(info) for member, info in infos.items()}
         if self._was_behind:  # the stored list of members is newer than a snapshot's
             for noted in self._opened.known.members:
                 members[noted.member] = (*noted.parsed_addresses(), *members.get(noted.member, ()))[:ADDRESSES_MAX]
@@ -180,10 +184,10 @@ class PeerDirectory:
             self._secrets_seen = newest
             self._loop.with_peers(lambda peers, _: peers.set_secrets(newest))
 
-    def _hints(self, info: MemberInfo) -> Addresses:
+    def _candidate_addresses(self, info: MemberInfo) -> Addresses:
         """Return a member's candidate addresses, freshest first: from mDNS, from DNS, then from the log."""
         named = self.names.addresses_of(info.parsed_names())
-        newest_first = (*self.heard_at(info.member), *named, *info.parsed_addresses())
+        newest_first = (*self.lan_addresses(info.member), *named, *info.parsed_addresses())
         return tuple(dict.fromkeys(newest_first))[:ADDRESSES_MAX]
 
     def names_of_missing(self) -> dict[MemberId, tuple[HostName, ...]]:
@@ -232,7 +236,7 @@ class PeerDirectory:
         if self._engine.is_connected(member):
             self._loop.send(member, Farewell(self._engine.with_core(Core.status).commit_index))
 
-    def introduction(self) -> Introduction:
+    def peer_list(self) -> Introduction:
         """Return the member list for a peer that has no leader: the leader first, then connected members and
         voters.
 
@@ -245,7 +249,7 @@ class PeerDirectory:
         members.sort(key=lambda each: (each != view.leader, not is_here(each), each not in voters))
         return Introduction(tuple(map(self.info, members[:INTRODUCED_MAX])))
 
-    def on_introduction(self, members: tuple[MemberInfo, ...]) -> None:
+    def on_peer_list(self, members: tuple[MemberInfo, ...]) -> None:
         """Connect to the members in a peer's list. The list is ignored if this member has a leader."""
         if self._engine.view.leader is not None:
             return
@@ -253,23 +257,23 @@ class PeerDirectory:
         known = cluster_info.members if cluster_info else {info.member for info in self._opened.known.members}
         departed = cluster_info.departed if cluster_info else ()
         others = [info for info in members if info.member != self._id and info.member not in departed]
-        new = [info for info in others if info.member not in known][:TRIED_MAX]
+        new = [info for info in others if info.member not in known][:UNKNOWN_PEERS_MAX]
         self._introduced = {info.member: info for info in others if info.member in known or info in new}
         self._introduced_at = self._loop.clock()
         self.sync()
         self.connect(self._introduced)
 
-    async def look_for_host(self) -> NoReturn:
+    async def search_for_host(self) -> NoReturn:
         """While there is no leader, ask peers for their member lists: the host may be a member that is unknown
         here.
         """
-        warns_at = self._loop.clock() + NOBODY_S
+        warns_at = self._loop.clock() + NO_RESPONSE_S
         while True:
-            await trio.sleep(ASK_WHO_S)
+            await trio.sleep(PEER_LIST_INTERVAL_S)
             if warns_at != math.inf and self._loop.clock() >= warns_at:
                 warns_at = math.inf
-                self._warn_if_nobody_answers()
-            if self._departures.answered or self._was_behind:
+                self._log_if_no_response()
+            if self._departures.recent or self._was_behind:
                 self.sync()  # a removal notice may have expired, or the log replay may have finished
             if self._engine.view.leader is None:
                 self._forget_silent_introduced()
@@ -278,12 +282,12 @@ class PeerDirectory:
                         self._loop.send(member, AskIntroduction(self._replica.applied_index))
 
     def _forget_silent_introduced(self) -> None:
-        if self._introduced and self._loop.clock() - self._introduced_at > TRIED_S:
+        if self._introduced and self._loop.clock() - self._introduced_at > UNKNOWN_PEERS_S:
             is_connected = self._engine.is_connected
             self._introduced = {member: info for member, info in self._introduced.items() if is_connected(member)}
             self.sync()
 
-    def _warn_if_nobody_answers(self) -> None:
+    def _log_if_no_response(self) -> None:
         """Log a hint if no peer has responded. Peers ignore a member with outdated secrets, and cannot report
         why.
         """
@@ -338,10 +342,10 @@ class StoredRecords:
     """The member that started each generation with `continue_alone`."""
 
     @classmethod
-    def by(cls, entries: Iterable[Entry], kinds: Kinds) -> StoredRecords:
+    def from_entries(cls, entries: Iterable[Entry], kinds: Kinds) -> StoredRecords:
         """Scan the entries. Raises WrongVersion for a record that only a newer version supports."""
         records = cls()
-        told = (entry.command for entry in entries if entry.command and not is_of_application(entry.command))
+        told = (entry.command for entry in entries if entry.command and not is_app_command(entry.command))
         for record in map(kinds.record, told):
             if isinstance(record, Founding):
                 records.infos[record.founder.member] = record.founder
@@ -350,23 +354,23 @@ class StoredRecords:
                 records.parents[record.generation] = record.parent
                 records.founders[record.generation] = record.founder
             elif isinstance(record, SystemCommand):
-                records._take(kinds.action(record.action))
+                records._add(kinds.action(record.action))
         return records
 
-    def _take(self, action: object) -> None:
+    def _add(self, action: object) -> None:
         match action:
             case Admit():
                 self.infos[action.info.member] = action.info
-            case Depart():
+            case RemoveMember():
                 self.departed.add(action.member)
             case NewSecrets():
                 self.secrets.append(action.secrets)
 
 
 Addresses = tuple[Address, ...]
-FAREWELL_S = 600.0
+REMOVAL_NOTICE_S = 600.0
 """How long a departed member can still get a removal notice, for example after its laptop wakes from sleep."""
-ANSWERED_MAX = 16
+DEPARTED_MAX = 16
 
 
 class Departures:
@@ -380,10 +384,10 @@ class Departures:
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
-        self._answered: dict[MemberId, tuple[float, Addresses]] = {}
+        self._recent: dict[MemberId, tuple[float, Addresses]] = {}
         """The expiry time and last addresses of each departed member, in order of departure."""
 
-    def follow(
+    def update(
         self, cluster_info: ClusterInfo, before: Mapping[MemberId, Addresses], members: Collection[MemberId]
     ) -> list[MemberId]:
         """Update the departures from the applied state, and return the members that have just departed.
@@ -395,12 +399,12 @@ class Departures:
         """
         now = self._clock()
         newly = [member for member in cluster_info.departed if member in before and member not in members]
-        answered = {m: at for m, at in self._answered.items() if at[0] > now and m not in members}
-        answered |= {member: (now + FAREWELL_S, before[member]) for member in newly}
-        self._answered = dict(list(answered.items())[-ANSWERED_MAX:])
+        answered = {m: at for m, at in self._recent.items() if at[0] > now and m not in members}
+        answered |= {member: (now + REMOVAL_NOTICE_S, before[member]) for member in newly}
+        self._recent = dict(list(answered.items())[-DEPARTED_MAX:])
         return newly
 
     @property
-    def answered(self) -> dict[MemberId, Addresses]:
+    def recent(self) -> dict[MemberId, Addresses]:
         """The departed members that can still get a removal notice, and their last addresses."""
-        return {member: addresses for member, (_, addresses) in self._answered.items()}
+        return {member: addresses for member, (_, addresses) in self._recent.items()}

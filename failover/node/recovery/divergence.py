@@ -12,18 +12,18 @@ from failover.events import StateDiverged
 from failover.ids import LogIndex, MemberId
 from failover.messages import DigestReport
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 
 _T = TypeVar("_T")
 
 log = logging.getLogger("failover")
 
 DIGESTS_KEPT = 8
-EARLY = frozenset((16, 64))
+EARLY_INDEXES = frozenset((16, 64))
 """Log indexes that are always checked, so that a state machine that diverges from the start is noticed early."""
 
 
-@unbroken
+@ki_protected
 class DivergenceCheck:
     """Keeps this member's recent state digests, and compares them with the host's."""
 
@@ -32,15 +32,17 @@ class DivergenceCheck:
         self._digests: dict[LogIndex, bytes] = {}
         self._reported: dict[LogIndex, tuple[MemberId, DigestReport]] = {}
         """The host's digests at indices that are not applied here yet."""
-        self._has_told = False
+        self._has_warned = False
         self.next_index = 0
         """`on_applied` need not be called for earlier entries."""
 
     def on_applied(self, index: LogIndex, *, is_host: bool) -> None:
         """Compute and compare the digest, if one is due at `index`."""
         replica, every = self._context.replica, self._context.settings.digest_every
-        self.next_index = min([index - index % every + every, *(early for early in EARLY if early > index)])
-        if (index % every and index not in EARLY) or replica.is_witness:
+        self.next_index = min(
+            [index - index % every + every, *(early for early in EARLY_INDEXES if early > index)]
+        )
+        if (index % every and index not in EARLY_INDEXES) or replica.is_witness:
             return
         digest = replica.digest()
         _keep(self._digests, index, digest)
@@ -67,8 +69,8 @@ class DivergenceCheck:
         if ours is None or ours == report.digest:
             return
         self._context.events.put(StateDiverged(index, sender))
-        if not self._has_told:
-            self._has_told = True
+        if not self._has_warned:
+            self._has_warned = True
             log.warning(
                 "the states of two members differ at entry %d: `apply` is not deterministic, or the "
                 "object returned by `view` was modified; use `failover.testing.Checked` to find the "

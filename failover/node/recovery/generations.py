@@ -45,14 +45,21 @@ import trio
 from failover.errors import LossNotAccepted, Refused, Superseded, UsageError
 from failover.events import GenerationBegan, GenerationMet
 from failover.ids import GENERATION_SIZE, Generation, LogIndex, MemberId, immutable
-from failover.messages import LINE_MAX, Lineage
+from failover.messages import LINEAGE_MAX, Lineage
 from failover.net.peers import Peers
-from failover.node.bootstrap.rejoin import BEEN_MAX, MET_MAX, NOTE_BEEN, NOTE_REJOIN, NOTES, Rejoin
+from failover.node.bootstrap.rejoin import (
+    NOTE_PAST_GENERATIONS,
+    NOTE_REJOIN,
+    PAST_GENERATIONS_MAX,
+    REJOIN_CODEC,
+    REJOIN_CONTACTS_MAX,
+    Rejoin,
+)
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.recovery.divergence import DivergenceCheck
 from failover.node.requests.client import RequestClient
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.state.log_records import RECORDS, TERMS_MAX, Ancestor, Caller, NewGeneration, TermEnd
 
@@ -90,14 +97,14 @@ class Loss:
 
 
 @immutable
-class _Met:
+class _PeerGeneration:
     generation: Generation
     has_host: bool
     shared: Ancestor
     """An upper bound on the log prefix that this member shares with the other generation."""
 
 
-@unbroken
+@ki_protected
 class Generations:
     """Handles forced recovery after quorum loss, and rejoining after a fork."""
 
@@ -111,14 +118,16 @@ class Generations:
         self._requests = requests
         self._directory = directory
         self._divergence = divergence
-        been = context.storage.get_note(NOTE_BEEN) or b""
-        self._been = {Generation(been[at : at + GENERATION_SIZE]) for at in range(0, len(been), GENERATION_SIZE)}
+        been = context.storage.get_note(NOTE_PAST_GENERATIONS) or b""
+        self._past_generations = {
+            Generation(been[at : at + GENERATION_SIZE]) for at in range(0, len(been), GENERATION_SIZE)
+        }
         """The generations that this storage has left."""
-        self._begun: Generation | None = directory.begun
+        self._begun: Generation | None = directory.started_generation
         """The generation that this member has started but not applied yet, possibly in a previous run that
         crashed.
         """
-        self._met: dict[MemberId, _Met] = {}
+        self._peer_generations: dict[MemberId, _PeerGeneration] = {}
         """The latest known generation of each peer that is in another one. Only current and former members are
         included.
         """
@@ -160,7 +169,9 @@ class Generations:
         if loss.entries and not accept_loss:
             raise LossNotAccepted(f"{loss}; pass accept_loss=True to continue anyway")
         generation = self._begun = Generation(self._context.surroundings.entropy(GENERATION_SIZE))
-        core.begin_generation(RECORDS.encode(NewGeneration(generation, self._context.me, self._own_line())), now)
+        core.begin_generation(
+            RECORDS.encode(NewGeneration(generation, self._context.me, self._own_ancestor())), now
+        )
         self._engine.discard_messages()
         self._engine.with_peers(lambda peers, _: peers.set_generation(generation))
         return loss
@@ -188,7 +199,7 @@ class Generations:
             peers.connect(member, now, is_wanted=False)
         for member in peers.of_other_generations:
             peers.send_to_guest(
-                member, Lineage(self._line()[:LINE_MAX], self._engine.view.leader is not None), now
+                member, Lineage(self._lineage()[:LINEAGE_MAX], self._engine.view.leader is not None), now
             )
 
     def is_relative(self, sender: MemberId) -> bool:
@@ -197,20 +208,20 @@ class Generations:
         former = cluster_info.former if cluster_info is not None else {}
         return sender in former or sender in self._directory.members
 
-    def on_lineage(self, sender: MemberId, said: Lineage) -> None:
+    def on_lineage(self, sender: MemberId, lineage: Lineage) -> None:
         """Handle the lineage of a peer in another generation: emit `GenerationMet`, and rejoin if that is safe."""
         own = self._engine.generation
-        if not said.line or said.line[0].generation == own:
+        if not lineage.line or lineage.line[0].generation == own:
             return
-        shared = shared_part(self._line(), said.line)
+        shared = common_ancestor(self._lineage(), lineage.line)
         if shared is None or self._is_leaving:
             return  # without a common ancestor, the only way to join is a new storage and a ticket
-        met = _Met(said.line[0].generation, said.has_host, shared)
-        before = self._met.get(sender)
-        self._met[sender] = met
+        met = _PeerGeneration(lineage.line[0].generation, lineage.has_host, shared)
+        before = self._peer_generations.get(sender)
+        self._peer_generations[sender] = met
         if before is None or (before.generation, before.has_host) != (met.generation, met.has_host):
             self._emit(GenerationMet(sender, met.generation, shared.index, met.has_host))
-        came_from_ours = any(each.generation == own for each in said.line)
+        came_from_ours = any(each.generation == own for each in lineage.line)
         view, core = self._engine.view, self._engine.with_core(Core.status)
         is_alone = view.leader is None and view.quorum_loss is not None
         # If there has been a new leader or a commit since the fork, only the application may discard that history.
@@ -221,35 +232,35 @@ class Generations:
 
     def rejoin(self, generation: Generation) -> None:
         """Store a plan to abandon this generation for `generation`, then stop the member with `Superseded`."""
-        met = {member: each for member, each in self._met.items() if each.generation == generation}
+        met = {member: each for member, each in self._peer_generations.items() if each.generation == generation}
         if not met:
             raise UsageError("no member of that generation has been seen; wait for GenerationMet")
-        line = tuple(each.generation for each in self._line())
-        if generation in {*line, *self._been}:
+        line = tuple(each.generation for each in self._lineage())
+        if generation in {*line, *self._past_generations}:
             raise Refused(
                 "this member has already belonged to that generation, and cannot return to it with a "
                 "different log; join it with a new storage and a ticket"
             )
         self._is_leaving = True
-        contacts = tuple(map(self._directory.info, met))[:MET_MAX]
-        been = tuple({*line, *self._been})[:BEEN_MAX]
+        contacts = tuple(map(self._directory.info, met))[:REJOIN_CONTACTS_MAX]
+        been = tuple({*line, *self._past_generations})[:PAST_GENERATIONS_MAX]
         shared = next(iter(met.values())).shared
-        noted = NOTES.encode(Rejoin(generation, self._engine.generation, shared, been, contacts))
+        noted = REJOIN_CODEC.encode(Rejoin(generation, self._engine.generation, shared, been, contacts))
         error = Superseded(f"rejoining generation {generation.hex()[:6]}; open this storage again")
         note = partial(self._context.storage.set_note, NOTE_REJOIN, noted)
         self._engine.writer.run(note, lambda _: self._context.lifecycle.stop(error))
 
-    def _own_line(self) -> Ancestor:
+    def _own_ancestor(self) -> Ancestor:
         """Return the lineage entry for the current generation, up to the end of the local log."""
         ends = self._engine.with_core(lambda core, _: core.log.last_terms(TERMS_MAX))
         return Ancestor(self._engine.generation, ends[0][0], tuple(TermEnd(term, index) for index, term in ends))
 
-    def _line(self) -> tuple[Ancestor, ...]:
+    def _lineage(self) -> tuple[Ancestor, ...]:
         """Return the current generation and its ancestors, newest first. Unapplied forks come from the stored
         log.
         """
         at, cluster_info = self._engine.generation, self._replica.cluster_info
-        line = [self._own_line()]
+        line = [self._own_ancestor()]
         while cluster_info is None or at != cluster_info.generation:
             parent = self._directory.parents.get(at)
             if parent is None:
@@ -263,7 +274,7 @@ def _key(caller: Caller) -> tuple[MemberId, int, int]:
     return caller.member, caller.session, caller.number
 
 
-def shared_part(mine: Sequence[Ancestor], theirs: Sequence[Ancestor]) -> Ancestor | None:
+def common_ancestor(mine: Sequence[Ancestor], theirs: Sequence[Ancestor]) -> Ancestor | None:
     """Return the newest generation in both lineages, or None if there is none.
 
     The result has an upper bound on the shared log prefix, and the terms of the peer's log.

@@ -25,33 +25,33 @@ import trio
 from failover.errors import MalformedBytes, StorageFailed
 from failover.ids import LogIndex, MemberId, Term, immutable, short
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.effects import SnapshotMeta
 from failover.raft.messages import InstallSnapshot
-from failover.state.machine_calls import PieceWatch
+from failover.state.machine_calls import ChunkTimer
 from failover.storage.contract import SnapshotWriter, Storage
 
 log = logging.getLogger("failover")
 
 IN_MEMORY_MAX = 4 * 1024 * 1024
 """Snapshots larger than this many bytes are spooled to a temporary file."""
-PIECE = 256 * 1024
+CHUNK_SIZE = 256 * 1024
 """The bytes that one disk job stores or reads, which bounds how long a log write waits behind a snapshot."""
-WAITING_MAX = 4 * 1024 * 1024
+BACKLOG_MAX = 4 * 1024 * 1024
 """The maximum bytes of an incoming snapshot that are buffered for a slow disk. Further chunks are dropped and
 retransmitted.
 """
-HASHED_AT_ONCE = 4 * 1024 * 1024
+HASH_BATCH_SIZE = 4 * 1024 * 1024
 """The bytes that one disk job hashes, which takes a few milliseconds."""
-PIECES_S = 0.001
-PIECES_AT_ONCE = 32
+SERIALIZE_SLICE_S = 0.001
+SERIALIZE_SLICE_CHUNKS = 32
 """Serialization yields to the main loop after this many chunks or after `SERIALIZE_SLICE_S`. Yielding after every
 small chunk would be too costly, and the count is needed because no time passes in a simulation.
 """
-COPIED_AT_ONCE = 1024 * 1024
+COPY_BATCH_SIZE = 1024 * 1024
 """The bytes that one disk job copies for sending. This can exceed `CHUNK_SIZE` because it needs no fsync."""
-RESTORED_AT_ONCE = 64 * 1024
+RESTORE_BATCH_SIZE = 64 * 1024
 """The bytes that are restored per main loop iteration, which takes a Python state machine a few milliseconds."""
 COPY_TRIES = 3
 """The number of attempts to copy the stored snapshot, which a newer one may replace during the copy."""
@@ -110,11 +110,11 @@ class FileSink:
         self._run = run
         self._file = Spool(storage)
         self._size = 0
-        self._pieces: list[tuple[int, bytes]] = []
-        self._pieces_size = 0
+        self._chunks: list[tuple[int, bytes]] = []
+        self._chunks_size = 0
         self._waiting_size = 0
         """The bytes that have been submitted to the disk writer but not written yet."""
-        self._found = hashlib.sha256()
+        self._hasher = hashlib.sha256()
         self._hashed = 0
         """The length of the prefix that has been hashed. Chunks that arrive in order are hashed as they are
         written.
@@ -126,27 +126,27 @@ class FileSink:
     @property
     def is_busy(self) -> bool:
         """Whether the write backlog has reached `BACKLOG_MAX`."""
-        return self._waiting_size >= WAITING_MAX
+        return self._waiting_size >= BACKLOG_MAX
 
     def write(self, offset: int, data: bytes) -> None:
         """Buffer a received chunk. Chunks are written in batches of `CHUNK_SIZE` bytes."""
         if self._error is not None:
             raise self._error
-        self._pieces.append((offset, data))
-        self._pieces_size += len(data)
+        self._chunks.append((offset, data))
+        self._chunks_size += len(data)
         self._size = max(self._size, offset + len(data))
-        if self._pieces_size >= PIECE:
+        if self._chunks_size >= CHUNK_SIZE:
             self._flush()
 
     def finish(self, digest: bytes) -> None:
         """Write the buffered chunks, then hash the rest of the file in small jobs and verify the digest."""
         self._flush()
-        self._look(digest)
+        self._verify(digest)
 
-    def _look(self, digest: bytes) -> None:
+    def _verify(self, digest: bytes) -> None:
         def step() -> None:
             self._file.seek(self._hashed)
-            data = self._file.read(HASHED_AT_ONCE)
+            data = self._file.read(HASH_BATCH_SIZE)
             self._hash(data)
             if not data and self._hashed < self._size:
                 raise OSError("the temporary file is truncated")
@@ -156,14 +156,14 @@ class FileSink:
             if self._error is not None or self._is_aborted:
                 return
             if self._hashed < self._size:
-                self._look(digest)
+                self._verify(digest)
             else:
-                self._outcome = self._file if hmac.compare_digest(self._found.digest(), digest) else False
+                self._outcome = self._file if hmac.compare_digest(self._hasher.digest(), digest) else False
 
-        self._carry_out(step, done)
+        self._submit(step, done)
 
     def _hash(self, data: bytes) -> None:
-        self._found.update(data)
+        self._hasher.update(data)
         self._hashed += len(data)
 
     def outcome(self) -> object:
@@ -177,12 +177,12 @@ class FileSink:
     def abort(self) -> None:
         """Discard the snapshot, and close the file after any pending disk jobs."""
         self._is_aborted = True
-        self._pieces.clear()
+        self._chunks.clear()
         self._run(self._file.close, lambda _: None)
 
     def _flush(self) -> None:
-        pieces, size = sorted(self._pieces), self._pieces_size
-        self._pieces, self._pieces_size = [], 0
+        pieces, size = sorted(self._chunks), self._chunks_size
+        self._chunks, self._chunks_size = [], 0
         self._waiting_size += size
 
         def write() -> None:
@@ -195,9 +195,9 @@ class FileSink:
         def written(_: object) -> None:
             self._waiting_size -= size
 
-        self._carry_out(write, written)
+        self._submit(write, written)
 
-    def _carry_out(self, job: Callable[[], None], done: Callable[[object], None]) -> None:
+    def _submit(self, job: Callable[[], None], done: Callable[[object], None]) -> None:
         """Run a job on the disk writer. An OSError, such as a full disk, fails only this transfer."""
 
         def guarded() -> None:
@@ -218,7 +218,7 @@ class _Copy:
     source: FileSource
 
 
-@unbroken
+@ki_protected
 class Snapshots:
     """Executes the core's snapshot effects for one member."""
 
@@ -236,7 +236,7 @@ class Snapshots:
         """The number of snapshots received from a leader. An increase aborts any local snapshot that is being
         stored.
         """
-        self.watch = PieceWatch(self._loop.clock)
+        self.watch = ChunkTimer(self._loop.clock)
         self._copying = trio.Lock()
         self._copy: _Copy | None = None
         self._loop.with_peers(lambda peers, _: peers.set_open_sink(self.open_sink))
@@ -252,7 +252,7 @@ class Snapshots:
         assert at is not None and term is not None
         meta = SnapshotMeta(LogIndex(index), term, at.membership, at.index)
         try:
-            with self.watch.piece():
+            with self.watch.chunk():
                 pieces = self._replica.snapshot()
         except Exception as error:
             self._failed(error)
@@ -267,7 +267,7 @@ class Snapshots:
                 meta,
                 _blocks(pieces, self._loop.clock),
                 replaces_log=False,
-                makes_way=lambda: self._received_count > received_before,
+                should_abort=lambda: self._received_count > received_before,
             )
         except Exception as error:  # the state machine failed, and without snapshots the log would grow forever
             self._failed(error)
@@ -283,7 +283,7 @@ class Snapshots:
 
     async def _send(self, member: MemberId, term: Term) -> None:
         async with self._copying:
-            copy = await self._copied()
+            copy = await self._get_copy()
         if copy is not None:
             meta, source = copy.meta, copy.source
             header = InstallSnapshot(
@@ -296,7 +296,7 @@ class Snapshots:
                 log.warning("cannot send the snapshot to a member that needs it: %s", error)
         self._loop.command(lambda core, now: core.on_snapshot_sent(member, now, arrived=False))
 
-    async def _copied(self) -> _Copy | None:
+    async def _get_copy(self) -> _Copy | None:
         """Return a temporary copy of the stored snapshot, or None on failure. Concurrent transfers share one
         copy.
         """
@@ -309,7 +309,7 @@ class Snapshots:
             self._copy = None
             file, digest, pieces = Spool(self._storage), hashlib.sha256(), self._storage.read_snapshot()
             copy_more = partial(_copy_some, pieces, file, digest)
-            while (size := await self._on_disk(copy_more)) == COPIED_AT_ONCE:
+            while (size := await self._on_disk(copy_more)) == COPY_BATCH_SIZE:
                 pass
             # Check the metadata again: a snapshot that was replaced before the first read raises no error.
             if size is not None and await self._on_disk(self._storage.snapshot_meta) == meta:
@@ -344,11 +344,11 @@ class Snapshots:
 
         def restore() -> None:
             file.seek(0)
-            chunks = self._loop.interleave(iter(partial(file.read, RESTORED_AT_ONCE), b""))
+            chunks = self._loop.interleave(iter(partial(file.read, RESTORE_BATCH_SIZE), b""))
             self._replica.restore(meta.last_index, chunks)
 
         try:
-            await self._store(meta, _steps(file), replaces_log=True, before_it_counts=restore)
+            await self._store(meta, _steps(file), replaces_log=True, before_commit=restore)
         except MalformedBytes as error:
             log.warning("ignoring an unreadable snapshot from the leader: %s", error)
             self._loop.engine.counters["message: snapshot that cannot be read"] += 1
@@ -379,8 +379,8 @@ class Snapshots:
         steps: Iterable[_Step | None],
         *,
         replaces_log: bool,
-        makes_way: Callable[[], bool] = lambda: False,
-        before_it_counts: Callable[[], None] = lambda: None,
+        should_abort: Callable[[], bool] = lambda: False,
+        before_commit: Callable[[], None] = lambda: None,
     ) -> bool:
         """Store a snapshot one step at a time, and return False if it was aborted for a newer snapshot.
 
@@ -390,7 +390,7 @@ class Snapshots:
         async with self._storing:
             writer = await self._on_disk(self._storage.snapshot_writer)
             for step in steps:
-                if makes_way():
+                if should_abort():
                     await self._on_disk(writer.abandon)
                     return False
                 if step is None:
@@ -398,7 +398,7 @@ class Snapshots:
                 else:
                     await self._on_disk(partial(step, writer))
             try:
-                before_it_counts()
+                before_commit()
             except Exception:
                 await self._on_disk(writer.abandon)
                 raise
@@ -426,10 +426,10 @@ def _blocks(pieces: Iterator[bytes], clock: Callable[[], float]) -> Iterator[_St
     for piece in pieces:
         held += piece
         count += 1
-        while len(held) >= PIECE:
-            yield partial(_add, bytes(held[:PIECE]))
-            del held[:PIECE]
-        if count >= PIECES_AT_ONCE or clock() - began >= PIECES_S:
+        while len(held) >= CHUNK_SIZE:
+            yield partial(_add, bytes(held[:CHUNK_SIZE]))
+            del held[:CHUNK_SIZE]
+        if count >= SERIALIZE_SLICE_CHUNKS or clock() - began >= SERIALIZE_SLICE_S:
             yield None
             count, began = 0, clock()
     if held:
@@ -444,13 +444,13 @@ def _steps(file: IO[bytes]) -> Iterator[_Step]:
     """Yield the steps that store a file. Each seeks to its own offset, since a full disk makes the writer retry
     it.
     """
-    for offset in range(0, file.seek(0, io.SEEK_END), PIECE):
+    for offset in range(0, file.seek(0, io.SEEK_END), CHUNK_SIZE):
         yield partial(_add_from, file, offset)
 
 
 def _add_from(file: IO[bytes], offset: int, writer: SnapshotWriter) -> None:
     file.seek(offset)
-    writer.add(file.read(PIECE))
+    writer.add(file.read(CHUNK_SIZE))
 
 
 def _copy_some(pieces: Iterator[bytes], file: IO[bytes], digest: hashlib._Hash) -> int | None:
@@ -462,7 +462,7 @@ def _copy_some(pieces: Iterator[bytes], file: IO[bytes], digest: hashlib._Hash) 
     """
     copied = 0
     try:
-        while copied < COPIED_AT_ONCE and (piece := next(pieces, b"")):
+        while copied < COPY_BATCH_SIZE and (piece := next(pieces, b"")):
             file.write(piece)
             digest.update(piece)
             copied += len(piece)
@@ -471,4 +471,4 @@ def _copy_some(pieces: Iterator[bytes], file: IO[bytes], digest: hashlib._Hash) 
     except OSError as error:
         log.warning("cannot copy the snapshot for sending: %s", error.strerror or error)
         return None
-    return min(copied, COPIED_AT_ONCE)
+    return min(copied, COPY_BATCH_SIZE)

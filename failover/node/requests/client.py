@@ -20,11 +20,11 @@ from failover.errors import Closed, FailoverError, NotHost, OutcomeUnknown, Refu
 from failover.ids import MemberId, Term, mutable
 from failover.messages import Answer, Ask, KeyedAsk, Verdict
 from failover.node.runtime.context import NodeContext
-from failover.state.answered_requests import OUTSTANDING_MAX, WINDOW
+from failover.state.deduplication import OUTSTANDING_MAX, WINDOW
 from failover.state.log_records import (
-    ASKED,
     COMMAND_SIZE_MAX,
     REQUEST_KEY_SIZE_MAX,
+    REQUESTED_ACTIONS,
     Caller,
     OpenInviteFor,
     SystemAction,
@@ -72,8 +72,8 @@ class RequestClient:
         self._pending: dict[int, _Pending] = {}
         self._host: MemberId | None = None
         self._term = Term(0)
-        self._places = trio.Semaphore(OUTSTANDING_MAX)
-        self._moved = trio.Event()
+        self._slots = trio.Semaphore(OUTSTANDING_MAX)
+        self._request_ended = trio.Event()
         """Set and replaced whenever a request ends."""
         self._confirmed: deque[int] = deque(maxlen=WINDOW)
         """The numbers of the latest requests that a host reported as applied."""
@@ -93,9 +93,11 @@ class RequestClient:
             check_bytes("a key", key, REQUEST_KEY_SIZE_MAX)
         pending: _Pending | None = None
         with trio.move_on_after(timeout_s):
-            async with self._places:
+            async with self._slots:
                 while self._next_number >= self._answered_below() + WINDOW:
-                    await self._moved.wait()  # the host keeps only this many replies behind the oldest request
+                    await (
+                        self._request_ended.wait()
+                    )  # the host keeps only this many replies behind the oldest request
                 if self._closed:
                     raise Closed("this member is closed; the request was not sent")
                 pending = _Pending(self._next_number, body, is_system, key)
@@ -121,7 +123,7 @@ class RequestClient:
         Raises:
             OutcomeUnknown: there was no answer within `Settings.request_timeout_s`.
         """
-        return await self.request(ASKED.encode(action), timeout_s=self._act_within_s, is_system=True)
+        return await self.request(REQUESTED_ACTIONS.encode(action), timeout_s=self._act_within_s, is_system=True)
 
     async def _until_answered(self, pending: _Pending) -> None:
         self._pending[pending.number] = pending
@@ -134,8 +136,8 @@ class RequestClient:
                 retry_s = min(2 * retry_s, RETRY_MAX_S)
         finally:
             del self._pending[pending.number]
-            self._moved.set()
-            self._moved = trio.Event()
+            self._request_ended.set()
+            self._request_ended = trio.Event()
 
     def set_host(self, host: MemberId | None, term: Term) -> None:
         """Record the current host, and send all pending requests to it if it has changed."""

@@ -20,35 +20,37 @@ from failover.messages import Answer, Ask, KeyedAsk, Verdict
 from failover.node.requests.unreliable import UnreliableMessages
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.lease_clock import LeaseClock
-from failover.node.runtime.trio_tools import unbroken
-from failover.state.answered_requests import Fate, digest_of
+from failover.node.runtime.trio_tools import ki_protected
+from failover.state.deduplication import KeyStatus, digest_of
 from failover.state.log_records import (
     COMMAND_SIZE_MAX,
     RECORDS,
     AppCommand,
     Caller,
+    IdempotencyKey,
     KeyedCommand,
-    Mark,
     encode_host_command,
 )
-from failover.state.versions import why_not_yet
+from failover.state.versions import feature_gate_error
 
 PENDING_MAX = 1024
 """Requests beyond this many are dropped, and their senders retry."""
 UNAPPLIED_MAX = 4096
 """`Request.propose` waits while this many proposed entries have not been applied."""
 
-RequestId = tuple[MemberId, int, int]
+PendingId = tuple[MemberId, int, int]
 """The sender, its session and the request's number."""
 
 
-@unbroken
+@ki_protected
 class Request:
     """A member's request to this host. It results in at most one command."""
 
     __slots__ = ("_session", "body", "caller", "is_answered", "mark")
 
-    def __init__(self, tenure: HostSession, caller: Caller, body: bytes, mark: Mark | None = None) -> None:
+    def __init__(
+        self, tenure: HostSession, caller: Caller, body: bytes, mark: IdempotencyKey | None = None
+    ) -> None:
         self._session = tenure
         self.is_answered = False
         """Whether the request has been proposed or refused."""
@@ -105,7 +107,7 @@ class Request:
         self.is_answered = True
 
 
-@unbroken
+@ki_protected
 class HostSession:
     """One period as host. `is_running`, `check` and `time_us` may be called from any thread."""
 
@@ -131,7 +133,7 @@ class HostSession:
         self.alive_at: float | None = None
         """When the server function last called `Host.alive`."""
         self._last_proposed = LogIndex(0)
-        self._pending: dict[RequestId, Mark | None] = {}
+        self._pending: dict[PendingId, IdempotencyKey | None] = {}
         self._pending_keys: set[tuple[MemberId, bytes]] = set()
         self._oldest_awaited: dict[MemberId, tuple[int, int]] = {}
         """Each member's current session, and the lowest request number that it still waits for."""
@@ -211,7 +213,7 @@ class HostSession:
         if sender not in self._replica.cluster_info.members or not self._is_awaited(sender, ask):
             return None
         caller = Caller(sender, ask.session, ask.number, ask.answered_below)
-        mark = Mark(ask.key, digest_of(ask.body)) if isinstance(ask, KeyedAsk) else None
+        mark = IdempotencyKey(ask.key, digest_of(ask.body)) if isinstance(ask, KeyedAsk) else None
         if (decision := self._decision(caller, mark)) is not None:
             self._send_answer(caller, *decision)
             return None
@@ -245,21 +247,21 @@ class HostSession:
                 self._refused[sender] = unconfirmed
         return True
 
-    def _decision(self, caller: Caller, mark: Mark | None) -> tuple[Verdict, bytes] | None:
+    def _decision(self, caller: Caller, mark: IdempotencyKey | None) -> tuple[Verdict, bytes] | None:
         """Return the answer to a request that was applied, was refused or is outside the deduplication window."""
         requests, keys = self._replica.answered_requests, self._replica.answered_keys
         if (reply := requests.reply(caller)) is not None:
             return Verdict.APPLIED, reply
         if not requests.is_new(caller):
             return Verdict.UNKNOWN, b""
-        if mark is not None and (fate := keys.fate(caller.member, mark)) is not Fate.NEW:
-            if fate is Fate.DONE:
+        if mark is not None and (fate := keys.status(caller.member, mark)) is not KeyStatus.NEW:
+            if fate is KeyStatus.DONE:
                 return Verdict.APPLIED, keys.reply(caller.member, mark.key)
-            return Verdict.MISUSED if fate is Fate.MISUSED else Verdict.UNKNOWN, b""
+            return Verdict.MISUSED if fate is KeyStatus.MISUSED else Verdict.UNKNOWN, b""
         reason = self._refusal(caller, mark)
         return None if reason is None else (Verdict.REFUSED, reason.encode())
 
-    def _refusal(self, caller: Caller, mark: Mark | None) -> str | None:
+    def _refusal(self, caller: Caller, mark: IdempotencyKey | None) -> str | None:
         """Return why this request, or a later one with its key, was refused, or why keys are not supported yet."""
         refused = self._refused.get(caller.member, {})
         if caller.number in refused:
@@ -267,7 +269,7 @@ class HostSession:
         if mark is None:
             return None
         assert self._replica.cluster_info is not None
-        if (reason := why_not_yet(KeyedCommand, self._replica.cluster_info)) is not None:
+        if (reason := feature_gate_error(KeyedCommand, self._replica.cluster_info)) is not None:
             return reason
         later = (why for number, (why, key) in refused.items() if number > caller.number and key == mark.key)
         return next(later, None)
@@ -307,5 +309,5 @@ class HostSession:
         self._loop.send(caller.member, Answer(self.epoch.term, caller.session, caller.number, verdict, body))
 
 
-def _id(caller: Caller) -> RequestId:
+def _id(caller: Caller) -> PendingId:
     return caller.member, caller.session, caller.number

@@ -10,7 +10,7 @@ import trio
 from failover.ids import LogIndex, MemberId, mutable
 from failover.messages import AnswerReadIndex, AskReadIndex
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.effects import ReadAnswer
 
@@ -24,7 +24,7 @@ class _Read:
     index: LogIndex | None = None
 
 
-@unbroken
+@ki_protected
 class ReadBarriers:
     """Performs this member's read barriers, and answers the others' while it is the leader."""
 

@@ -22,11 +22,11 @@ from failover.encoding.bounds import check_bytes
 from failover.errors import UsageError
 from failover.ids import MEMBER_ID_SIZE, Epoch, MemberId, Term
 from failover.net import frames
-from failover.net.frames import UNRELIABLE_SIZE_MAX, Way
+from failover.net.frames import UNRELIABLE_SIZE_MAX, Direction
 from failover.node.runtime.context import Lifecycle, NodeContext
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 
-WAITING_MAX = 1024
+RECEIVE_QUEUE_MAX = 1024
 """The capacity of each receive queue. The application and the server function have one queue each."""
 
 To = MemberId | Literal["host", "all"]
@@ -48,26 +48,26 @@ class Unreliable(NamedTuple):
     """The payload of 1 to 1,024 bytes. Treat it as untrusted input."""
 
 
-class Waiting:
+class ReceiveQueue:
     """A bounded queue of received messages. The member's thread fills it, and any thread may empty it."""
 
     __slots__ = ("_arrived", "_counters", "_items", "_reader_waits")
 
     def __init__(self, counters: Counter[str]) -> None:
-        self._items: deque[Unreliable] = deque(maxlen=WAITING_MAX)
+        self._items: deque[Unreliable] = deque(maxlen=RECEIVE_QUEUE_MAX)
         self._counters = counters
         self._arrived = trio.Event()
         self._reader_waits = False
 
     def put(self, item: Unreliable) -> None:
         """Append a message, dropping the oldest one if the queue is full."""
-        if len(self._items) == WAITING_MAX:
+        if len(self._items) == RECEIVE_QUEUE_MAX:
             self._counters["lane: not taken in time"] += 1
         self._items.append(item)
         if self._reader_waits:
             self.wake()
 
-    def void(self) -> None:
+    def discard_all(self) -> None:
         """Discard all queued messages, because their epoch has ended."""
         if self._items:
             self._counters["lane: older epoch"] += len(self._items)
@@ -114,9 +114,9 @@ class UnreliableMessages:
         self._term = Term(0)
         self._leader: MemberId | None = None
         """The leader of the current epoch, which may have failed since."""
-        self.for_member = Waiting(self._counters)
-        self.for_host = Waiting(self._counters)
-        defer = partial(self._loop.engine.defer, "lane: not taken in time", self.received)
+        self.for_member = ReceiveQueue(self._counters)
+        self.for_host = ReceiveQueue(self._counters)
+        defer = partial(self._loop.engine.defer, "lane: not taken in time", self.on_received)
         self._loop.with_peers(lambda peers, _: setattr(peers.unreliable, "received", defer))
 
     @property
@@ -130,12 +130,12 @@ class UnreliableMessages:
         if leader is None or term <= self._term:
             return
         self._leader, self._term = leader, term
-        self.for_member.void()
-        self.for_host.void()
+        self.for_member.discard_all()
+        self.for_host.discard_all()
 
     # --- sending ---
 
-    def member_sends(self, body: bytes, to: To) -> None:
+    def send_as_member(self, body: bytes, to: To) -> None:
         """Send a message from the application. See `Member.send_unreliable`."""
         check_unreliable(body, to)
         epoch = self.epoch
@@ -144,12 +144,12 @@ class UnreliableMessages:
         elif to == "host":
             self._send_to_host(epoch, body)
         else:
-            self._send(epoch, Way.MEMBER, body, self._others() if to == "all" else (to,))
+            self._send(epoch, Direction.MEMBER, body, self._others() if to == "all" else (to,))
 
-    def host_sends(self, epoch: Epoch, body: bytes, to: HostTo) -> None:
+    def send_as_host(self, epoch: Epoch, body: bytes, to: HostTo) -> None:
         """Send a message from the server function. See `Host.send_unreliable`."""
         check_unreliable(body, to, ("all",))
-        self._send(epoch, Way.FROM_HOST, body, (*self._others(), self._me) if to == "all" else (to,))
+        self._send(epoch, Direction.FROM_HOST, body, (*self._others(), self._me) if to == "all" else (to,))
 
     def _send_to_host(self, epoch: Epoch, body: bytes) -> None:
         host = self._loop.engine.view.leader
@@ -158,13 +158,13 @@ class UnreliableMessages:
         elif host == self._me:
             self._deliver_to_host(epoch, body, self._me)
         else:
-            self._send(epoch, Way.TO_HOST, body, (host,))
+            self._send(epoch, Direction.TO_HOST, body, (host,))
 
-    def _send(self, epoch: Epoch, way: Way, body: bytes, to: tuple[MemberId, ...]) -> None:
+    def _send(self, epoch: Epoch, way: Direction, body: bytes, to: tuple[MemberId, ...]) -> None:
         if to and to[-1] == self._me:
             to = to[:-1]
             if epoch == self.epoch:
-                self.for_member.put(Unreliable(self._me, epoch, way is Way.FROM_HOST, body))
+                self.for_member.put(Unreliable(self._me, epoch, way is Direction.FROM_HOST, body))
         if to:
             self._loop.send_unreliable(to, frames.unreliable(way, epoch.generation, epoch.term, body))
 
@@ -173,7 +173,7 @@ class UnreliableMessages:
 
     # --- receiving ---
 
-    def received(self, sender: MemberId, item: frames.Unreliable) -> None:
+    def on_received(self, sender: MemberId, item: frames.Unreliable) -> None:
         """Deliver a message from a peer, or drop and count it."""
         epoch = self.epoch
         if epoch is None or item.generation != epoch.generation:
@@ -182,12 +182,12 @@ class UnreliableMessages:
             self._counters["lane: older epoch" if item.term < epoch.term else "lane: newer epoch"] += 1
         elif sender in self._loop.engine.departed:
             self._counters["lane: not a member"] += 1
-        elif item.way is Way.TO_HOST:
+        elif item.way is Direction.TO_HOST:
             self._deliver_to_host(epoch, item.body, sender)
-        elif item.way is Way.FROM_HOST and sender != self._leader:
+        elif item.way is Direction.FROM_HOST and sender != self._leader:
             self._counters["lane: not from the host"] += 1
         else:
-            self.for_member.put(Unreliable(sender, epoch, item.way is Way.FROM_HOST, item.body))
+            self.for_member.put(Unreliable(sender, epoch, item.way is Direction.FROM_HOST, item.body))
 
     def _deliver_to_host(self, epoch: Epoch, body: bytes, sender: MemberId) -> None:
         if epoch != self.hosting:
@@ -207,11 +207,11 @@ class UnreliableMessages:
         self.for_host.wake()
 
 
-@unbroken
+@ki_protected
 class MemberReader:
     """Yields unreliable messages one at a time, until the member stops."""
 
-    def __init__(self, waiting: Waiting, lifecycle: Lifecycle) -> None:
+    def __init__(self, waiting: ReceiveQueue, lifecycle: Lifecycle) -> None:
         self._waiting = waiting
         self._lifecycle = lifecycle
 
@@ -227,8 +227,8 @@ class MemberReader:
         return item
 
 
-def check_unreliable(body: object, to: object, words: tuple[str, ...] = ("host", "all")) -> None:
+def check_unreliable(body: object, to: object, keywords: tuple[str, ...] = ("host", "all")) -> None:
     """Raise UsageError if the body or the recipient of an unreliable message is invalid."""
     check_bytes("an unreliable message", body, UNRELIABLE_SIZE_MAX)
-    if to not in words and not (isinstance(to, bytes) and len(to) == MEMBER_ID_SIZE):
-        raise UsageError(f"to must be a member id or one of: {', '.join(words)}; got {to!r:.60}")
+    if to not in keywords and not (isinstance(to, bytes) and len(to) == MEMBER_ID_SIZE):
+        raise UsageError(f"to must be a member id or one of: {', '.join(keywords)}; got {to!r:.60}")

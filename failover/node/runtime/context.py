@@ -14,7 +14,7 @@ from failover.ids import MemberId, immutable
 from failover.node.runtime.event_queue import EventQueue
 from failover.node.runtime.main_loop import MainLoop
 from failover.node.runtime.surroundings import Surroundings
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 from failover.settings import Settings
 from failover.state.log_records import MemberInfo
 from failover.state.replica import Replica
@@ -23,7 +23,7 @@ from failover.storage.contract import Storage
 log = logging.getLogger("failover")
 
 
-@unbroken
+@ki_protected
 class Lifecycle:
     """Tracks whether a member is still running, and why it stopped."""
 
@@ -34,18 +34,18 @@ class Lifecycle:
         """The error that stopped the member, or None while it is running and after a normal shutdown."""
         self.was_removed = False
         """Whether this member's own membership has ended."""
-        self.trouble = ""
+        self.storage_error = ""
         """The storage's current write error, or "" if there is none."""
-        self.closed_first: tuple[Callable[[], None], ...] = ()
+        self.shutdown_callbacks: tuple[Callable[[], None], ...] = ()
         """Shutdown callbacks. They run in this order, before `Stopped` is emitted."""
         self.changed = trio.lowlevel.ParkingLot()
         """Tasks park here to be woken when entries are applied, the host changes or the member stops."""
 
-    def disk_troubled(self, trouble: str) -> None:
+    def set_storage_error(self, trouble: str) -> None:
         """Record the storage's current write error, or "" once it has recovered."""
-        if trouble != self.trouble:
+        if trouble != self.storage_error:
             log.info("storage: %s", trouble or "recovered")
-        self.trouble = trouble
+        self.storage_error = trouble
 
     def check_open(self) -> None:
         """Raise `Closed` if the member is closed or has stopped."""
@@ -58,7 +58,7 @@ class Lifecycle:
             return
         self.error = error
         self.is_over.set()
-        for close in self.closed_first:
+        for close in self.shutdown_callbacks:
             close()
         self._events.put(Stopped(error))
         self.changed.unpark_all()

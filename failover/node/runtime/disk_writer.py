@@ -28,7 +28,7 @@ Job = Callable[[], object]
 Done = Callable[[object], None]
 Stored = Callable[[int], None]
 Failed = Callable[[BaseException], None]
-Troubled = Callable[[str], None]
+OnStorageError = Callable[[str], None]
 
 
 class Writer(Protocol):
@@ -47,7 +47,7 @@ class Writer(Protocol):
         """Finish the submitted work, then stop. This must not be cancelled."""
 
 
-OpenWriter = Callable[[Storage, Stored, Failed, Troubled], Writer]
+OpenWriter = Callable[[Storage, Stored, Failed, OnStorageError], Writer]
 
 
 class InlineWriter:
@@ -74,7 +74,7 @@ class InlineWriter:
 class ThreadWriter:
     """A `Writer` for storage on disk."""
 
-    def __init__(self, storage: Storage, stored: Stored, failed: Failed, troubled: Troubled) -> None:
+    def __init__(self, storage: Storage, stored: Stored, failed: Failed, troubled: OnStorageError) -> None:
         """Start the thread. Call this from the trio loop in which the callbacks should run.
 
         Args:
@@ -85,7 +85,7 @@ class ThreadWriter:
         """
         self._storage = storage
         self.stored_number = 0
-        self._stored, self._failed, self._troubled = stored, failed, troubled
+        self._stored, self._failed, self._on_storage_error = stored, failed, troubled
         self._queue: queue.SimpleQueue[Write | tuple[Job, Done] | None] = queue.SimpleQueue()
         self._token = trio.lowlevel.current_trio_token()
         self._closing = threading.Event()
@@ -149,11 +149,11 @@ class ThreadWriter:
                 if self._closing.is_set():
                     raise _ClosedWhileFull from None
                 was_refused = True
-                self._call_soon(self._troubled, str(error))
+                self._call_soon(self._on_storage_error, str(error))
                 time.sleep(RETRY_S)
             else:
                 if was_refused:
-                    self._call_soon(self._troubled, "")
+                    self._call_soon(self._on_storage_error, "")
                 return result
 
     def _call_soon(self, callback: Callable[..., None], *arguments: object) -> None:
@@ -172,7 +172,7 @@ class _ClosedWhileFull(FailoverError):
     """The member is closing while its disk is full. The unwritten entries were never acknowledged."""
 
 
-def writer_for(storage: Storage, stored: Stored, failed: Failed, troubled: Troubled) -> Writer:
+def writer_for(storage: Storage, stored: Stored, failed: Failed, troubled: OnStorageError) -> Writer:
     """Return the writer that suits the storage. The arguments are those of `ThreadWriter`."""
     if isinstance(storage, MemoryStorage):
         return InlineWriter(storage, stored)

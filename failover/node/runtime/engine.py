@@ -252,7 +252,7 @@ class Engine:
         if now >= peers.deadline:
             peers.tick(now)
         is_due = now >= self._core_deadline
-        if peers.has_news or peers.restarted or is_due:
+        if peers.has_pending_input or peers.restarted or is_due:
             self._deliver(now)
             if is_due:
                 self._core.tick(now)
@@ -263,7 +263,9 @@ class Engine:
             until = self._clock() + HANDSHAKES_S
             while self._handshakes and (now := self._clock()) < until:
                 peers.datagram_received(*self._handshakes.popleft(), now)
-            self.deadline = now if self._handshakes or peers.has_news else min(self.deadline, peers.deadline)
+            self.deadline = (
+                now if self._handshakes or peers.has_pending_input else min(self.deadline, peers.deadline)
+            )
 
     def _deliver(self, now: float) -> None:
         core, peers = self._core, self._peers
@@ -278,7 +280,7 @@ class Engine:
             else:
                 core.receive(sender, message, now)
         peers.inbox.clear()
-        if peers.has_news or peers.restarted:
+        if peers.has_pending_input or peers.restarted:
             self._deliver_rare_inputs(now)
 
     def _deliver_rare_inputs(self, now: float) -> None:

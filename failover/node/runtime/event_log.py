@@ -27,7 +27,7 @@ so that the developer sees it.
 """
 
 
-def tell(event: Event) -> None:
+def log_event(event: Event) -> None:
     """Log an event: as a readable line if it matters to operators, and otherwise at DEBUG."""
     match event:
         case BecomeHost(epoch):
@@ -35,7 +35,7 @@ def tell(event: Event) -> None:
         case StopHost(epoch, reason, error):
             log.info("this member is no longer the host (%s)%s", reason, f": {error}" if error is not None else "")
         case HostChanged():
-            log.info("%s is the host%s", event.name or "an unnamed member", _how(event))
+            log.info("%s is the host%s", event.name or "an unnamed member", _describe_migration(event))
         case QuorumLost(reachable, voters, missing):
             log.info(
                 "quorum lost: %d of %d voters are reachable; missing: %s", reachable, voters, ", ".join(missing)
@@ -59,7 +59,7 @@ def tell(event: Event) -> None:
             log.debug("%s", event)
 
 
-def _how(change: HostChanged) -> str:
+def _describe_migration(change: HostChanged) -> str:
     if change.reason == "founded":
         return ""  # this is the first host that this member sees, which may have been hosting for days
     return f" ({change.cause}); {change.silence_ms + change.election_ms:.0f} ms without a host"

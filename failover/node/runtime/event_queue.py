@@ -11,14 +11,14 @@ import trio
 
 from failover.events import BecomeHost, Event, EventsDropped, StopHost, Stopped
 from failover.node.runtime import event_log
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 
 EVENTS_MAX = 256
 
 log = logging.getLogger("failover")
 
 
-@unbroken
+@ki_protected
 class EventQueue:
     """Buffers events. A new role event replaces any unread one, so a slow reader sees only the current role."""
 
@@ -31,7 +31,7 @@ class EventQueue:
 
     def put(self, event: Event) -> None:
         """Queue an event, then call the wake callbacks. Events after `Stopped` are discarded."""
-        event_log.tell(event)
+        event_log.log_event(event)
         with self._lock:
             if self._has_ended:
                 return
@@ -48,7 +48,7 @@ class EventQueue:
             except Exception:  # a failing callback, such as one for a closed window, must not stop the member
                 log.exception("the application's wake callback raised an exception")
 
-    def also_wake(self, wake: Callable[[], None]) -> None:
+    def add_wake_callback(self, wake: Callable[[], None]) -> None:
         """Register another callback to be called after each event is queued."""
         self._wakes.append(wake)
 
@@ -86,14 +86,14 @@ class EventQueue:
         self._dropped += 1
 
 
-@unbroken
+@ki_protected
 class EventReader:
     """Yields events until `Stopped`. It takes one at a time, so breaking out of the loop loses no events."""
 
     def __init__(self, events: EventQueue) -> None:
         self._events = events
-        self._heard = trio.Event()
-        events.also_wake(self._wake)
+        self._arrived = trio.Event()
+        events.add_wake_callback(self._wake)
 
     def __aiter__(self) -> EventReader:
         return self
@@ -102,9 +102,9 @@ class EventReader:
         while (event := self._events.take_one()) is None:
             if self._events.is_over:
                 raise StopAsyncIteration
-            self._heard = trio.Event()
-            await self._heard.wait()
+            self._arrived = trio.Event()
+            await self._arrived.wait()
         return event
 
     def _wake(self) -> None:
-        self._heard.set()
+        self._arrived.set()

@@ -16,14 +16,14 @@ import psutil
 import trio
 
 from failover.ids import immutable
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.messages import HINT_MAX, UNKNOWN_HINT
 
 log = logging.getLogger("failover")
 
-LOOK_S = 3.0
+SAMPLE_INTERVAL_S = 3.0
 """The interval between updates of the fitness score."""
-FIRST_LOOK_S = 0.5
+FIRST_SAMPLE_S = 0.5
 """The delay between the first two samples. It is short because measuring the CPU load takes two samples."""
 SMOOTHING = 0.3
 """The weight of the latest sample in the moving average of the CPU load."""
@@ -56,7 +56,7 @@ class Measures:
     charge: float | None = None
 
 
-LookAtComputer = Callable[[], Awaitable[Computer]]
+SampleSystem = Callable[[], Awaitable[Computer]]
 
 
 def score(measures: Measures) -> int:
@@ -81,7 +81,7 @@ def load_between(before: Computer, after: Computer) -> float:
     return min(1.0, max(0.0, (after.busy_s - before.busy_s) / passed)) if passed > 0 else 0.0
 
 
-def look_at_this_computer() -> Computer:
+def sample_system() -> Computer:
     """Sample the CPU times and the battery. Values that the system does not provide are zero or None."""
     try:
         times: Any = psutil.cpu_times()
@@ -103,12 +103,12 @@ def _charge() -> float | None:
     return float(battery.percent) / 100.0
 
 
-async def look_from_thread() -> Computer:
+async def sample_in_thread() -> Computer:
     """Sample the system in a worker thread, so that the main loop is not blocked."""
-    return await trio.to_thread.run_sync(look_at_this_computer, abandon_on_cancel=True)
+    return await trio.to_thread.run_sync(sample_system, abandon_on_cancel=True)
 
 
-@unbroken
+@ki_protected
 class FitnessWatch:
     """Periodically passes this member's fitness score to the Raft core."""
 
@@ -116,36 +116,36 @@ class FitnessWatch:
         self,
         *,
         own: Fitness | None,
-        look: LookAtComputer,
+        look: SampleSystem,
         round_trips_s: Callable[[], Collection[float]],
         set_hint: Callable[[int], None],
     ) -> None:
         self._own = own
-        self._look = look
+        self._sample = look
         self._round_trips_s = round_trips_s
         self._set_hint = set_hint
-        self._has_complained = False
+        self._has_logged_error = False
 
     async def run(self) -> NoReturn:
         """Update the score until cancelled, using the application's fitness function if there is one."""
         if self._own is not None:
             while True:
-                self._set_hint(self._ask(self._own))
-                await trio.sleep(LOOK_S)
-        before, load = await self._look(), None
-        await trio.sleep(FIRST_LOOK_S)
+                self._set_hint(self._call_custom(self._own))
+                await trio.sleep(SAMPLE_INTERVAL_S)
+        before, load = await self._sample(), None
+        await trio.sleep(FIRST_SAMPLE_S)
         while True:
-            computer = await self._look()
+            computer = await self._sample()
             latest = load_between(before, computer)
             load = latest if load is None else load + SMOOTHING * (latest - load)
             before = computer
             self._set_hint(score(self._measures(computer, load)))
-            await trio.sleep(LOOK_S)
+            await trio.sleep(SAMPLE_INTERVAL_S)
 
     def _measures(self, computer: Computer, load: float) -> Measures:
         return Measures(round_trips_s=tuple(self._round_trips_s()), load=load, charge=computer.charge)
 
-    def _ask(self, own: Fitness) -> int:
+    def _call_custom(self, own: Fitness) -> int:
         """Call the application's fitness function. If it fails, report the fitness as unknown and log the first
         error.
         """
@@ -154,8 +154,8 @@ class FitnessWatch:
             if not isinstance(hint, int) or not UNKNOWN_HINT <= hint <= HINT_MAX:
                 raise ValueError(f"fitness() must return an integer from 0 to {HINT_MAX}, got {hint!r}")
         except Exception as error:  # fitness is only advisory, so the member keeps running
-            if not self._has_complained:
+            if not self._has_logged_error:
                 log.error("the application's fitness function failed: %r", error, exc_info=error)
-            self._has_complained = True
+            self._has_logged_error = True
             return UNKNOWN_HINT
         return hint

@@ -37,7 +37,7 @@ class OpenedTransport:
         return all(address.ip in ("127.0.0.1", "::1") for address in self.real.local_addresses)
 
     @property
-    def note_key(self) -> Callable[[int, bytes], None] | None:
+    def log_key(self) -> Callable[[int, bytes], None] | None:
         """The callback that writes channel keys to the key log, or None if nothing is being recorded."""
         return self.recorder.key if self.recorder else None
 
@@ -47,7 +47,7 @@ class OpenedTransport:
 
 
 @contextmanager
-def held_transport(
+def wrap_transport(
     transport: Transport, settings: NetSettings, surroundings: Surroundings
 ) -> Iterator[OpenedTransport]:
     """Wrap the transport with fault injection and packet capture, if configured, and close everything on exit.
@@ -72,7 +72,7 @@ def _open(transport: Transport, settings: NetSettings, surroundings: Surrounding
     if settings.faults.is_on:
         from failover.net.diagnostics.faulty_transport import FaultyTransport  # noqa: PLC0415
 
-        _say_faults(settings.faults)
+        _log_faults(settings.faults)
         used = FaultyTransport(used, settings.faults, surroundings.clock)
     key_log = settings.key_log or surroundings.environ.get(KEY_LOG_VARIABLE, "")
     capture = settings.capture or surroundings.environ.get(CAPTURE_VARIABLE, "")
@@ -92,21 +92,21 @@ def _open(transport: Transport, settings: NetSettings, surroundings: Surrounding
     return OpenedTransport(used, transport, recorder)
 
 
-def _say_faults(faults: FaultSettings) -> None:
+def _log_faults(faults: FaultSettings) -> None:
     link = f"profile {faults.profile}; " if faults.profile else ""
     if faults.stall_s:
         link += f"stalls of {faults.stall_s * 1000:g} ms about every {faults.stall_every_s:g} s; "
     log.warning(
         "NETWORK FAULT INJECTION IS ON (settings.net.faults): %ssent: %s; received: %s; seed %d",
         link,
-        _words(faults.sent),
-        _words(faults.received),
+        _describe(faults.sent),
+        _describe(faults.received),
         faults.seed,
     )
 
 
-def _words(faults: Faults) -> str:
-    said = [
+def _describe(faults: Faults) -> str:
+    descriptions = [
         (faults.loss, f"{faults.loss:.1%} lost"),
         (faults.duplication, f"{faults.duplication:.1%} duplicated"),
         (faults.reordering, f"{faults.reordering:.1%} reordered by {faults.reordering_s * 1000:g} ms"),
@@ -114,4 +114,4 @@ def _words(faults: Faults) -> str:
         (faults.jitter_s, f"up to {faults.jitter_s * 1000:g} ms of jitter"),
         (faults.rate_bytes_per_s, f"at most {faults.rate_bytes_per_s:,.0f} bytes/s"),
     ]
-    return ", ".join(words for value, words in said if value) or "no faults"
+    return ", ".join(words for value, words in descriptions if value) or "no faults"

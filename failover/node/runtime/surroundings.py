@@ -18,9 +18,9 @@ from typing import Any, Protocol
 import trio
 
 from failover.net.lan.lan_sockets import LanSockets, UdpLanSockets
-from failover.net.lan.zeroconf_board import Board
+from failover.net.lan.mdns import Mdns
 from failover.node.runtime.disk_writer import OpenWriter, writer_for
-from failover.node.runtime.fitness import LookAtComputer, look_from_thread
+from failover.node.runtime.fitness import SampleSystem, sample_in_thread
 from failover.state.log_records import FEATURE_LEVEL
 
 Entropy = Callable[[int], bytes]
@@ -37,7 +37,7 @@ async def resolve_by_system(host: str) -> Sequence[str]:
     return [str(sockaddr[0]) for *_, sockaddr in found]
 
 
-OpenBoard = Callable[[str, Entropy], Board]
+OpenBoard = Callable[[str, Entropy], Mdns]
 """Starts mDNS, given a local address to bind (or "0.0.0.0" for all interfaces) and a source of random bytes."""
 
 
@@ -97,7 +97,7 @@ class Surroundings:
     """The source of secure random bytes for keys and ids."""
     open_writer: OpenWriter = writer_for
     """The factory for the disk writer. The result must implement `failover.node.runtime.disk_writer.Writer`."""
-    look_at_computer: LookAtComputer = look_from_thread
+    look_at_computer: SampleSystem = sample_in_thread
     """Samples the CPU times and the battery charge for the default fitness score."""
     resolve: Resolve = resolve_by_system
     """Resolves a DNS name to IP addresses."""

@@ -18,7 +18,7 @@ import trio
 _T = TypeVar("_T")
 
 
-def unbroken(marked: _T) -> _T:
+def ki_protected(marked: _T) -> _T:
     """Protect a function, or all methods and properties of a class, from KeyboardInterrupt at no cost per call."""
     members = list(vars(marked).values()) if inspect.isclass(marked) else [marked]
     for member in members:
@@ -36,9 +36,9 @@ def _functions_of(member: Any) -> list[Any]:
     return [member] if inspect.isfunction(member) else []
 
 
-@unbroken
+@ki_protected
 @asynccontextmanager
-async def open_hidden_nursery() -> AsyncIterator[trio.Nursery]:
+async def open_unwrapping_nursery() -> AsyncIterator[trio.Nursery]:
     """Open a nursery that raises a single exception without an ExceptionGroup, so that a plain `except` works."""
     error: BaseException | None = None
     try:

@@ -12,35 +12,35 @@ from http import HTTPStatus
 import trio
 
 from failover.service.http.client_stream import ClientStream
-from failover.service.http.messages import EVENTS, Answer, Refusal, Request, Stream, Takeover
+from failover.service.http.messages import EVENTS, HttpError, ProtocolSwitch, Request, Response, Stream
 from failover.service.http.request_reader import RequestReader
 
-IDLE_S = 75.0
+IDLE_TIMEOUT_S = 75.0
 """A connection is closed after this many seconds without a request."""
-REQUEST_S = 10.0
+REQUEST_TIMEOUT_S = 10.0
 """Seconds allowed for the rest of a request to arrive after its first bytes."""
-ANSWER_S = 100.0
+RESPONSE_TIMEOUT_S = 100.0
 """Seconds allowed for producing and sending a response. Long-polling handlers wait for up to a minute."""
-PIECE_S = 45.0
+EVENT_TIMEOUT_S = 45.0
 """Seconds allowed between two chunks of an event stream. Handlers send one at least every 15 s."""
 LINGER_S = 1.0
 """Seconds to keep reading after rejecting a request, so that a client that is still sending sees the response."""
 
 _DISCONNECTED = (trio.BrokenResourceError, trio.ClosedResourceError)
 
-Respond = Callable[[Request], Awaitable[Answer | Stream | Takeover]]
+Respond = Callable[[Request], Awaitable[Response | Stream | ProtocolSwitch]]
 
 
 class Connection:
     """Reads HTTP requests from a stream and sends the responses that `respond` returns."""
 
-    def __init__(self, stream: trio.abc.Stream, respond: Respond, begun: bytes = b"") -> None:
+    def __init__(self, stream: trio.abc.Stream, respond: Respond, received: bytes = b"") -> None:
         """`received` holds bytes that were already read from the stream."""
         self._stream = stream
         self._respond = respond
-        self._client = ClientStream(stream, begun)
+        self._client = ClientStream(stream, received)
         self._reader = RequestReader()
-        self._takeover: Takeover | None = None
+        self._takeover: ProtocolSwitch | None = None
         self._scope = trio.CancelScope()
         """Covers every wait of the connection. Moving its deadline is cheaper than opening a scope for each."""
 
@@ -48,7 +48,7 @@ class Connection:
         """Serve requests until the connection ends, then close it."""
         await self._run(self._serve_all)
 
-    async def refuse(self, refusal: Refusal) -> None:
+    async def refuse(self, refusal: HttpError) -> None:
         """Send an error response without waiting for a request, then close the connection."""
         await self._run(lambda: self._end_with(refusal))
 
@@ -61,11 +61,11 @@ class Connection:
                         await serve()
                     nursery.cancel_scope.cancel()
                 if self._takeover is not None:  # reading ahead has stopped, so the new protocol gets every byte
-                    await self._stream.send_all(self._takeover.answer)
-                    self._allow(math.inf)
-                    await self._takeover.speak(self._stream)
+                    await self._stream.send_all(self._takeover.response)
+                    self._set_timeout(math.inf)
+                    await self._takeover.run(self._stream)
 
-    def _allow(self, seconds: float) -> None:
+    def _set_timeout(self, seconds: float) -> None:
         """Close the connection after `seconds`, unless this is called again first."""
         self._scope.deadline = trio.current_time() + seconds
 
@@ -77,22 +77,22 @@ class Connection:
         """Serve the next request, and return whether the connection can take another."""
         try:
             request = await self._read()
-        except Refusal as refusal:
+        except HttpError as refusal:
             await self._end_with(refusal)
             return False
         if request is None:
             return False
         request.client = self._client
-        self._allow(ANSWER_S)
+        self._set_timeout(RESPONSE_TIMEOUT_S)
         answer = await self._respond(request)
         is_head = request.method == "HEAD"
         if isinstance(answer, Stream):
             await self._send_stream(answer, without_body=is_head)
             return False
-        if isinstance(answer, Takeover):
+        if isinstance(answer, ProtocolSwitch):
             self._takeover = answer
             return False
-        data = _written(answer, is_last=request.is_last, without_body=is_head)
+        data = _serialize(answer, is_last=request.is_last, without_body=is_head)
         if answer.if_undelivered is None:
             await self._client.send(data)
         elif not await self._try_to_deliver(data):
@@ -104,8 +104,8 @@ class Connection:
 
     async def _try_to_deliver(self, data: bytes) -> bool:
         """Send a response, and return False if the client certainly did not receive all of it."""
-        self._allow(2 * ANSWER_S)  # leaves time to handle a send that timed out
-        with trio.move_on_after(ANSWER_S), suppress(*_DISCONNECTED):
+        self._set_timeout(2 * RESPONSE_TIMEOUT_S)  # leaves time to handle a send that timed out
+        with trio.move_on_after(RESPONSE_TIMEOUT_S), suppress(*_DISCONNECTED):
             if not await self._client.is_gone():
                 await self._client.send(data)
                 return True
@@ -114,13 +114,13 @@ class Connection:
     async def _read(self) -> Request | None:
         """Return the next request, or None if the client sends no more."""
         reader = self._reader
-        self._allow(IDLE_S)
+        self._set_timeout(IDLE_TIMEOUT_S)
         is_late = False
         while (request := reader.next()) is None:
             if reader.has_begun and not is_late:
                 is_late = True
-                self._allow(REQUEST_S)
-            if reader.take_permission():
+                self._set_timeout(REQUEST_TIMEOUT_S)
+            if reader.should_send_continue():
                 await self._client.send(b"HTTP/1.1 100 Continue\r\n\r\n")
             data = await self._client.receive()
             if not data:
@@ -128,10 +128,10 @@ class Connection:
             reader.feed_untrusted(data)
         return request
 
-    async def _end_with(self, refusal: Refusal) -> None:
+    async def _end_with(self, refusal: HttpError) -> None:
         """Send an error, then linger: closing immediately can destroy the response (RFC 9112, section 9.6)."""
-        self._allow(LINGER_S)
-        await self._client.send(_written(refusal.answer, is_last=True))
+        self._set_timeout(LINGER_S)
+        await self._client.send(_serialize(refusal.response, is_last=True))
         if isinstance(self._stream, trio.abc.HalfCloseableStream):
             await self._stream.send_eof()
         while await self._client.receive():
@@ -139,20 +139,20 @@ class Connection:
 
     async def _send_stream(self, stream: Stream, *, without_body: bool) -> None:
         """Send events until either side stops. Closing the connection marks the end of the response."""
-        async with aclosing(stream.pieces) as pieces:
+        async with aclosing(stream.chunks) as pieces:
             await self._client.send(_head(200, EVENTS, int(trio.current_time())) + b"connection: close\r\n\r\n")
             if without_body:
                 return
-            self._allow(PIECE_S)
+            self._set_timeout(EVENT_TIMEOUT_S)
             with self._client.move_on_at_eof():
                 async for piece in pieces:
                     await self._client.send(piece)
-                    self._allow(PIECE_S)
+                    self._set_timeout(EVENT_TIMEOUT_S)
 
 
-def _written(answer: Answer, *, is_last: bool, without_body: bool = False) -> bytes:
+def _serialize(answer: Response, *, is_last: bool, without_body: bool = False) -> bytes:
     """Serialize a response. Header values need no escaping, because none of them contains user input."""
-    parts = [_head(answer.status, answer.kind, int(trio.current_time()))]
+    parts = [_head(answer.status, answer.content_type, int(trio.current_time()))]
     parts += [f"{name}: {value}\r\n".encode("ascii") for name, value in answer.headers]
     # 204 and 304 never have a body, and a relayed response brings its own length.
     if answer.status not in (204, 304) and "content-length" not in dict(answer.headers):

@@ -21,12 +21,12 @@ QUERY_FIELDS_MAX = 16
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class Response:
     """A complete HTTP response."""
 
     status: int = 200
     body: bytes = b""
-    kind: str = JSON
+    content_type: str = JSON
     headers: tuple[tuple[str, str], ...] = ()
     afterwards: Callable[[], None] | None = None
     """Called after the response has been sent."""
@@ -38,32 +38,34 @@ class Answer:
 class Stream:
     """A streaming HTTP response of server-sent events."""
 
-    pieces: AsyncGenerator[bytes]
+    chunks: AsyncGenerator[bytes]
     """The chunks of the response body. Each contains one or more complete events."""
 
 
 @dataclass(frozen=True, slots=True)
-class Takeover:
+class ProtocolSwitch:
     """A response that switches the connection to another protocol, such as WebSocket."""
 
-    answer: bytes
+    response: bytes
     """The serialized HTTP response to send before switching protocols."""
-    speak: Callable[[trio.abc.Stream], Awaitable[None]]
+    run: Callable[[trio.abc.Stream], Awaitable[None]]
     """Runs the new protocol on the stream. The connection is closed when it returns."""
 
 
-class Refusal(Exception):
+class HttpError(Exception):
     """Raised by a handler to respond with an HTTP error status and a JSON error message."""
 
-    def __init__(self, status: int, words: str, *headers: tuple[str, str]) -> None:
+    def __init__(self, status: int, message: str, *headers: tuple[str, str]) -> None:
         """`message` is shown to the client, and should state the problem and the fix."""
-        super().__init__(words)
-        self.answer = json_answer({"success": False, "error": words}, status, *headers)
+        super().__init__(message)
+        self.response = json_response({"success": False, "error": message}, status, *headers)
 
 
-def json_answer(value: Any, status: int = 200, *headers: tuple[str, str]) -> Answer:
+def json_response(value: Any, status: int = 200, *headers: tuple[str, str]) -> Response:
     """Return a JSON response. The body ends with a newline, for readability in a terminal."""
-    return Answer(status, json.dumps(value, ensure_ascii=False).encode("utf-8", "replace") + b"\n", JSON, headers)
+    return Response(
+        status, json.dumps(value, ensure_ascii=False).encode("utf-8", "replace") + b"\n", JSON, headers
+    )
 
 
 class Request:
@@ -98,7 +100,7 @@ class Request:
                 max_num_fields=QUERY_FIELDS_MAX,
             )
         except ValueError:
-            raise Refusal(
+            raise HttpError(
                 400, f"the query must be percent-encoded UTF-8 with at most {QUERY_FIELDS_MAX} fields"
             ) from None
         return dict(fields)
@@ -107,19 +109,19 @@ class Request:
         """Return the value of a header, or an empty string if it is absent."""
         return self.headers.get(name, b"").decode("latin-1").strip()
 
-    def number(self, name: str, otherwise: float, least: float, most: float) -> float:
+    def number(self, name: str, default: float, minimum: float, maximum: float) -> float:
         """Return a numeric query parameter, or `default` if it is absent. Raises HttpError if it is out of
         range.
         """
         text = self.query.get(name)
         if text is None:
-            return otherwise
+            return default
         try:
             value = float(text)
         except ValueError:
             value = float("nan")
-        if not least <= value <= most:
-            raise Refusal(400, f"{name} must be a number from {least:g} to {most:g}")
+        if not minimum <= value <= maximum:
+            raise HttpError(400, f"{name} must be a number from {minimum:g} to {maximum:g}")
         return value
 
     def json(self) -> Any:
@@ -127,7 +129,7 @@ class Request:
         try:
             return json.loads(self.body)
         except (ValueError, RecursionError) as error:
-            raise Refusal(400, f"the request body is not valid JSON: {error}") from None
+            raise HttpError(400, f"the request body is not valid JSON: {error}") from None
 
 
 def from_path(part: str, what: str) -> str:
@@ -135,7 +137,7 @@ def from_path(part: str, what: str) -> str:
     try:
         text = unquote_to_bytes(part).decode()
     except UnicodeDecodeError:
-        raise Refusal(400, f"{what} in the path must be percent-encoded UTF-8") from None
+        raise HttpError(400, f"{what} in the path must be percent-encoded UTF-8") from None
     if not text:
-        raise Refusal(400, f"{what} is missing from the path")
+        raise HttpError(400, f"{what} is missing from the path")
     return text

@@ -9,24 +9,24 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metri
 from prometheus_client.exposition import CONTENT_TYPE_LATEST
 from prometheus_client.registry import Collector
 
-from failover.service.http.messages import Answer, Request
-from failover.service.http.served import Served
+from failover.service.http.app_state import AppState
+from failover.service.http.messages import Request, Response
 
 
-async def metrics(served: Served, _: Request, path: str) -> Answer:
+async def metrics(app: AppState, _: Request, path: str) -> Response:
     """Handle `GET /metrics`: return the metrics in the Prometheus text format."""
     registry = CollectorRegistry()
-    registry.register(_Figures(served))
-    return Answer(200, generate_latest(registry), CONTENT_TYPE_LATEST)
+    registry.register(_MemberCollector(app))
+    return Response(200, generate_latest(registry), CONTENT_TYPE_LATEST)
 
 
-class _Figures(Collector):
-    def __init__(self, served: Served) -> None:
-        self._served = served
+class _MemberCollector(Collector):
+    def __init__(self, app: AppState) -> None:
+        self._app = app
 
     def collect(self) -> Iterable[Metric]:
         """Yield the current metrics. Called by `prometheus_client`."""
-        served, status, picture = self._served, self._served.member.status(), self._served.picture
+        served, status, picture = self._app, self._app.member.status(), self._app.view
         gauges = {
             "is_host": ("1 if this member is the host", served.member.is_host),
             "has_host": ("1 if this member knows of a host", status.host is not None),
@@ -64,6 +64,6 @@ class _Figures(Collector):
             dropped.add_metric((reason,), count)
         yield dropped
         answers = CounterMetricFamily("failover_http_answers", "HTTP responses sent", labels=("method", "status"))
-        for (method, code), count in served.answers.items():
+        for (method, code), count in served.response_counts.items():
             answers.add_metric((method, str(code)), count)
         yield answers

@@ -14,11 +14,11 @@ from urllib.parse import urlsplit
 import trio
 
 import failover
-from failover.service.http.guard import Access, Guard
-from failover.service.http.messages import Answer, Refusal, Request, Stream, json_answer
+from failover.service.http.auth import Access, Auth
+from failover.service.http.messages import HttpError, Request, Response, Stream, json_response
 from failover.service.http.pages import load_pages
 from failover.service.http.relay import relay
-from failover.service.http.server import Door, listen, url_of
+from failover.service.http.server import ConnectionLimiter, listen, url_of
 
 PORT = 7709
 
@@ -51,14 +51,14 @@ async def serve_monitor(
         PortInUse: Another program is using the port.
         BadAddress: The server cannot listen on `bind`.
     """
-    site = _Monitor([_place(member) for member in members], Guard(bind, token), start)
+    site = _Monitor([_parse_member_url(member) for member in members], Auth(bind, token), start)
     listeners = await listen(bind, port)
     async with trio.open_nursery() as nursery:
-        await nursery.start(trio.serve_listeners, Door(site.respond).enter, listeners)
+        await nursery.start(trio.serve_listeners, ConnectionLimiter(site.respond).serve, listeners)
         task_status.started(url_of(bind, listeners[0]))
 
 
-def _place(url: str) -> tuple[str, int]:
+def _parse_member_url(url: str) -> tuple[str, int]:
     try:
         parts = urlsplit(url)
         if parts.scheme == "http" and parts.hostname and parts.port:
@@ -69,11 +69,11 @@ def _place(url: str) -> tuple[str, int]:
 
 
 class _Monitor:
-    def __init__(self, members: list[tuple[str, int]], guard: Guard, start: Start | None) -> None:
+    def __init__(self, members: list[tuple[str, int]], auth: Auth, start: Start | None) -> None:
         if not members:
             raise failover.UsageError("the monitor needs the URL of at least one member")
         self._members = members
-        self._guard = guard
+        self._auth = auth
         self._start = start
         self._pages = load_pages()
         bases = " ".join(f"/at/{number}" for number in range(len(members)))
@@ -83,19 +83,19 @@ class _Monitor:
             body = body.replace(b"data-members", b"data-starts data-members")
         self._pages["/"] = replace(page, body=body)
 
-    async def respond(self, request: Request) -> Answer | Stream:
+    async def respond(self, request: Request) -> Response | Stream:
         """Serve a static page, or forward a request for `/at/N/...` to member number N."""
         if request.method == "GET" and (page := self._pages.get(request.path)):
             return page
         try:
-            self._guard.check(request, Access.USERS)
+            self._auth.check(request, Access.USERS)
             _, at, number, path = (*request.path.split("/", 3), "", "", "")[:4]
             if at != "at" or not number.isdecimal() or int(number) >= len(self._members):
-                raise Refusal(404, "not found; use /at/N/PATH to reach member N, such as /at/0/status")
+                raise HttpError(404, "not found; use /at/N/PATH to reach member N, such as /at/0/status")
             if (request.method, path) == ("POST", "start") and self._start is not None:
-                self._guard.check(request, Access.PROVEN)
+                self._auth.check(request, Access.PROVEN)
                 self._start(int(number))
-                return json_answer({"success": True}, 202)
+                return json_response({"success": True}, 202)
             return await relay(self._members[int(number)], request, "/" + path)
-        except Refusal as refusal:
-            return refusal.answer
+        except HttpError as refusal:
+            return refusal.response

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from failover.service.http.guard import Access
+from failover.service.http.auth import Access
 from failover.service.http.messages import BYTES, JSON
 from failover.service.http.routes import ROUTES, Route
 
@@ -32,7 +32,7 @@ def describe() -> dict[str, Any]:
 def _operation(route: Route) -> dict[str, Any]:
     parts = re.findall(r"{(\w+)}", route.path)
     operation: dict[str, Any] = {
-        "operationId": route.call.__name__,
+        "operationId": route.handler.__name__,
         "summary": route.summary,
         "parameters": [
             *(_parameter("path", name, "") for name in parts),
@@ -49,11 +49,11 @@ def _operation(route: Route) -> dict[str, Any]:
     return operation
 
 
-def _parameter(where: str, name: str, words: str) -> dict[str, Any]:
+def _parameter(where: str, name: str, description: str) -> dict[str, Any]:
     return {
         "name": name,
         "in": where,
-        "description": words,
+        "description": description,
         "required": where == "path",
         "schema": {"type": "string"},
     }

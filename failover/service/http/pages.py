@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from importlib.resources import files
 
-from failover.service.http.messages import Answer, json_answer
+from failover.service.http.messages import Response, json_response
 from failover.service.http.openapi import describe
 
 FILES = {
@@ -24,12 +24,12 @@ HEADERS = (
 )
 
 
-def load_pages() -> dict[str, Answer]:
+def load_pages() -> dict[str, Response]:
     """Return the response for each static page, keyed by path. The pages contain no data, so they need no
     token.
     """
     folder = files("failover.service") / "page"
     pages = {
-        path: Answer(200, (folder / name).read_bytes(), kind, HEADERS) for path, (name, kind) in FILES.items()
+        path: Response(200, (folder / name).read_bytes(), kind, HEADERS) for path, (name, kind) in FILES.items()
     }
-    return pages | {"/openapi.json": json_answer(describe())}
+    return pages | {"/openapi.json": json_response(describe())}

@@ -9,28 +9,28 @@ from http import HTTPStatus
 import h11
 import trio
 
-from failover.service.http.messages import EVENTS, TEXT, Answer, Refusal, Request, Stream
+from failover.service.http.messages import EVENTS, TEXT, HttpError, Request, Response, Stream
 
-CONNECT_S = 2.0
-ANSWER_S = 90.0
+CONNECT_TIMEOUT_S = 2.0
+RESPONSE_TIMEOUT_S = 90.0
 """Seconds to wait for the member's response. Long-polling handlers wait for up to a minute."""
-ANSWER_SIZE_MAX = 8 * 1024 * 1024
+RESPONSE_SIZE_MAX = 8 * 1024 * 1024
 REQUEST_HEADERS = (b"authorization", b"if-match", b"if-none-match", b"idempotency-key")
 RESPONSE_HEADERS = ("content-length", "etag", "retry-after", "www-authenticate", "allow")
 
 
-async def relay(member: tuple[str, int], request: Request, path: str) -> Answer | Stream:
+async def relay(member: tuple[str, int], request: Request, path: str) -> Response | Stream:
     """Send `request` to `path` on a member and return its response. Raises HttpError (502) if there is none."""
     try:
-        with trio.fail_after(CONNECT_S):
+        with trio.fail_after(CONNECT_TIMEOUT_S):
             stream = await trio.open_tcp_stream(*member)
     except (OSError, trio.TooSlowError):
-        raise Refusal(502, "the member is not responding") from None
-    answer: Answer | Stream | None = None
+        raise HttpError(502, "the member is not responding") from None
+    answer: Response | Stream | None = None
     try:
-        with trio.fail_after(ANSWER_S):
+        with trio.fail_after(RESPONSE_TIMEOUT_S):
             if path.startswith("/message/") and await request.client.is_gone():
-                raise Refusal(400, "the client disconnected; no message was taken")
+                raise HttpError(400, "the client disconnected; no message was taken")
             upstream = _Upstream(stream)
             await upstream.send(member, request, path)
             with request.client.move_on_at_eof():
@@ -38,13 +38,13 @@ async def relay(member: tuple[str, int], request: Request, path: str) -> Answer 
             if answer is None:
                 # Pass the client's EOF on, or the member could deliver a message to a disconnected client.
                 if await request.client.is_gone():
-                    raise Refusal(502, "the client disconnected before the member responded")
+                    raise HttpError(502, "the client disconnected before the member responded")
                 with suppress(trio.BrokenResourceError):  # the member may already have responded and closed
                     await stream.send_eof()
                 answer = await upstream.response()
         return answer
     except (trio.BrokenResourceError, trio.TooSlowError, h11.ProtocolError, ValueError):
-        raise Refusal(502, "the member is not responding") from None
+        raise HttpError(502, "the member is not responding") from None
     finally:
         if not isinstance(answer, Stream):
             await trio.aclose_forcefully(stream)
@@ -73,7 +73,7 @@ class _Upstream:
         await self._stream.send_all(head + self._http.send(h11.Data(data=request.body)))
         self._http.send(h11.EndOfMessage())
 
-    async def response(self) -> Answer | Stream:
+    async def response(self) -> Response | Stream:
         """Read the response. After a cancellation, another call resumes where this one stopped."""
         while self._head is None:
             if isinstance(event := await self._next_event(), h11.Response):
@@ -85,11 +85,11 @@ class _Upstream:
             return Stream(events)
         while isinstance(event := await self._next_event(), h11.Data):
             self._body += event.data
-            if len(self._body) > ANSWER_SIZE_MAX:
+            if len(self._body) > RESPONSE_SIZE_MAX:
                 raise ValueError("the response is too large")
         kept = tuple((name, headers[name]) for name in RESPONSE_HEADERS if name in headers)
         status = HTTPStatus(self._head.status_code)
-        return Answer(status, bytes(self._body), headers.get("content-type", TEXT), kept)
+        return Response(status, bytes(self._body), headers.get("content-type", TEXT), kept)
 
     async def _events(self) -> AsyncGenerator[bytes]:
         async with self._stream:

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 
 import h11
 
-from failover.service.http.messages import Refusal, Request
+from failover.service.http.messages import HttpError, Request
 
 HEADERS_SIZE_MAX = 16 * 1024
 """Limit in bytes for the target and the headers of a request together, and separately for its trailers."""
@@ -72,7 +72,7 @@ class RequestReader:
         """Whether part of the next request has arrived."""
         return bool(self._raw_head)
 
-    def take_permission(self) -> bool:
+    def should_send_continue(self) -> bool:
         """Return True, once per request, if the client is waiting for `100 Continue` before it sends the body."""
         is_due = self._parser.they_are_waiting_for_100_continue and not self._has_sent_continue
         self._has_sent_continue |= is_due
@@ -84,7 +84,7 @@ class RequestReader:
         except h11.RemoteProtocolError as error:
             if error.error_status_hint == 431:
                 raise _headers_too_large() from None
-            raise Refusal(400, f"invalid HTTP/1.1 request: {error!s:.200}") from None
+            raise HttpError(400, f"invalid HTTP/1.1 request: {error!s:.200}") from None
 
     def _checked_request(self, head: h11.Request) -> Request:
         """Apply the checks that h11 leaves to its caller, and return the request without its body."""
@@ -93,11 +93,13 @@ class RequestReader:
         _check_headers_size(fields, len(target))
         head_size = len(self._raw_head) - len(self._parser.trailing_data[0])
         if _AMBIGUOUS_LINE_BREAK.search(self._raw_head, 0, head_size):
-            raise Refusal(400, "each header must be on one line that ends with CRLF")
+            raise HttpError(400, "each header must be on one line that ends with CRLF")
         if head.http_version not in (b"1.0", b"1.1"):
-            raise Refusal(400, f"the protocol must be HTTP/1.1 or HTTP/1.0, got HTTP/{head.http_version.decode()}")
+            raise HttpError(
+                400, f"the protocol must be HTTP/1.1 or HTTP/1.0, got HTTP/{head.http_version.decode()}"
+            )
         if b"content-length" in headers and b"transfer-encoding" in headers:
-            raise Refusal(400, "a request must not have both Content-Length and Transfer-Encoding")
+            raise HttpError(400, "a request must not have both Content-Length and Transfer-Encoding")
         _check_body_size(int(headers.get(b"content-length", b"0")))
         if absolute := _ABSOLUTE_TARGET.fullmatch(target):  # RFC 9112, section 3.2.2
             headers[b"host"], target = absolute[1], b"/" + absolute[2]
@@ -115,8 +117,8 @@ def _check_headers_size(fields: Iterable[tuple[bytes, bytes]], target_size: int 
 
 def _check_body_size(size: int) -> None:
     if size > BODY_SIZE_MAX:
-        raise Refusal(413, f"the request body must be at most {BODY_SIZE_MAX} bytes")
+        raise HttpError(413, f"the request body must be at most {BODY_SIZE_MAX} bytes")
 
 
-def _headers_too_large() -> Refusal:
-    return Refusal(431, f"the request headers must be at most {HEADERS_SIZE_MAX} bytes")
+def _headers_too_large() -> HttpError:
+    return HttpError(431, f"the request headers must be at most {HEADERS_SIZE_MAX} bytes")

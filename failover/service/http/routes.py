@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
-from failover.service.http import dictionary_calls as kv
-from failover.service.http import member_calls as member
-from failover.service.http import queue_calls as queue
-from failover.service.http.guard import Access
-from failover.service.http.messages import Answer, Request, Stream
+from failover.service.http import dictionary_handlers as kv
+from failover.service.http import member_handlers as member
+from failover.service.http import queue_handlers as queue
+from failover.service.http.app_state import AppState
+from failover.service.http.auth import Access
+from failover.service.http.messages import Request, Response, Stream
 from failover.service.http.metrics import metrics
-from failover.service.http.served import Served
 
-Call = Callable[[Served, Request, str], Awaitable[Answer | Stream]]
+Handler = Callable[[AppState, Request, str], Awaitable[Response | Stream]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,7 +23,7 @@ class Route:
     method: str
     path: str
     """The path template, with at most one parameter in braces. In `/kv/{key}`, the key may contain slashes."""
-    call: Call
+    handler: Handler
     summary: str
     access: Access = Access.USERS
     query: tuple[tuple[str, str], ...] = ()
@@ -35,7 +35,7 @@ class Route:
     @property
     def is_safe(self) -> bool:
         """Whether the route is read-only, and may therefore also be requested with HEAD."""
-        return self.method == "GET" and self.call is not queue.pop_message
+        return self.method == "GET" and self.handler is not queue.pop_message
 
 
 STALE = (

@@ -9,12 +9,12 @@ from collections.abc import Callable
 import trio
 
 import failover
+from failover.service.http.app_state import RETRY_AFTER, AppState
+from failover.service.http.auth import Auth
 from failover.service.http.connection import Connection, Respond
-from failover.service.http.guard import Guard
-from failover.service.http.messages import Refusal
-from failover.service.http.queue_calls import return_overdue
-from failover.service.http.served import AGAIN, Served
-from failover.service.http.site import Site
+from failover.service.http.messages import HttpError
+from failover.service.http.queue_handlers import requeue_expired
+from failover.service.http.router import Router
 from failover.service.log_stream import open_log
 from failover.service.state import ServicePicture
 
@@ -54,18 +54,18 @@ async def serve_http(
     """
     if not isinstance(member.state, ServicePicture):
         raise failover.UsageError("the member must be opened with a ServiceMachine")
-    guard = Guard(bind, token)
+    guard = Auth(bind, token)
     listeners = await listen(bind, port)
     with open_log() as logs:
-        served = Served(member, logs, stop)
-        site = Site(served, guard)
+        served = AppState(member, logs, stop)
+        site = Router(served, guard)
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(return_overdue, served)
-            await nursery.start(trio.serve_listeners, Door(site.respond).enter, listeners)
+            nursery.start_soon(requeue_expired, served)
+            await nursery.start(trio.serve_listeners, ConnectionLimiter(site.respond).serve, listeners)
             task_status.started(url_of(bind, listeners[0]))
 
 
-class Door:
+class ConnectionLimiter:
     """Serves a limited number of concurrent HTTP connections, and immediately rejects the rest with 503."""
 
     def __init__(self, respond: Respond, count_max: int = CONNECTIONS_MAX) -> None:
@@ -73,12 +73,12 @@ class Door:
         self._count_max = count_max
         self._count = 0
 
-    async def enter(self, stream: trio.SocketStream) -> None:
+    async def serve(self, stream: trio.SocketStream) -> None:
         """Serve one connection until it closes, or reject it if the limit has been reached."""
         connection = Connection(stream, self._respond)
         if self._count >= self._count_max:
             words = f"the limit of {self._count_max} concurrent connections has been reached"
-            await connection.refuse(Refusal(503, words, AGAIN))
+            await connection.refuse(HttpError(503, words, RETRY_AFTER))
             return
         self._count += 1
         try:

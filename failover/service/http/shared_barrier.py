@@ -16,27 +16,27 @@ class SharedBarrier:
 
     def __init__(self, member: failover.Member) -> None:
         self._member = member
-        self._begun = 0
+        self._started = 0
         self._passed = 0
         """Sequence number of the last barrier that completed."""
-        self._is_under_way = False
+        self._is_in_flight = False
         self._ended = trio.Event()
 
     async def wait(self) -> None:
         """Wait for a read barrier that starts after this call. If its caller is cancelled, another starts a new
         one.
         """
-        mine = self._begun + 1
+        mine = self._started + 1
         while self._passed < mine:
-            if self._is_under_way:
+            if self._is_in_flight:
                 await self._ended.wait()
                 continue
-            self._is_under_way = True
-            self._begun = number = self._begun + 1
+            self._is_in_flight = True
+            self._started = number = self._started + 1
             try:
                 await self._member.read_barrier()
                 self._passed = number
             finally:
-                self._is_under_way = False
+                self._is_in_flight = False
                 self._ended.set()
                 self._ended = trio.Event()

@@ -12,9 +12,9 @@ from collections import deque
 import trio
 
 import failover
-from failover.service.state import answers_to_many, many
+from failover.service.state import many, split_batch_reply
 
-TOGETHER_MAX = 64
+BATCH_MAX = 64
 SIZE_MAX = 65_000
 """Size limit in bytes for the writes in one batch, which keeps it below the 65,536-byte limit on commands."""
 
@@ -37,7 +37,7 @@ class SharedWrites:
         self._member = member
         self._timeout_s = timeout_s
         self._waiting: deque[_Write] = deque()
-        self._is_under_way = False
+        self._is_in_flight = False
         self._ended = trio.Event()
 
     async def request(self, command: bytes) -> bytes:
@@ -49,29 +49,29 @@ class SharedWrites:
         write = _Write(command)
         self._waiting.append(write)
         while write.answer is None and write.error is None:
-            if self._is_under_way:
+            if self._is_in_flight:
                 await self._ended.wait()
             else:
-                await self._carry_out(self._next())
+                await self._submit(self._next_batch())
         if write.error is not None:
             raise write.error
         assert write.answer is not None
         return write.answer
 
-    def _next(self) -> list[_Write]:
+    def _next_batch(self) -> list[_Write]:
         """Dequeue the oldest pending writes, as many as fit in one log entry."""
         writes = [self._waiting.popleft()]
         size = len(writes[0].command)
-        while self._waiting and len(writes) < TOGETHER_MAX:
+        while self._waiting and len(writes) < BATCH_MAX:
             size += len(self._waiting[0].command) + 2
             if size > SIZE_MAX:
                 break
             writes.append(self._waiting.popleft())
         return writes
 
-    async def _carry_out(self, writes: list[_Write]) -> None:
+    async def _submit(self, writes: list[_Write]) -> None:
         """Submit a batch on behalf of all its callers, and record each write's reply or error."""
-        self._is_under_way = True
+        self._is_in_flight = True
         error: failover.FailoverError = failover.OutcomeUnknown(
             "the server shut down; the write may or may not have been applied"
         )
@@ -80,7 +80,7 @@ class SharedWrites:
                 writes[0].answer = await self._member.request(writes[0].command, self._timeout_s)
             else:
                 together = await self._member.request(many([write.command for write in writes]), self._timeout_s)
-                for write, answer in zip(writes, answers_to_many(together), strict=True):
+                for write, answer in zip(writes, split_batch_reply(together), strict=True):
                     write.answer = answer
         except failover.FailoverError as raised:
             error = raised
@@ -88,6 +88,6 @@ class SharedWrites:
             for write in writes:
                 if write.answer is None:
                     write.error = error
-            self._is_under_way = False
+            self._is_in_flight = False
             self._ended.set()
             self._ended = trio.Event()

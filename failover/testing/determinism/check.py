@@ -20,13 +20,13 @@ from failover.errors import UsageError
 from failover.ids import Epoch, Generation, LogIndex, MemberId, Term
 from failover.state.state_machine import Context, StateMachine
 from failover.testing.checkers import Violation
-from failover.testing.determinism.worker import PIECE_MAX_MS, Copied, Twin
+from failover.testing.determinism.worker import CHUNK_MAX_MS, SnapshotResult, WorkerProcess
 
 SEED_MAX = 1_000_000_000
 SHOWN_MAX = 200
 """Maximum number of bytes of a command or reply to show in an error message."""
 
-WHAT_MAKES_STATES_DIFFER = (
+DETERMINISM_HINT = (
     "`apply` must depend only on the state, the command and its context: not on set order, hash(), id(), "
     "clocks, random numbers other than `context.random`, or the computer that it runs on."
 )
@@ -61,14 +61,14 @@ class DeterminismReport:
     slowest_piece_ms: float = 0.0
     """CPU time of the slowest snapshot chunk, in milliseconds. More than 5 ms delays a member's heartbeats."""
 
-    def add(self, copied: Copied) -> None:
+    def add(self, copied: SnapshotResult) -> None:
         """Add the measurements of one restored snapshot to the report."""
         self.restores += 1
-        self.pieces += copied.pieces
-        self.slowest_piece_ms = max(self.slowest_piece_ms, copied.slowest_piece_ms)
+        self.pieces += copied.chunks
+        self.slowest_piece_ms = max(self.slowest_piece_ms, copied.slowest_chunk_ms)
 
     def __str__(self) -> str:
-        late = f" (recommended maximum: {PIECE_MAX_MS:g} ms)" if self.slowest_piece_ms > PIECE_MAX_MS else ""
+        late = f" (recommended maximum: {CHUNK_MAX_MS:g} ms)" if self.slowest_piece_ms > CHUNK_MAX_MS else ""
         return (
             f"{self.commands} commands matched in two processes; {self.restores} snapshots restored, "
             f"{self.pieces} chunks, slowest chunk {self.slowest_piece_ms:.2f} ms{late}"
@@ -115,16 +115,16 @@ def check_deterministic(
         raise UsageError(f"seed must be between 0 and {SEED_MAX}, got {seed}")
     asked: list[Command] = []
     with ExitStack() as stack:
-        one, two = (stack.enter_context(Twin(machine, 2 * seed + each)) for each in (1, 2))
-        if one.hash_of_text == two.hash_of_text:
+        one, two = (stack.enter_context(WorkerProcess(machine, 2 * seed + each)) for each in (1, 2))
+        if one.string_hash == two.string_hash:
             raise UsageError("this Python interpreter ignores PYTHONHASHSEED; run it without -I or -E")
         try:
-            return _run(one, two, _contexts(_drawn(commands, seed), asked), restores=True)
-        except _Different as difference:
+            return _run(one, two, _contexts(_generate(commands, seed), asked), restores=True)
+        except _Mismatch as difference:
             try:  # rerun without snapshots: a restore may have lost state that the digest does not cover
-                _run(one, two, _contexts(_given(asked), []), restores=False)
-            except _Different as again:
-                raise Violation(f"{again}\n{WHAT_MAKES_STATES_DIFFER}") from None
+                _run(one, two, _contexts(_replay(asked), []), restores=False)
+            except _Mismatch as again:
+                raise Violation(f"{again}\n{DETERMINISM_HINT}") from None
             raise Violation(
                 f"{difference}\nThe processes agree when no snapshots are taken, so `restore` produces a "
                 "different state with the same digest. Some field is missing from both the snapshot and "
@@ -132,17 +132,17 @@ def check_deterministic(
             ) from None
 
 
-class _Different(Exception):
+class _Mismatch(Exception):
     """Raised when the two processes return different replies or digests."""
 
 
-_Asking = Generator[tuple[Command, Context], bytes, None]
+_CommandStream = Generator[tuple[Command, Context], bytes, None]
 
 
-def _run(one: Twin, two: Twin, asking: _Asking, *, restores: bool) -> DeterminismReport:
+def _run(one: WorkerProcess, two: WorkerProcess, asking: _CommandStream, *, restores: bool) -> DeterminismReport:
     report = DeterminismReport()
-    one.begin_anew()
-    two.begin_anew()
+    one.reset()
+    two.reset()
     step = next(asking, None)
     if step is None:
         raise UsageError("commands must contain at least one command")
@@ -154,20 +154,20 @@ def _run(one: Twin, two: Twin, asking: _Asking, *, restores: bool) -> Determinis
         reply = _compare(report.commands, command, one, two)
         if restores and report.commands & (report.commands - 1) == 0:  # after 1, 2, 4, 8, ...
             if report.commands > 1:
-                report.add(_frozen(one))
+                report.add(_check_interleaved_snapshot(one))
             one.begin_snapshot(report.commands)
-            report.add(_undisturbed(report.commands, two))
+            report.add(_check_restore(report.commands, two))
         try:
             step = asking.send(reply)
         except StopIteration:
             step = None
     if restores:
-        report.add(_frozen(one))
-        report.add(_undisturbed(report.commands, two))
+        report.add(_check_interleaved_snapshot(one))
+        report.add(_check_restore(report.commands, two))
     return report
 
 
-def _compare(number: int, command: Command, one: Twin, two: Twin) -> bytes:
+def _compare(number: int, command: Command, one: WorkerProcess, two: WorkerProcess) -> bytes:
     """Return the reply to a command after checking that both processes have the same reply and digest."""
     what = f"command {number} ({_shown(command.body)} from {_name(command.sender)})"
     first, second = one.applied(), two.applied()
@@ -176,7 +176,7 @@ def _compare(number: int, command: Command, one: Twin, two: Twin) -> bytes:
             raise Violation(f"{what} in {twin.name}: {applied.error}")
     for name in ("reply", "digest"):
         if (ours := getattr(first, name)) != (theirs := getattr(second, name)):
-            raise _Different(
+            raise _Mismatch(
                 f"{what}: the {name} differs between two processes\n"
                 f"    PYTHONHASHSEED={one.hash_seed}: {_shown(ours)}\n"
                 f"    PYTHONHASHSEED={two.hash_seed}: {_shown(theirs)}"
@@ -184,9 +184,9 @@ def _compare(number: int, command: Command, one: Twin, two: Twin) -> bytes:
     return first.reply
 
 
-def _undisturbed(number: int, twin: Twin) -> Copied:
+def _check_restore(number: int, twin: WorkerProcess) -> SnapshotResult:
     """Check a snapshot taken with no commands in between. The process continues from the restored state."""
-    copied = twin.go_on_from_snapshot()
+    copied = twin.restore_from_snapshot()
     if copied.error:
         raise Violation(f"the snapshot after command {number}: {copied.error}")
     if copied.digest_before != copied.digest_after:
@@ -198,7 +198,7 @@ def _undisturbed(number: int, twin: Twin) -> Copied:
     return copied
 
 
-def _frozen(twin: Twin) -> Copied:
+def _check_interleaved_snapshot(twin: WorkerProcess) -> SnapshotResult:
     """Check a snapshot whose chunks were read one at a time, with a command applied between them."""
     copied = twin.end_snapshot()
     if copied.error:
@@ -215,7 +215,7 @@ def _frozen(twin: Twin) -> Copied:
 # --- commands ---
 
 
-def _drawn(commands: Commands, seed: int) -> Generator[Command, bytes, None]:
+def _generate(commands: Commands, seed: int) -> Generator[Command, bytes, None]:
     source = iter(commands(Random(seed)) if callable(commands) else commands)
     reply: bytes | None = None
     while True:
@@ -226,12 +226,12 @@ def _drawn(commands: Commands, seed: int) -> Generator[Command, bytes, None]:
         reply = yield Command(body=item) if isinstance(item, bytes) else item
 
 
-def _given(commands: list[Command]) -> Generator[Command, bytes, None]:
+def _replay(commands: list[Command]) -> Generator[Command, bytes, None]:
     for command in commands:  # noqa: UP028  # a list takes no replies: `yield from` would raise
         yield command
 
 
-def _contexts(commands: Generator[Command, bytes, None], asked: list[Command]) -> _Asking:
+def _contexts(commands: Generator[Command, bytes, None], asked: list[Command]) -> _CommandStream:
     """Yield each command with a realistic `Context`, and record the command in `asked` for a later rerun."""
     time_us, generation = 0, Generation(bytes(16))
     command = next(commands, None)

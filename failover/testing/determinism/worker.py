@@ -20,8 +20,8 @@ from failover.state.state_machine import Context, StateMachine
 from failover.state.versions import versions_of
 from failover.testing.checkers import Violation
 
-PIECE_MAX_MS = 5.0
-PATIENCE_S = 120.0
+CHUNK_MAX_MS = 5.0
+RESPONSE_TIMEOUT_S = 120.0
 """Maximum time to wait for a response from a worker process."""
 REPLY_SIZE_MAX = 65_536
 BALLAST = 10_007
@@ -38,28 +38,28 @@ class Applied:
 
 
 @dataclass(frozen=True, slots=True)
-class Copied:
+class SnapshotResult:
     """The result of taking a snapshot and restoring it in a worker. `error` is empty on success."""
 
     begun_after: int = 0
     digest_before: bytes = b""
     digest_after: bytes = b""
-    pieces: int = 0
-    slowest_piece_ms: float = 0.0
+    chunks: int = 0
+    slowest_chunk_ms: float = 0.0
     error: str = ""
 
 
 # --- parent process ---
 
 
-class Twin:
+class WorkerProcess:
     """The parent's handle on a worker process. Use it as a context manager."""
 
     def __init__(self, machine: Callable[[], StateMachine], hash_seed: int) -> None:
         context = multiprocessing.get_context("spawn")
         self.hash_seed = hash_seed
         self.name = f"the process with PYTHONHASHSEED={hash_seed}"
-        self._here, there = context.Pipe()
+        self._connection, there = context.Pipe()
         self._process = context.Process(target=work, args=(there, machine, hash_seed), daemon=True)
         before = os.environ.get("PYTHONHASHSEED")
         os.environ["PYTHONHASHSEED"] = str(hash_seed)  # the child reads this variable at interpreter startup
@@ -71,12 +71,12 @@ class Twin:
             else:
                 os.environ["PYTHONHASHSEED"] = before
         there.close()
-        self.hash_of_text = 0
+        self.string_hash = 0
         """The worker's hash of a fixed string, used to verify that its hash seed took effect."""
 
-    def __enter__(self) -> Twin:
+    def __enter__(self) -> WorkerProcess:
         try:
-            self.hash_of_text = self._hear()
+            self.string_hash = self._receive()
         except BaseException:
             self._end()
             raise
@@ -88,51 +88,51 @@ class Twin:
         self._end()
 
     def _end(self) -> None:
-        self._here.close()  # the worker exits when the pipe closes
+        self._connection.close()  # the worker exits when the pipe closes
         self._process.join(1.0)
         self._process.kill()
         self._process.join()
 
-    def begin_anew(self) -> None:
+    def reset(self) -> None:
         """Replace the worker's state machine with a new instance."""
-        self._say("reset")
+        self._send("reset")
 
     def begin_apply(self, command: bytes, context: Context) -> None:
         """Send a command to the worker. Call `applied` to get the result."""
-        self._say("apply", command, context)
+        self._send("apply", command, context)
 
     def applied(self) -> Applied:
         """Wait for the result of the last command and return it."""
-        result: Applied = self._hear()
+        result: Applied = self._receive()
         return result
 
-    def go_on_from_snapshot(self) -> Copied:
+    def restore_from_snapshot(self) -> SnapshotResult:
         """Replace the worker's state machine with a new instance restored from its own snapshot."""
-        self._say("copy")
-        result: Copied = self._hear()
+        self._send("copy")
+        result: SnapshotResult = self._receive()
         return result
 
     def begin_snapshot(self, begun_after: int) -> None:
         """Start a snapshot. The worker reads the first chunk now, and another chunk after each command."""
-        self._say("begin", begun_after)
+        self._send("begin", begun_after)
 
-    def end_snapshot(self) -> Copied:
+    def end_snapshot(self) -> SnapshotResult:
         """Read the remaining chunks and restore the snapshot into a temporary state machine."""
-        self._say("end")
-        result: Copied = self._hear()
+        self._send("end")
+        result: SnapshotResult = self._receive()
         return result
 
-    def _say(self, *what: object) -> None:
+    def _send(self, *what: object) -> None:
         try:
-            self._here.send(what)
+            self._connection.send(what)
         except OSError:
             self._raise_ended()
 
-    def _hear(self) -> Any:
-        if not self._here.poll(PATIENCE_S):
-            raise Violation(f"{self.name} did not respond within {PATIENCE_S:g} s")
+    def _receive(self) -> Any:
+        if not self._connection.poll(RESPONSE_TIMEOUT_S):
+            raise Violation(f"{self.name} did not respond within {RESPONSE_TIMEOUT_S:g} s")
         try:
-            return self._here.recv()
+            return self._connection.recv()
         except (EOFError, OSError):
             self._raise_ended()
 
@@ -173,7 +173,7 @@ class Worker:
     def reset(self) -> None:
         """Replace the state machine with a new instance."""
         self._machine = self._make()
-        self._taking: _Taking | None = None
+        self._taking: _PendingSnapshot | None = None
         versions = versions_of(self._machine, FEATURE_LEVEL)
         self._version, self._steps = versions.newest, range(versions.oldest + 1, versions.newest + 1)
 
@@ -191,7 +191,7 @@ class Worker:
         if not isinstance(digest, bytes) or not 4 <= len(digest) <= 32:
             return Applied(error=f"`digest` must return 4 to 32 bytes, got {_kind(digest)}")
         if self._taking is not None:
-            self._taking.one_more()
+            self._taking.read_chunk()
         return Applied(reply, digest)
 
     def _migrate(self) -> None:
@@ -202,25 +202,25 @@ class Worker:
             for version in steps:
                 migrate(version)
 
-    def copy(self) -> Copied:
+    def copy(self) -> SnapshotResult:
         """Replace the state machine with a new instance restored from its own snapshot."""
-        taking = _Taking(self._machine, 0)
+        taking = _PendingSnapshot(self._machine, 0)
         machine, copied = taking.restored(self._make)
         self._machine = machine or self._machine
         return copied
 
     def begin(self, begun_after: int) -> None:
         """Start a snapshot that advances by one chunk after each command."""
-        self._taking = _Taking(self._machine, begun_after)
+        self._taking = _PendingSnapshot(self._machine, begun_after)
 
-    def end(self) -> Copied:
+    def end(self) -> SnapshotResult:
         """Finish the snapshot in progress and restore it into a temporary state machine."""
         taking, self._taking = self._taking, None
         assert taking is not None
         return taking.restored(self._make)[1]
 
 
-class _Taking:
+class _PendingSnapshot:
     """A snapshot in progress. Exceptions are recorded and reported when the snapshot is finished."""
 
     def __init__(self, machine: StateMachine, begun_after: int) -> None:
@@ -235,9 +235,9 @@ class _Taking:
             self._pieces = machine.snapshot()
         except Exception as error:
             self._error = f"`snapshot` raised {type(error).__name__}: {error}"
-        self.one_more()  # as in a real member: a generator captures no state until its first chunk is read
+        self.read_chunk()  # as in a real member: a generator captures no state until its first chunk is read
 
-    def one_more(self) -> bool:
+    def read_chunk(self) -> bool:
         """Read the next chunk. Return False if the snapshot is exhausted or has failed."""
         begun = _processor_time()
         try:
@@ -254,24 +254,26 @@ class _Taking:
         self._taken.append(piece)
         return True
 
-    def restored(self, make: Callable[[], StateMachine]) -> tuple[StateMachine | None, Copied]:
+    def restored(self, make: Callable[[], StateMachine]) -> tuple[StateMachine | None, SnapshotResult]:
         """Read the remaining chunks, restore them into a new state machine, and return it with the result."""
-        while not self._error and self.one_more():
+        while not self._error and self.read_chunk():
             pass
         if self._error:
-            return None, Copied(self._begun_after, error=self._error)
+            return None, SnapshotResult(self._begun_after, error=self._error)
         machine = make()
         try:
-            machine.restore(iter(_cut_anew(self._taken)))
+            machine.restore(iter(_rechunk(self._taken)))
             machine.view()
             digest = machine.digest()
         except Exception as error:
-            return None, Copied(self._begun_after, error=f"`restore` raised {type(error).__name__}: {error}")
+            return None, SnapshotResult(
+                self._begun_after, error=f"`restore` raised {type(error).__name__}: {error}"
+            )
         slowest_ms = self._slowest_s * 1_000
-        return machine, Copied(self._begun_after, self._digest, digest, len(self._taken), slowest_ms)
+        return machine, SnapshotResult(self._begun_after, self._digest, digest, len(self._taken), slowest_ms)
 
 
-def _cut_anew(pieces: list[bytes]) -> Iterator[bytes]:
+def _rechunk(pieces: list[bytes]) -> Iterator[bytes]:
     """Split the same bytes at different boundaries, as a member's disk and network code may do."""
     data = b"".join(pieces)
     step = max(1, min(len(data) // 3 + 1, 60_000))

@@ -94,7 +94,7 @@ def check_linearizable(operations: Iterable[Operation], model: Model, *, steps_m
         found = search.run()
         steps += search.steps
         if found is False:
-            return _explained(part, members, model, steps, min(steps_max, EXPLAINING_STEPS_MAX))
+            return _explain_violation(part, members, model, steps, min(steps_max, EXPLAINING_STEPS_MAX))
         if found is None:
             undecided = f"undecided after {steps} steps{_named(part)}: {len(members)} operations"
             break
@@ -190,7 +190,9 @@ def _named(part: Hashable) -> str:
     return "" if part is None else f" in partition {part!r}"
 
 
-def _explained(part: Hashable, operations: list[Operation], model: Model, steps: int, effort: int) -> Verdict:
+def _explain_violation(
+    part: Hashable, operations: list[Operation], model: Model, steps: int, effort: int
+) -> Verdict:
     """Return a verdict that explains the shortest non-linearizable prefix of the history.
 
     Binary search works because every prefix of a linearizable history is linearizable.
@@ -209,11 +211,11 @@ def _explained(part: Hashable, operations: list[Operation], model: Model, steps:
         f"not linearizable{_named(part)}: the first {len(beginning)} of {len(operations)} operations have "
         "no valid order"
     ]
-    lines += _story(beginning, culprit, model, effort)
+    lines += _describe_failure(beginning, culprit, model, effort)
     return Verdict(Result.VIOLATED, steps, "\n".join(lines), tuple(beginning))
 
 
-def _story(beginning: list[Operation], culprit: Operation, model: Model, effort: int) -> list[str]:
+def _describe_failure(beginning: list[Operation], culprit: Operation, model: Model, effort: int) -> list[str]:
     """Describe a valid order of the operations before the failing response, and why that response is invalid."""
     search = Search(prefix(beginning, culprit.answered_event - 1), model, effort)
     lines = []

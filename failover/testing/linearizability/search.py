@@ -16,7 +16,7 @@ from failover.testing.linearizability.models import Model, OnlyGrows
 
 
 @dataclass(frozen=True, slots=True)
-class _Place:
+class _SearchNode:
     """A node in the search: the set of linearized operations and the resulting model state."""
 
     low: int
@@ -25,17 +25,17 @@ class _Place:
     """Bitmask of the optional operations that have been linearized."""
     state: Hashable
 
-    def with_certain(self, number: int, state: Hashable) -> _Place:
+    def with_certain(self, number: int, state: Hashable) -> _SearchNode:
         window, low = self.window | 1 << (number - self.low), self.low
         while window & 1:
             window, low = window >> 1, low + 1
-        return _Place(low, window, self.options, state)
+        return _SearchNode(low, window, self.options, state)
 
-    def with_option(self, number: int, state: Hashable) -> _Place:
-        return _Place(self.low, self.window, self.options | 1 << number, state)
+    def with_option(self, number: int, state: Hashable) -> _SearchNode:
+        return _SearchNode(self.low, self.window, self.options | 1 << number, state)
 
 
-Step = tuple[Operation, _Place]
+Step = tuple[Operation, _SearchNode]
 
 
 class Search:
@@ -49,7 +49,7 @@ class Search:
         self._grows = model if isinstance(model, OnlyGrows) else None
         self._places = self._places_of(by_asking)
         self._steps_max = steps_max
-        self._last_look = self._find_last_look()
+        self._final_read = self._find_final_read()
         self.steps = 0
         """Number of calls to `Model.apply` so far."""
         self.order: list[Operation] = []
@@ -68,7 +68,7 @@ class Search:
 
     def run(self) -> bool | None:
         """Return True if a linearization exists, False if none does, or None if the step limit is reached."""
-        place = _Place(0, 0, 0, self.state)
+        place = _SearchNode(0, 0, 0, self.state)
         seen = {place}
         stack = [self._next(place)]
         path: list[Step] = []
@@ -89,7 +89,7 @@ class Search:
         self.order, self.state = [operation for operation, _ in path], place.state
         return True
 
-    def _find_last_look(self) -> Operation | None:
+    def _find_final_read(self) -> Operation | None:
         """Return the read that was invoked after all other certain operations completed, if there is one.
 
         Such a read must be linearized last, so its reply constrains every earlier state.
@@ -100,7 +100,7 @@ class Search:
         is_last = all(each.answered_event < certain[-1].invoked_event for each in certain[:-1])
         return certain[-1] if is_last else None
 
-    def _next(self, place: _Place) -> Iterator[Step]:
+    def _next(self, place: _SearchNode) -> Iterator[Step]:
         """Yield the operations that can be linearized next, most likely first."""
         limit, due = self._due(place)
         if self._is_dead_end(place, due):
@@ -126,7 +126,7 @@ class Search:
         for number in others:
             yield from self._option(place, number)
 
-    def _due(self, place: _Place) -> tuple[float, list[int]]:
+    def _due(self, place: _SearchNode) -> tuple[float, list[int]]:
         """Return the earliest response among the remaining certain operations, and those invoked before it."""
         limit, due = math.inf, []
         window, number = place.window, place.low
@@ -137,19 +137,19 @@ class Search:
             window, number = window >> 1, number + 1
         return limit, due
 
-    def _is_dead_end(self, place: _Place, due: list[int]) -> bool:
+    def _is_dead_end(self, place: _SearchNode, due: list[int]) -> bool:
         """Return True if a due operation or the final read can no longer produce its recorded reply."""
         if self._grows is None:
             return False
         must_follow = [self._certain[number] for number in due]
-        if self._last_look is not None:
-            must_follow.append(self._last_look)
+        if self._final_read is not None:
+            must_follow.append(self._final_read)
         return any(
             each.reply is not ANY_REPLY and self._grows.is_too_late(place.state, each.asked, each.reply)
             for each in must_follow
         )
 
-    def _open_options(self, place: _Place, limit: float) -> tuple[Iterable[int], Iterable[int]]:
+    def _open_options(self, place: _SearchNode, limit: float) -> tuple[Iterable[int], Iterable[int]]:
         """Return the optional operations that can come next, split into those with and without a suggested
         position.
 
@@ -170,14 +170,14 @@ class Search:
                 claimed[each.asked] = number
         return claimed.values(), others.values()
 
-    def _option(self, place: _Place, number: int) -> Iterator[Step]:
+    def _option(self, place: _SearchNode, number: int) -> Iterator[Step]:
         each = self._options[number]
         state = self._apply(place, each)
         # An optional operation with no effect here can be skipped.
         if state is not None and state[0] != place.state:
             yield each, place.with_option(number, state[0])
 
-    def _apply(self, place: _Place, each: Operation) -> tuple[Hashable] | None:
+    def _apply(self, place: _SearchNode, each: Operation) -> tuple[Hashable] | None:
         """Return the state after `each` as a 1-tuple, or None if the model's reply differs from the recorded
         reply.
         """

@@ -12,13 +12,13 @@ from failover.node.requests.host_session import PENDING_MAX
 from failover.node.runtime.engine import AWAITING_WRITE_MAX
 from failover.node.runtime.event_queue import EVENTS_MAX
 from failover.raft.lease import ROUNDS_KEPT
-from failover.state.answered_requests import KEPT_BYTES_MAX, OUTSTANDING_MAX, WINDOW
+from failover.state.deduplication import KEPT_BYTES_MAX, OUTSTANDING_MAX, WINDOW
 from failover.testing.checkers import Violation
 
 if TYPE_CHECKING:
     from failover.node.components import Components
 
-NEWCOMERS_MAX = 64
+JOINERS_MAX = 64
 SLACK = 8
 
 
@@ -43,9 +43,9 @@ def tables(node: Components) -> dict[str, tuple[int, int]]:
         "inbox": (len(context.inbox), INBOX_MAX + SLACK),
         "channels": (
             len(context.channels),
-            (CHANNELS_MAX + PROVISIONAL_MAX) * (members + NEWCOMERS_MAX),
+            (CHANNELS_MAX + PROVISIONAL_MAX) * (members + JOINERS_MAX),
         ),
-        "attempts": (len(context.attempts), SLACK * (members + NEWCOMERS_MAX)),
+        "attempts": (len(context.attempts), SLACK * (members + JOINERS_MAX)),
         "sessions": (len(node.replica.answered_requests._sessions), members),
         "heartbeat rounds": (
             len(core._leader_role.lease._sent) if core._leader_role else 0,

@@ -23,7 +23,7 @@ from failover.testing.simulation.simulated_network import Link
 from failover.testing.simulation.trio_runs import deterministic_runs
 from failover.testing.simulation.world import Program, World
 
-OPENS_WITHIN_S = 60.0
+OPEN_TIMEOUT_S = 60.0
 
 
 class SimulatedCluster(World):
@@ -51,7 +51,7 @@ class SimulatedCluster(World):
         self._directory: Path | None = None
 
     def __enter__(self) -> SimulatedCluster:
-        self.is_interrupted = self._stack.enter_context(deterministic_runs(self.dice))
+        self.is_interrupted = self._stack.enter_context(deterministic_runs(self.rng))
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -82,28 +82,28 @@ class SimulatedCluster(World):
         self.computers.append(computer)
         return computer
 
-    def found(self) -> None:
+    def create_cluster(self) -> None:
         """Create the cluster on the first computer and wait until it has a host."""
         first = self.computers[0]
         first.is_founder = True
         first.start()
-        self.run_until(lambda: self.observer.host() is not None, OPENS_WITHIN_S)
+        self.run_until(lambda: self.observer.host() is not None, OPEN_TIMEOUT_S)
 
-    def bring_in(self, computers: list[Computer]) -> None:
+    def join_computers(self, computers: list[Computer]) -> None:
         """Join `computers` to the cluster with a ticket from the first computer, and wait until their members
         open.
         """
         tickets: list[Any] = []
         opener = self.computers[0].process
         assert opener is not None
-        opener.carry_out(lambda member: member.invite(uses=min(64, len(computers)), expires_s=0), tickets.append)
-        self.run_until(lambda: bool(tickets), OPENS_WITHIN_S)
+        opener.run_task(lambda member: member.invite(uses=min(64, len(computers)), expires_s=0), tickets.append)
+        self.run_until(lambda: bool(tickets), OPEN_TIMEOUT_S)
         if isinstance(tickets[0], FailoverError):
             raise NoProgress(f"could not create a ticket: {tickets[0]}")
         for computer in computers:
             computer.ticket = tickets[0]
             computer.start()
-        self.run_until(lambda: all(computer.is_open for computer in computers), OPENS_WITHIN_S)
+        self.run_until(lambda: all(computer.is_open for computer in computers), OPEN_TIMEOUT_S)
 
     def run(self, seconds: float) -> None:
         """Advance the simulation by `seconds` of virtual time.

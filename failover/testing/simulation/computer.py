@@ -28,9 +28,9 @@ if TYPE_CHECKING:
     from failover.node.components import Components
 
 UNIX_EPOCH_S = 1_700_000_000.0
-STARTS_AGAIN_AFTER_S = 0.5
+RESTART_DELAY_S = 0.5
 EXIT_NOTICE_DELAYS_S = (0.0, 0.02, 0.06, 0.15)
-EXPECTED = (Unreachable, NotAdmitted, StorageFailed, StorageMissing)
+EXPECTED_ERRORS = (Unreachable, NotAdmitted, StorageFailed, StorageMissing)
 """Errors that a member may legitimately fail with while faults are being injected."""
 BLOCKED_S = 0.004
 """How late the main loop must be for the simulated heartbeat thread to step the engine."""
@@ -84,9 +84,9 @@ class Computer:
         self.disk = SimulatedDisk(directory)
         self.disk_s = disk_s
         self.address = world.network.new_address()
-        self.given: tuple[str, ...] = ()
+        self.advertised_addresses: tuple[str, ...] = ()
         """Addresses and host names that are passed to `open_member` as `addresses`."""
-        self.wall_clock_error_s = world.dice.uniform(-2.0, 2.0)
+        self.wall_clock_error_s = world.rng.uniform(-2.0, 2.0)
         """Offset of this computer's wall clock from simulation time, in seconds."""
         self.process: MemberProcess | None = None
         self.lives = 0
@@ -114,7 +114,7 @@ class Computer:
         self.world.trace(f"{self} starts, run {self.lives}, clock rate {self.process.clock.rate:g}")
         return self.process
 
-    def start_again(self) -> None:
+    def restart(self) -> None:
         """Start a process unless one already exists or the member is no longer in the cluster."""
         if self.process is None and not self.is_gone:
             self.start()
@@ -156,7 +156,7 @@ class Computer:
         assert process is not None
         self.watcher.ends(process)
         if self.is_kept_running:
-            self.world.time.after(STARTS_AGAIN_AFTER_S, self.start_again)
+            self.world.time.after(RESTART_DELAY_S, self.restart)
         if error is not None:
             self._failed(error)
 
@@ -167,7 +167,7 @@ class Computer:
                 continue
             if isinstance(each, KeyboardInterrupt | Violation):
                 raise each
-            if not isinstance(each, EXPECTED):
+            if not isinstance(each, EXPECTED_ERRORS):
                 raise Violation(f"{self} exited with {type(each).__name__}: {each}") from each
             self.world.happened[f"did not open: {type(each).__name__}"] += 1
         self.world.trace(f"{self} did not open: {error}")
@@ -194,17 +194,17 @@ class MemberProcess(Process):
 
     async def main(self) -> None:
         """Open the member and run the `play` function until the member is closed or stops."""
-        computer, program, dice = self.computer, self.computer.program, self.world.dice
+        computer, program, dice = self.computer, self.computer.program, self.world.rng
         surroundings = Surroundings(
             clock=self.clock.now,
             unix_time=lambda: UNIX_EPOCH_S + self.world.true_time() + computer.wall_clock_error_s,
             dice=dice.random,
             entropy=dice.randbytes,
             open_writer=self.open_writer,
-            look_at_computer=self._look_at_computer,
+            look_at_computer=self._sample_system,
             open_board=None if self.world.lan is None else self.world.lan.open_for(computer.number),
             resolve=self.world.resolve,
-            look_on=self._put_together,
+            look_on=self._on_start,
             tends_garbage=False,
         )
         with self._scope:
@@ -217,7 +217,7 @@ class MemberProcess(Process):
                 name=computer.name,
                 settings=program.settings,
                 transport=self.socket,
-                addresses=computer.given,
+                addresses=computer.advertised_addresses,
                 surroundings=surroundings,
             ) as member:
                 self.member = member
@@ -230,7 +230,7 @@ class MemberProcess(Process):
                     await self._closing.wait()
                     nursery.cancel_scope.cancel()
 
-    async def _look_at_computer(self) -> LooksOfComputer:
+    async def _sample_system(self) -> LooksOfComputer:
         await trio.lowlevel.checkpoint()
         return LooksOfComputer(busy_s=0.0, total_s=self.world.true_time())
 
@@ -242,11 +242,11 @@ class MemberProcess(Process):
 
     async def _play(self, play: Play, member: Member) -> None:
         try:
-            await play(member, Random(self.world.dice.random()))
+            await play(member, Random(self.world.rng.random()))
         except* Closed:  # `Closed` arrives in an exception group if `play` uses a nursery
             pass  # the member stopped, and the `Stopped` event carries the reason
 
-    def _put_together(self, node: Components) -> None:
+    def _on_start(self, node: Components) -> None:
         self.node, self.computer.member = node, node.context.me
         if self.has_watchdog:
             core_of(node).set_exit_commitment(sha256(self._exit_secret).digest())
@@ -265,7 +265,7 @@ class MemberProcess(Process):
 
     def announce_sleep(self) -> None:
         """Notify the member that its computer is about to sleep."""
-        self.carry_out(lambda member: member._node.before_sleep(), lambda _: None)
+        self.run_task(lambda member: member._node.before_sleep(), lambda _: None)
 
     def announce_wake(self) -> None:
         """Notify the member that its computer has woken up."""
@@ -276,7 +276,7 @@ class MemberProcess(Process):
         """Raise Violation if the member stopped with an unexpected error; otherwise notify the watcher."""
         if self.node is not None:
             error = self.node.lifecycle.error
-            if error is not None and not isinstance(error, EXPECTED):
+            if error is not None and not isinstance(error, EXPECTED_ERRORS):
                 raise Violation(f"{self} stopped with {type(error).__name__}: {error}") from error
             self.computer.watcher.stepped(self)
 
@@ -309,7 +309,7 @@ class MemberProcess(Process):
         elif self._closing is None:
             self.crash()  # the member is still opening, so simulate the player killing the window
 
-    def carry_out(self, task: Callable[[Member], Awaitable[object]], done: Callable[[Any], None]) -> None:
+    def run_task(self, task: Callable[[Member], Awaitable[object]], done: Callable[[Any], None]) -> None:
         """Run `task(member)` inside this process, then call `done` with its result or `FailoverError`.
 
         `done` is not called if the process is not running or the task is cancelled.

@@ -26,7 +26,7 @@ from failover.testing.simulation.world import World
 
 TICK_S = 0.3
 FAILS_WITHIN_S = 10.0
-READS = 0.2
+READ_FRACTION = 0.2
 """The fraction of a member's operations that are reads."""
 
 
@@ -35,7 +35,7 @@ class ServeFailed(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
+class ListView:
     """An immutable view of the first `length` items. Sharing `items` is safe because the list is append-only."""
 
     items: list[bytes]
@@ -59,8 +59,8 @@ class ItemList:
         self._hash = hashlib.blake2s(self._hash + command, digest_size=16).digest()
         return b"%d" % len(self._items)
 
-    def view(self) -> Seen:
-        return Seen(self._items, len(self._items))
+    def view(self) -> ListView:
+        return ListView(self._items, len(self._items))
 
     def snapshot(self) -> Iterator[bytes]:
         items = self._items[:]
@@ -80,12 +80,12 @@ class ItemList:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Habits:
+class Workload:
     """Parameters of the example game's workload: request rate, item size and server function faults."""
 
     every_s: float = 0.5
     """Mean delay in seconds between two operations of one client task."""
-    at_once: int = 1
+    concurrency: int = 1
     """Number of concurrent client tasks on each member."""
     size_max: int = 64
     """Upper bound on the random padding of an item, in bytes."""
@@ -101,11 +101,11 @@ class Habits:
     """The fraction of host sessions in which the server function is slow to exit after cancellation."""
 
     @classmethod
-    def draw(cls, dice: Random) -> Habits:
+    def draw(cls, dice: Random) -> Workload:
         """Return randomly chosen workload parameters."""
         return cls(
             every_s=dice.choice((0.2, 0.5, 2.0)),
-            at_once=dice.choice((1, 1, 4)),
+            concurrency=dice.choice((1, 1, 4)),
             size_max=dice.choice((64, 64, 4_000)),
             refused=dice.choice((0.0, 0.1)),
             fails=dice.choice((0.0, 0.0, 0.3)),
@@ -116,58 +116,58 @@ class Habits:
 class ExampleGame:
     """Drives the workload on every member and records all operations in a `History`."""
 
-    def __init__(self, habits: Habits | None = None) -> None:
+    def __init__(self, habits: Workload | None = None) -> None:
         self.history = History()
         self.world: World | None = None
         """The simulation that the game runs in. Must be set before the first member starts."""
-        self.is_calm = False
+        self.is_fault_free = False
         """If True, the server function stops injecting refusals, failures and delays."""
-        self._habits = habits or Habits()
+        self._workload = habits or Workload()
         self._number = 0
-        self._open: dict[MemberId, dict[bytes, tuple[int, bytes]]] = {}
+        self._unresolved: dict[MemberId, dict[bytes, tuple[int, bytes]]] = {}
         """Each member's unresolved requests, as key -> (operation number, item). Survives restarts like a save
         file.
         """
 
     async def serve(self, host: Host) -> None:
         """Run the server function: propose the members' requests, and periodically read and append on the host."""
-        dice, habits = Random(host.id + host.epoch.term.to_bytes(8, "big")), self._habits
-        fails = not self.is_calm and dice.random() < habits.fails
+        dice, habits = Random(host.id + host.epoch.term.to_bytes(8, "big")), self._workload
+        fails = not self.is_fault_free and dice.random() < habits.fails
         try:
             async with trio.open_nursery() as nursery:
-                nursery.start_soon(self._look, host)
+                nursery.start_soon(self._read_on_host, host)
                 nursery.start_soon(self._tick, host)
                 if fails and dice.random() < 0.5:
                     nursery.start_soon(self._fail, dice.uniform(0.0, FAILS_WITHIN_S))
                     fails = False
                 await self._take_requests(host, dice, dice.randrange(30) if fails else None)
         finally:
-            if not self.is_calm and dice.random() < habits.lingers:
+            if not self.is_fault_free and dice.random() < habits.lingers:
                 with trio.CancelScope(shield=True):
                     await trio.sleep(dice.choice((0.01, 0.1, 1.0)))
 
     async def _take_requests(self, host: Host, dice: Random, hangs_after: int | None) -> None:
         taken = 0
         async for request in host.requests():
-            if not self.is_calm and dice.random() < self._habits.refused:
+            if not self.is_fault_free and dice.random() < self._workload.refused:
                 request.refuse("refused at random by the simulation")
             else:
                 await request.propose()
             taken += 1
             if taken == hangs_after:
-                self._note("server function hangs")
+                self._count("server function hangs")
                 await trio.sleep_forever()
 
     async def _fail(self, after_s: float) -> None:
         await trio.sleep(after_s)
-        self._note("server function fails")
+        self._count("server function fails")
         raise ServeFailed("failure injected by the simulation")
 
-    def _note(self, what: str) -> None:
+    def _count(self, what: str) -> None:
         assert self.world is not None
         self.world.happened[what] += 1
 
-    async def _look(self, host: Host) -> None:
+    async def _read_on_host(self, host: Host) -> None:
         """Periodically record a lease read on the host. While the lease is valid, no other host can have
         appended.
         """
@@ -182,17 +182,17 @@ class ExampleGame:
         while True:
             await trio.sleep(TICK_S)
             number = self._begin("host", Append(item := self._new_item()))
-            await self._hear(number, partial(host.commit, item))
+            await self._record_outcome(number, partial(host.commit, item))
 
     async def play(self, member: Member, dice: Random) -> None:
         """Run the client tasks of one member."""
         name = member.status().name
         async with trio.open_nursery() as nursery:
-            for key in self._open.get(member.id, {}):  # left unresolved when an earlier process was killed
-                self._note("asked again after a restart")
-                nursery.start_soon(self._settle, member, key)
-            for number in range(self._habits.at_once):
-                nursery.start_soon(self._ask, member, f"{name}/{number}", dice)
+            for key in self._unresolved.get(member.id, {}):  # left unresolved when an earlier process was killed
+                self._count("asked again after a restart")
+                nursery.start_soon(self._retry_until_resolved, member, key)
+            for number in range(self._workload.concurrency):
+                nursery.start_soon(self._run_client, member, f"{name}/{number}", dice)
 
     async def put(self, member: Member) -> None:
         """Append one item through `member` and record the outcome in the history.
@@ -201,27 +201,29 @@ class ExampleGame:
             Refused, OutcomeUnknown, Closed: See `Member.request`.
         """
         number = self._begin("at the end", Append(item := self._new_item()))
-        await self._hear(number, partial(member.request, item, timeout=5.0), is_told=True)
+        await self._record_outcome(number, partial(member.request, item, timeout=5.0), reraise=True)
 
-    async def _ask(self, member: Member, name: str, dice: Random) -> None:
+    async def _run_client(self, member: Member, name: str, dice: Random) -> None:
         while True:
-            await trio.sleep(dice.expovariate(1 / self._habits.every_s))
-            if dice.random() < READS:
+            await trio.sleep(dice.expovariate(1 / self._workload.every_s))
+            if dice.random() < READ_FRACTION:
                 await self._read(name, member)
-            elif dice.random() < self._habits.keyed:
-                number = self._begin(name, Append(item := self._new_item(dice.randrange(self._habits.size_max))))
+            elif dice.random() < self._workload.keyed:
+                number = self._begin(name, Append(item := self._new_item(dice.randrange(self._workload.size_max))))
                 key = member.new_key()
-                self._open.setdefault(member.id, {})[key] = number, item
-                await self._settle(member, key)
+                self._unresolved.setdefault(member.id, {})[key] = number, item
+                await self._retry_until_resolved(member, key)
             else:
-                number = self._begin(name, Append(item := self._new_item(dice.randrange(self._habits.size_max))))
-                await self._hear(number, partial(member.request, item, timeout=dice.choice((1.0, 5.0, 30.0))))
+                number = self._begin(name, Append(item := self._new_item(dice.randrange(self._workload.size_max))))
+                await self._record_outcome(
+                    number, partial(member.request, item, timeout=dice.choice((1.0, 5.0, 30.0)))
+                )
 
-    async def _settle(self, member: Member, key: bytes) -> None:
+    async def _retry_until_resolved(self, member: Member, key: bytes) -> None:
         """Retry a keyed request until its outcome is known. If this process dies, the next one resumes
         retrying.
         """
-        number, item = self._open[member.id][key]
+        number, item = self._unresolved[member.id][key]
         while True:
             try:
                 reply = await member.request(item, timeout=5.0, key=key)
@@ -233,7 +235,7 @@ class ExampleGame:
             else:
                 self.history.replied(number, int(reply), self._now())
                 break
-        del self._open[member.id][key]
+        del self._unresolved[member.id][key]
 
     async def _read(self, name: str, member: Member) -> None:
         number = self._begin(name, Read())
@@ -244,13 +246,15 @@ class ExampleGame:
         if scope.cancelled_caught:
             self.history.refused(number, self._now())
 
-    async def _hear(self, number: int, ask: Callable[[], Awaitable[bytes]], *, is_told: bool = False) -> None:
+    async def _record_outcome(
+        self, number: int, ask: Callable[[], Awaitable[bytes]], *, reraise: bool = False
+    ) -> None:
         try:
             reply = await ask()
         except (OutcomeUnknown, NotHost, Refused, Closed) as error:
             note = self.history.unknown if isinstance(error, OutcomeUnknown) else self.history.refused
             note(number, self._now())
-            if is_told:
+            if reraise:
                 raise
         else:
             self.history.replied(number, int(reply), self._now())

@@ -81,7 +81,7 @@ class Stroke(Enum):
     """Remove a random member from the cluster."""
 
 
-HOW_OFTEN = {
+FAULT_WEIGHTS = {
     Stroke.CRASH: 3.0,
     Stroke.CRASH_HOST: 2.0,
     Stroke.CRASH_SOON: 3.0,

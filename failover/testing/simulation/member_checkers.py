@@ -23,7 +23,7 @@ CallerKey = tuple[MemberId, int, int] | tuple[MemberId, bytes]
 """Identifies a request by (sender, session, number), or by (sender, idempotency key), which survives restarts."""
 
 
-class OneTenure:
+class OneHostSession:
     """Checks that at most one host session is active at any instant, and that an epoch has at most one session.
 
     Each host decides by its own clock whether its session is still active.
@@ -79,7 +79,7 @@ class PromisesKept:
         self.kept = 0
         """Number of votes and vote requests that were checked against promises."""
 
-    def says(self, sender: MemberId, to: MemberId, message: Message, now: float) -> None:
+    def on_send(self, sender: MemberId, to: MemberId, message: Message, now: float) -> None:
         """Inspect an outgoing message for heartbeats, promises, releases and votes."""
         match message:
             case Heartbeat():
@@ -88,25 +88,25 @@ class PromisesKept:
                 if len(self._sent) > HEARTBEATS_KEPT:
                     del self._sent[next(iter(self._sent))]
             case HeartbeatResponse() if message.promise_s > 0:
-                self._promises(sender, Release(to, message.term), message)
+                self._record_promise(sender, Release(to, message.term), message)
             case HandOver() | ReleaseNotice(crashed=False):
                 self._released_term = max(self._released_term, message.term)
             case VoteRequest():
-                self._helps(sender, sender, message.term, now)
+                self._check_vote(sender, sender, message.term, now)
             case VoteResponse() if message.granted:
-                self._helps(sender, to, message.term, now)
+                self._check_vote(sender, to, message.term, now)
 
     def on_exit_notice(self, member: MemberId) -> None:
         """Record that the member's process has really died, and that its watchdog reports it."""
         self._released_term = max(self._released_term, self._led.get(member, Term(0)))
 
-    def _promises(self, member: MemberId, holder: Release, message: HeartbeatResponse) -> None:
+    def _record_promise(self, member: MemberId, holder: Release, message: HeartbeatResponse) -> None:
         sent = self._sent.get((holder.leader, holder.term, message.round))
         if sent is not None:
             promised = self._promised.setdefault(member, {})
             promised[holder] = max(promised.get(holder, 0.0), sent + RELIED_ON * message.promise_s)
 
-    def _helps(self, member: MemberId, candidate: MemberId, term: Term, now: float) -> None:
+    def _check_vote(self, member: MemberId, candidate: MemberId, term: Term, now: float) -> None:
         """Check a vote or vote request against the member's promises.
 
         Only votes for a term later than the promised leader's count. A vote that was delayed by a disk write while
@@ -124,7 +124,7 @@ class PromisesKept:
         self.kept += 1
 
 
-class Once:
+class ExactlyOnce:
     """Checks that each request is applied at only one log index, and that its sender receives the matching
     reply.
     """
@@ -134,35 +134,35 @@ class Once:
         self._reply: dict[CallerKey, bytes] = {}
         self.answered = 0
 
-    def carried_out(self, caller: Caller, index: LogIndex, key: bytes | None = None) -> None:
+    def on_apply(self, caller: Caller, index: LogIndex, key: bytes | None = None) -> None:
         """Record that a member's state machine applied the request's command at `index`."""
-        which = _which(caller.member, caller.session, caller.number, key)
+        which = _request_key(caller.member, caller.session, caller.number, key)
         known = self._index.setdefault(which, index)
         if known != index:
-            raise Violation(f"request {_text(which)} was applied twice, at indexes {known} and {index}")
+            raise Violation(f"request {_format_key(which)} was applied twice, at indexes {known} and {index}")
 
     def replied(self, caller: Caller, reply: bytes, key: bytes | None = None) -> None:
         """Record the state machine's reply to a request, and check that all members computed the same reply."""
-        which = _which(caller.member, caller.session, caller.number, key)
+        which = _request_key(caller.member, caller.session, caller.number, key)
         known = self._reply.setdefault(which, reply)
         if known != reply:
-            raise Violation(f"request {_text(which)} produced different replies: {known!r} and {reply!r}")
+            raise Violation(f"request {_format_key(which)} produced different replies: {known!r} and {reply!r}")
 
     def answers(self, member: MemberId, session: int, number: int, reply: bytes, key: bytes | None = None) -> None:
         """Check that the reply delivered to the sender is the reply that the state machine returned."""
-        which = _which(member, session, number, key)
+        which = _request_key(member, session, number, key)
         self.answered += 1
         if which not in self._reply:
-            raise Violation(f"request {_text(which)} received a reply but was never applied")
+            raise Violation(f"request {_format_key(which)} received a reply but was never applied")
         if self._reply[which] != reply:
-            raise Violation(f"request {_text(which)} received {reply!r}, expected {self._reply[which]!r}")
+            raise Violation(f"request {_format_key(which)} received {reply!r}, expected {self._reply[which]!r}")
 
 
-def _which(member: MemberId, session: int, number: int, key: bytes | None) -> CallerKey:
+def _request_key(member: MemberId, session: int, number: int, key: bytes | None) -> CallerKey:
     return (member, session, number) if key is None else (member, key)
 
 
-def _text(which: CallerKey) -> str:
+def _format_key(which: CallerKey) -> str:
     member, *rest = which
     return "/".join((member.hex()[:8], *map(repr, rest)))
 
@@ -193,7 +193,7 @@ class EventsInOrder:
         self._last: Epoch | None = None
         self._is_over = False
 
-    def hears(self, event: Event, epoch_now: Epoch | None) -> None:
+    def on_event(self, event: Event, epoch_now: Epoch | None) -> None:
         """Check an event as it is queued. `epoch_now` is the epoch of the member's active host session, if any."""
         if self._is_over:
             raise Violation(f"{event} was emitted after Stopped")

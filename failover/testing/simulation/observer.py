@@ -15,16 +15,22 @@ from failover.raft.messages import Entry, Message
 from failover.raft.status import Role
 from failover.state.log_records import KeyedCommand, SystemCommand
 from failover.testing.checkers import (
-    HeldByQuorum,
+    DurableOnQuorum,
+    MonotonicIndexes,
     OneHistory,
     OneLeaderPerTerm,
     OneVotePerTerm,
-    OnlyForwards,
     Violation,
 )
 from failover.testing.simulation.bounds import check_bounds
 from failover.testing.simulation.computer import Computer, MemberProcess, core_of
-from failover.testing.simulation.member_checkers import EventsInOrder, Once, OneTenure, PromisesKept, SameStates
+from failover.testing.simulation.member_checkers import (
+    EventsInOrder,
+    ExactlyOnce,
+    OneHostSession,
+    PromisesKept,
+    SameStates,
+)
 from failover.testing.simulation.world import World
 
 if TYPE_CHECKING:
@@ -46,13 +52,13 @@ class Observer:
     def __init__(self, world: World, computers: Sequence[Computer], digest_every: int) -> None:
         self.world = world
         self._computers = computers
-        self.one_tenure, self.once, self.same_states = OneTenure(), Once(), SameStates()
+        self.one_host_session, self.once, self.same_states = OneHostSession(), ExactlyOnce(), SameStates()
         self.one_leader, self.one_history, self.one_vote = OneLeaderPerTerm(), OneHistory(), OneVotePerTerm()
-        self.only_forwards, self.held, self.promises = OnlyForwards(), HeldByQuorum(), PromisesKept()
+        self.monotonic, self.held, self.promises = MonotonicIndexes(), DurableOnQuorum(), PromisesKept()
         self.digest = 0
         """A running checksum of everything observed. Identical runs produce the same value."""
         self._digest_every = digest_every
-        self._tenures: dict[MemberProcess, Any] = {}
+        self._host_sessions: dict[MemberProcess, Any] = {}
         """The most recent host session of each live process."""
         self._led: set[tuple[MemberId, Term]] = set()
         self._seen: dict[MemberProcess, tuple[object, ...]] = {}
@@ -65,7 +71,7 @@ class Observer:
         loop, server, replica, me = node.loop, node.server, node.replica, node.context.me
         self._before(process, server, "begin", lambda term: self._becomes_host(process, node, term))
         self._after(process, server, "begin", lambda *_: self._has_become_host(process, node))
-        self._before(process, node.engine, "_send", lambda messages, *_: self._says(me, messages))
+        self._before(process, node.engine, "_send", lambda messages, *_: self._on_send(me, messages))
         self._before(process, node.snapshots, "send", lambda *_: self.world.happened.update(["snapshot sent"]))
         self._after(process, loop, "propose", lambda index, *_: self._proposed(process, node, index))
         self._before(process, replica, "_apply_to_machine", self._machine_applies)
@@ -78,13 +84,13 @@ class Observer:
             lambda pending, reply, *_: self._answered(me, node, pending, reply),
         )
         events = EventsInOrder()
-        node.context.events.also_wake(lambda: self._hears(process, node, events))
+        node.context.events.add_wake_callback(lambda: self._on_event(process, node, events))
         if core_of(node).applied_index > 0:
             self._restored(process, node, core_of(node).applied_index)
 
     def ends(self, process: MemberProcess) -> None:
         """Forget an exited process, and release the promises made to it if its watchdog sends an exit notice."""
-        self._tenures.pop(process, None)
+        self._host_sessions.pop(process, None)
         self._seen.pop(process, None)
         if process.sends_exit_notice and process.node is not None:
             self.promises.on_exit_notice(process.node.context.me)
@@ -94,7 +100,7 @@ class Observer:
 
         def looked_at(*arguments: Any, **options: Any) -> Any:
             if process.is_alive:
-                with self.world.looking():
+                with self.world.capture_violations():
                     look(*arguments, **options)
             return call(*arguments, **options)
 
@@ -106,7 +112,7 @@ class Observer:
         def looked_at(*arguments: Any, **options: Any) -> Any:
             result = call(*arguments, **options)
             if process.is_alive:
-                with self.world.looking():
+                with self.world.capture_violations():
                     look(result, *arguments, **options)
             return result
 
@@ -130,15 +136,15 @@ class Observer:
         if self._seen.get(process) != seen:
             self._seen[process] = seen
             self._changed(process, node)
-        if len(self._tenures) > 1:
-            self.look_for_hosts()
+        if len(self._host_sessions) > 1:
+            self.check_single_host()
         self._steps += 1
         if self._steps % BOUNDS_EVERY == 0:
             check_bounds(node)
 
     def _changed(self, process: MemberProcess, node: Components) -> None:
         core, me, log = core_of(node), node.context.me, core_of(node).log
-        self.only_forwards.shows(me, process.computer.lives, core.term, core.commit_index, core.applied_index)
+        self.monotonic.observe(me, process.computer.lives, core.term, core.commit_index, core.applied_index)
         if not (
             log.base_index <= log.snapshot_index <= core.applied_index <= core.commit_index <= log.last_index
             or (log.base_index == 0 and log.snapshot_index == 0)
@@ -163,7 +169,7 @@ class Observer:
             self.world.happened["witness led"] += node.replica.is_witness
             tail = log.between(log.base_index, log.last_index)
             self.one_history.leads(me, core.term, log.last_index, tail)
-        if self.held.is_news(core.commit_index):
+        if self.held.is_unchecked(core.commit_index):
             index, term = core.commit_index, log.term_at(core.commit_index)
             assert term is not None and log.membership is not None
             holders = [c.member for c in self._computers if c.member is not None and c.disk.holds(index, term)]
@@ -173,19 +179,19 @@ class Observer:
 
     # --- hosts ---
 
-    def look_for_hosts(self) -> None:
+    def check_single_host(self) -> None:
         """Check that at most one host session is active now, by each host's own clock. Paused processes count
         too.
         """
-        self.one_tenure.run(
+        self.one_host_session.run(
             (process.node.context.me, tenure.epoch)
-            for process, tenure in self._tenures.items()
+            for process, tenure in self._host_sessions.items()
             if process.node is not None and tenure.is_running()
         )
 
     def host(self) -> MemberProcess | None:
         """Return the process that is currently host, or None if there is no host or it is paused."""
-        for process, tenure in self._tenures.items():
+        for process, tenure in self._host_sessions.items():
             if process.is_running and tenure.is_running():
                 return process
         return None
@@ -194,30 +200,30 @@ class Observer:
         assert node.replica.cluster_info is not None
         if node.replica.is_witness:
             raise Violation(f"{process.computer} is a witness but became host in term {term}")
-        self.one_tenure.begins(node.context.me, Epoch(node.replica.cluster_info.generation, term))
+        self.one_host_session.begins(node.context.me, Epoch(node.replica.cluster_info.generation, term))
         self.one_history.hosts(node.context.me, term, core_of(node).applied_index)
         self.world.trace(f"{process.computer} becomes host in term {term}")
 
     def _has_become_host(self, process: MemberProcess, node: Components) -> None:
-        self._tenures[process] = node.server.session
-        self.look_for_hosts()
+        self._host_sessions[process] = node.server.session
+        self.check_single_host()
 
     def _proposed(self, process: MemberProcess, node: Components, index: LogIndex | None) -> None:
         """Check that a proposal was appended only under a valid lease. `index` is None if it was rejected."""
         tenure = node.server.session
         if index is not None and tenure is not None and not tenure.is_running():
             raise Violation(f"{process.computer} accepted a command after its lease expired")
-        self.look_for_hosts()
+        self.check_single_host()
 
-    def _hears(self, process: MemberProcess, node: Components, order: EventsInOrder) -> None:
+    def _on_event(self, process: MemberProcess, node: Components, order: EventsInOrder) -> None:
         if process.is_alive:
-            with self.world.looking():
+            with self.world.capture_violations():
                 event = node.context.events._events[-1]
                 tenure = node.server.session
-                order.hears(event, tenure.epoch if tenure is not None and tenure.is_running() else None)
-                self._heard(process, event)
+                order.on_event(event, tenure.epoch if tenure is not None and tenure.is_running() else None)
+                self._record_event(process, event)
 
-    def _heard(self, process: MemberProcess, event: Event) -> None:
+    def _record_event(self, process: MemberProcess, event: Event) -> None:
         self.world.happened[type(event).__name__] += 1
         if isinstance(event, StopHost):
             self.world.happened[f"stopped: {event.reason}"] += 1
@@ -230,14 +236,14 @@ class Observer:
 
     # --- log, state, requests ---
 
-    def _says(self, me: MemberId, messages: Iterable[tuple[MemberId, Message]]) -> None:
+    def _on_send(self, me: MemberId, messages: Iterable[tuple[MemberId, Message]]) -> None:
         for to, message in messages:
-            self.one_vote.says(me, to, message)
-            self.promises.says(me, to, message, self.world.time.now)
+            self.one_vote.on_send(me, to, message)
+            self.promises.on_send(me, to, message, self.world.time.now)
 
     def _machine_applies(self, entry: Entry, record: Any) -> None:
         if record.caller is not None:
-            self.once.carried_out(record.caller, entry.index, _key(record))
+            self.once.on_apply(record.caller, entry.index, _key(record))
 
     def _applied(
         self, process: MemberProcess, node: Components, reply: bytes | None, entry: Entry, record: object

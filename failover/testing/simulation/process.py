@@ -10,7 +10,7 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from failover.net.addresses import Address
-from failover.node.runtime.disk_writer import Failed, InlineWriter, Stored, Troubled, Writer
+from failover.node.runtime.disk_writer import Failed, InlineWriter, OnStorageError, Stored, Writer
 from failover.storage.contract import Storage
 from failover.testing.checkers import Violation
 from failover.testing.simulation.simulated_clock import SimulatedClock
@@ -19,7 +19,7 @@ from failover.testing.simulation.simulated_writer import SimulatedWriter
 from failover.testing.simulation.trio_runs import SteppedRun, Stuck
 from failover.testing.simulation.world import World
 
-STAND_IN_EVERY_S = 0.004
+HEARTBEAT_THREAD_INTERVAL_S = 0.004
 
 
 class Process:
@@ -37,11 +37,11 @@ class Process:
         self, world: World, number: int, address: Address, disk: SimulatedDisk, disk_s: tuple[float, float] | None
     ) -> None:
         self.world = world
-        origin, rate = world.dice.uniform(0, 1e5), world.dice.choice(world.clock_rates)
-        self.clock = SimulatedClock(world.true_time, origin, rate, trio_offset=world.dice.uniform(-1e3, 1e5))
+        origin, rate = world.rng.uniform(0, 1e5), world.rng.choice(world.clock_rates)
+        self.clock = SimulatedClock(world.true_time, origin, rate, trio_offset=world.rng.uniform(-1e3, 1e5))
         self.is_alive = True
         self.paused_until = self._busy_until = 0.0
-        self.fuse: int | None = None
+        self.crash_countdown: int | None = None
         """Number of datagrams and disk writes left before the process crashes, or None if no crash is
         scheduled.
         """
@@ -51,11 +51,11 @@ class Process:
         self._due = float("inf")
         self.socket = world.network.open(number, address)
         self.socket.arrived = self._datagram_arrived
-        self.socket.before_send = self._burn
+        self.socket.before_send = self._count_down_to_crash
         self._disk, self._disk_s = disk, disk_s
         self._writer: SimulatedWriter | None = None
         self.mounted = disk.mount()
-        self.mounted.before_write = self._burn
+        self.mounted.before_write = self._count_down_to_crash
         self._run = SteppedRun(self.main, self.clock.trio_now)
         world.time.after(0.0, self.step)
 
@@ -94,7 +94,7 @@ class Process:
             self._run.step()
         except Stuck as error:
             raise Violation(f"{self}: {error}") from None
-        if self._run.is_over or (self.fuse is not None and self.fuse <= 0):
+        if self._run.is_over or (self.crash_countdown is not None and self.crash_countdown <= 0):
             self._end()
             return
         self.world.check()
@@ -128,7 +128,7 @@ class Process:
                 for callback in calls:
                     callback()
             except ProcessDied:
-                self.fuse = 0
+                self.crash_countdown = 0
 
     def _datagram_arrived(self) -> None:
         if self.is_running:
@@ -136,12 +136,12 @@ class Process:
                 self.socket.wake_reader()
             self.step()
 
-    def _burn(self) -> None:
+    def _count_down_to_crash(self) -> None:
         if not self.is_alive:
             raise ProcessDied
-        if self.fuse is not None:
-            self.fuse -= 1
-            if self.fuse < 0:
+        if self.crash_countdown is not None:
+            self.crash_countdown -= 1
+            if self.crash_countdown < 0:
                 raise ProcessDied
 
     # --- faults ---
@@ -151,7 +151,7 @@ class Process:
         now = self.world.true_time()
         self._busy_until = 0.0
         self.paused_until = max(self.paused_until, now + seconds)
-        self.world.time.at(self.paused_until, self._goes_on)
+        self.world.time.at(self.paused_until, self._resume)
 
     def occupy(self, seconds: float) -> None:
         """Block the event loop for `seconds`, as slow application code does. The heartbeat thread keeps
@@ -159,9 +159,9 @@ class Process:
         """
         self.pause(seconds)
         self._busy_until = max(self._busy_until, self.paused_until)
-        self.world.time.after(0.0, self._stand_in)
+        self.world.time.after(0.0, self._run_heartbeat_thread)
 
-    def _stand_in(self) -> None:
+    def _run_heartbeat_thread(self) -> None:
         if not self.is_alive or self._busy_until <= self.world.true_time() or self._asleep_since is not None:
             return
         has_stepped = False
@@ -169,14 +169,14 @@ class Process:
             try:
                 has_stepped = self.take_turn()
             except ProcessDied:
-                self.fuse = 0
-        if self.fuse is not None and self.fuse <= 0:
+                self.crash_countdown = 0
+        if self.crash_countdown is not None and self.crash_countdown <= 0:
             self._end()
             return
         if has_stepped:
             self.world.check()
             self.stepped()
-        self.world.time.after(STAND_IN_EVERY_S, self._stand_in)
+        self.world.time.after(HEARTBEAT_THREAD_INTERVAL_S, self._run_heartbeat_thread)
 
     def suspend(self, seconds: float) -> None:
         """Simulate system sleep. Like `pause`, but incoming datagrams are lost and trio's clock stops."""
@@ -188,9 +188,9 @@ class Process:
         """End a pause early."""
         if self.paused_until > self.world.true_time():
             self.paused_until = self.world.true_time()
-            self._goes_on()
+            self._resume()
 
-    def _goes_on(self) -> None:
+    def _resume(self) -> None:
         if not self.is_running:
             return
         if self._asleep_since is not None:
@@ -213,7 +213,7 @@ class Process:
         """Kill the process immediately."""
         if not self.is_alive:
             return
-        self.fuse = None
+        self.crash_countdown = None
         with self._run.inside():
             if self._writer is not None:
                 self._writer.crash()
@@ -226,7 +226,11 @@ class Process:
     def _end(self) -> None:
         """Clean up after the process has exited on its own or has reached its scheduled crash."""
         error = getattr(self._run.outcome, "error", None)
-        if self.fuse is not None and self.fuse <= 0 and (error is not None or not self._run.is_over):
+        if (
+            self.crash_countdown is not None
+            and self.crash_countdown <= 0
+            and (error is not None or not self._run.is_over)
+        ):
             self.world.happened["crashed in a step"] += 1
             self.crash()
             return
@@ -240,13 +244,13 @@ class Process:
         self._disk.crash()
         self.ended(error)
 
-    def open_writer(self, storage: Storage, stored: Stored, failed: Failed, troubled: Troubled) -> Writer:
+    def open_writer(self, storage: Storage, stored: Stored, failed: Failed, troubled: OnStorageError) -> Writer:
         """Create the simulated disk writer. Used as `Surroundings.open_writer`."""
         if self._disk_s is None:
             return InlineWriter(storage, stored)
         self._writer = SimulatedWriter(
             time=self.world.time,
-            dice=self.world.dice,
+            dice=self.world.rng,
             disk=self._disk,
             mounted=self.mounted,
             takes_s=self._disk_s,

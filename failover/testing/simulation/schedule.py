@@ -14,11 +14,11 @@ from failover.errors import FailoverError
 from failover.net.datagram import EXIT_NOTICE_HEADER
 from failover.testing.simulation.cluster import SimulatedCluster
 from failover.testing.simulation.computer import Computer, MemberProcess
-from failover.testing.simulation.faults import HOW_OFTEN, Faults
+from failover.testing.simulation.faults import FAULT_WEIGHTS, Faults
 
 SILENT_CRASHES = 0.4
 """The share of crashes that send no exit notice."""
-WITNESSES_AMONG_NEWCOMERS = 0.3
+WITNESS_JOIN_PROBABILITY = 0.3
 """The probability that a joining member is a witness, in clusters that started with a witness.
 
 Most of these joins are refused, but some replace a witness that was removed.
@@ -37,25 +37,25 @@ class FaultSchedule:
     def __init__(self, world: SimulatedCluster, seed: int, faults: Faults, ends: float) -> None:
         self._world = world
         self._faults = faults
-        self._dice = random.Random(f"stack schedule {seed}")
+        self._rng = random.Random(f"stack schedule {seed}")
         self._ends = ends
         self._is_witnessed = any(computer.is_witness for computer in world.computers)
-        self._witness_dice = random.Random(f"stack witnesses {seed}")
-        self._mover = self._dice.choice(world.computers)
+        self._witness_rng = random.Random(f"stack witnesses {seed}")
+        self._mover = self._rng.choice(world.computers)
         """The only computer whose address changes. Two members that moved while disconnected could never
         reconnect.
         """
-        self._strokes = sorted(faults.strokes, key=lambda stroke: stroke.name)
-        if self._strokes:
+        self._kinds = sorted(faults.strokes, key=lambda stroke: stroke.name)
+        if self._kinds:
             self._plan_next()
 
     def _plan_next(self) -> None:
-        when = self._world.time.now + self._dice.expovariate(1 / self._faults.every_s)
+        when = self._world.time.now + self._rng.expovariate(1 / self._faults.every_s)
         if when < self._ends:
             self._world.time.at(when, self._act)
 
     def _act(self) -> None:
-        stroke = self._dice.choices(self._strokes, [HOW_OFTEN[stroke] for stroke in self._strokes])[0]
+        stroke = self._rng.choices(self._kinds, [FAULT_WEIGHTS[stroke] for stroke in self._kinds])[0]
         action: Callable[[], bool] = getattr(self, f"_{stroke.name.lower()}")
         if action():
             self._world.happened[stroke.value] += 1
@@ -63,16 +63,16 @@ class FaultSchedule:
 
     # --- choosing a target ---
 
-    def _anybody(self) -> Computer:
-        return self._dice.choice(self._world.computers)
+    def _any_computer(self) -> Computer:
+        return self._rng.choice(self._world.computers)
 
     def _running(self) -> MemberProcess | None:
         running = [c.process for c in self._world.computers if c.process is not None and c.is_running]
-        return self._dice.choice(running) if running else None
+        return self._rng.choice(running) if running else None
 
     def _open(self) -> MemberProcess | None:
         opened = [c.process for c in self._world.computers if c.process is not None and c.is_open]
-        return self._dice.choice(opened) if opened else None
+        return self._rng.choice(opened) if opened else None
 
     def _host(self) -> MemberProcess | None:
         return self._world.observer.host()
@@ -84,7 +84,7 @@ class FaultSchedule:
     # --- processes ---
 
     def _crash(self) -> bool:
-        return self._kill(self._anybody())
+        return self._kill(self._any_computer())
 
     def _crash_host(self) -> bool:
         host = self._host()
@@ -93,13 +93,13 @@ class FaultSchedule:
     def _kill(self, computer: Computer) -> bool:
         if computer.process is None:
             return False
-        computer.crash(silently=self._dice.random() < SILENT_CRASHES)
+        computer.crash(silently=self._rng.random() < SILENT_CRASHES)
         self._restart_after(computer)
         return True
 
     def _restart_after(self, computer: Computer) -> None:
-        if self._dice.random() < 0.7:
-            self._later(self._dice.choice((0.0, 0.05, 0.5, 5.0)), lambda: self._start(computer))
+        if self._rng.random() < 0.7:
+            self._later(self._rng.choice((0.0, 0.05, 0.5, 5.0)), lambda: self._start(computer))
 
     def _start(self, computer: Computer) -> None:
         if computer.process is None and not computer.is_gone and self._world.time.now < self._ends:
@@ -110,14 +110,14 @@ class FaultSchedule:
         process = self._running()
         if process is None:
             return False
-        process.fuse = self._dice.choice((0, 1, 2, 3, 5, 10))
+        process.crash_countdown = self._rng.choice((0, 1, 2, 3, 5, 10))
         self._restart_after(process.computer)
         return True
 
     def _crash_all(self) -> bool:
         for computer in self._world.computers:
             computer.crash(silently=True)
-            self._later(self._dice.uniform(0, 1.0), lambda computer=computer: self._start(computer))  # type: ignore[misc]
+            self._later(self._rng.uniform(0, 1.0), lambda computer=computer: self._start(computer))  # type: ignore[misc]
         return True
 
     def _restart(self) -> bool:
@@ -144,38 +144,38 @@ class FaultSchedule:
     def _pause(self) -> bool:
         process = self._running()
         if process is not None:
-            process.pause(self._dice.choice((0.02, 0.08, 0.3, 1.0, 30.0)))
+            process.pause(self._rng.choice((0.02, 0.08, 0.3, 1.0, 30.0)))
         return process is not None
 
     def _pause_host(self) -> bool:
         host = self._host()
         if host is not None:
-            host.pause(self._dice.choice((0.02, 0.05, 0.08, 0.3, 2.0, 30.0)))
+            host.pause(self._rng.choice((0.02, 0.05, 0.08, 0.3, 2.0, 30.0)))
         return host is not None
 
     def _busy(self) -> bool:
         process = self._running()
         if process is not None:
-            process.occupy(self._dice.choice(BUSY_S))
+            process.occupy(self._rng.choice(BUSY_S))
         return process is not None
 
     def _busy_host(self) -> bool:
         host = self._host()
         if host is not None:
-            host.occupy(self._dice.choice(BUSY_S))
+            host.occupy(self._rng.choice(BUSY_S))
         return host is not None
 
     def _suspend(self) -> bool:
         process = self._running()
         if process is not None:
-            process.suspend(self._dice.choice((0.1, 1.0, 5.0, 40.0)))
+            process.suspend(self._rng.choice((0.1, 1.0, 5.0, 40.0)))
         return process is not None
 
     def _sleep_host(self) -> bool:
         if (host := self._host()) is None:
             return False
         host.announce_sleep()
-        delay_s, sleep_s = self._dice.choice((0.0, 0.002, 0.05, 1.5)), self._dice.choice((0.1, 1.0, 5.0))
+        delay_s, sleep_s = self._rng.choice((0.0, 0.002, 0.05, 1.5)), self._rng.choice((0.1, 1.0, 5.0))
         if self._world.time.now + delay_s < self._ends:
             self._later(delay_s, lambda: host.suspend(sleep_s))
         self._later(delay_s + sleep_s, host.announce_wake)
@@ -183,10 +183,10 @@ class FaultSchedule:
 
     def _replay_exit_notice(self) -> bool:
         recorded = self._world.exit_notices
-        return bool(recorded) and self._send_to_all(self._dice.choice(recorded[-3:]))
+        return bool(recorded) and self._send_to_all(self._rng.choice(recorded[-3:]))
 
     def _forge_exit_notice(self) -> bool:
-        return self._send_to_all(EXIT_NOTICE_HEADER + self._dice.randbytes(32))
+        return self._send_to_all(EXIT_NOTICE_HEADER + self._rng.randbytes(32))
 
     def _send_to_all(self, datagram: bytes) -> bool:
         """Send a datagram that appears to come from the host, or from any member if there is none."""
@@ -199,7 +199,7 @@ class FaultSchedule:
     def _clock_rate(self) -> bool:
         process = self._running()
         if process is not None:
-            process.change_rate(self._dice.choice(self._faults.clock_rates))
+            process.change_rate(self._rng.choice(self._faults.clock_rates))
         return process is not None
 
     # --- links ---
@@ -209,19 +209,19 @@ class FaultSchedule:
 
     def _partition(self) -> bool:
         numbers = self._numbers()
-        side = set(self._dice.sample(numbers, self._dice.randrange(len(numbers) + 1)))
+        side = set(self._rng.sample(numbers, self._rng.randrange(len(numbers) + 1)))
         self._world.network.cut.update((a, b) for a in numbers for b in numbers if (a in side) != (b in side))
         return True
 
     def _one_way(self) -> bool:
         """Drop all incoming or all outgoing datagrams of a random member."""
-        number, direction = self._anybody().number, self._dice.random() < 0.5
+        number, direction = self._any_computer().number, self._rng.random() < 0.5
         others = [other for other in self._numbers() if other != number]
         self._world.network.cut.update((number, o) if direction else (o, number) for o in others)
         return True
 
     def _cut_link(self) -> bool:
-        self._world.network.cut.add((self._anybody().number, self._anybody().number))
+        self._world.network.cut.add((self._any_computer().number, self._any_computer().number))
         return True
 
     def _cut_host(self) -> bool:
@@ -230,8 +230,8 @@ class FaultSchedule:
             return False
         number = host.computer.number
         others = [other for other in self._numbers() if other != number]
-        chosen = others if self._dice.random() < 0.5 else [self._dice.choice(others or [number])]
-        direction = self._dice.choice(("in", "out", "both"))
+        chosen = others if self._rng.random() < 0.5 else [self._rng.choice(others or [number])]
+        direction = self._rng.choice(("in", "out", "both"))
         if direction != "in":
             self._world.network.cut.update((number, other) for other in chosen)
         if direction != "out":
@@ -239,8 +239,8 @@ class FaultSchedule:
         return True
 
     def _slow_link(self) -> bool:
-        one, other = self._anybody().number, self._anybody().number
-        delay_s = self._dice.choice(((0.02, 0.05), (0.1, 0.3), (0.5, 2.0)))
+        one, other = self._any_computer().number, self._any_computer().number
+        delay_s = self._rng.choice(((0.02, 0.05), (0.1, 0.3), (0.5, 2.0)))
         self._world.network.slow[one, other] = replace(self._faults.link, delay_s=delay_s)
         return True
 
@@ -271,13 +271,13 @@ class FaultSchedule:
     # --- disks ---
 
     def _slow_disk(self) -> bool:
-        return self._stall(self._dice.choice((0.05, 0.1, 0.3)))
+        return self._stall(self._rng.choice((0.05, 0.1, 0.3)))
 
     def _hang_disk(self) -> bool:
-        return self._stall(self._dice.choice((1.0, 5.0, 20.0)))
+        return self._stall(self._rng.choice((1.0, 5.0, 20.0)))
 
     def _stall(self, seconds: float) -> bool:
-        disk, now = self._anybody().disk, self._world.time.now
+        disk, now = self._any_computer().disk, self._world.time.now
         disk.stalled_until = max(disk.stalled_until, min(now + seconds, self._ends))
         return True
 
@@ -285,13 +285,13 @@ class FaultSchedule:
         # With instant writes, there is no simulated writer to retry a rejected write.
         if self._faults.disk_s is None:
             return False
-        disk = self._anybody().disk
+        disk = self._any_computer().disk
         disk.is_full = True
 
         def make_room() -> None:
             disk.is_full = False
 
-        self._later(self._dice.choice((0.1, 1.0, 5.0)), make_room)
+        self._later(self._rng.choice((0.1, 1.0, 5.0)), make_room)
         return True
 
     # --- player actions ---
@@ -300,8 +300,8 @@ class FaultSchedule:
         process = self._open()
         if process is None:
             return False
-        target = self._dice.choice([None, *(c.member for c in self._world.computers)])
-        process.carry_out(lambda member: member.hand_over(target), lambda _: None)
+        target = self._rng.choice([None, *(c.member for c in self._world.computers)])
+        process.run_task(lambda member: member.hand_over(target), lambda _: None)
         return True
 
     def _join(self) -> bool:
@@ -312,8 +312,8 @@ class FaultSchedule:
         def has_ticket(ticket: Any) -> None:
             if isinstance(ticket, FailoverError) or len(self._world.computers) >= self._faults.computers_max:
                 return
-            has_file = self._dice.random() < self._faults.files
-            is_witness = self._is_witnessed and self._witness_dice.random() < WITNESSES_AMONG_NEWCOMERS
+            has_file = self._rng.random() < self._faults.files
+            is_witness = self._is_witnessed and self._witness_rng.random() < WITNESS_JOIN_PROBABILITY
             newcomer = self._world.add_computer(
                 has_file=has_file, disk_s=self._faults.disk_s, is_witness=is_witness
             )
@@ -321,24 +321,24 @@ class FaultSchedule:
             self._start(newcomer)
             self._world.happened["joining"] += 1
 
-        process.carry_out(lambda member: member.invite(), has_ticket)
+        process.run_task(lambda member: member.invite(), has_ticket)
         return True
 
     def _leave(self) -> bool:
         process = self._open()
-        if process is None or self._are_few():
+        if process is None or self._is_at_minimum_size():
             return False
-        process.carry_out(lambda member: member.leave(), self._departed("left"))
+        process.run_task(lambda member: member.leave(), self._departed("left"))
         return True
 
     def _remove(self) -> bool:
-        process, victim = self._open(), self._anybody().member
-        if process is None or victim is None or self._are_few():
+        process, victim = self._open(), self._any_computer().member
+        if process is None or victim is None or self._is_at_minimum_size():
             return False
-        process.carry_out(lambda member: member.remove(victim), self._departed("removed"))
+        process.run_task(lambda member: member.remove(victim), self._departed("removed"))
         return True
 
-    def _are_few(self) -> bool:
+    def _is_at_minimum_size(self) -> bool:
         return sum(not computer.is_gone for computer in self._world.computers) <= 3
 
     def _departed(self, what: str) -> Callable[[Any], None]:

@@ -13,7 +13,7 @@ from failover.state.state_machine import StateMachine
 from failover.testing.checkers import Violation
 from failover.testing.simulation.cluster import SimulatedCluster
 from failover.testing.simulation.faults import Faults
-from failover.testing.simulation.trial import STORMY_S, ClusterTrial, TrialResult
+from failover.testing.simulation.trial import FAULT_PHASE_S, ClusterTrial, TrialResult
 from failover.testing.simulation.world import Play, Program
 
 LINES_SHOWN = 25
@@ -62,7 +62,7 @@ def simulate(
     members: int = 3,
     witness: bool = False,
     seeds: Iterable[int] = range(10),
-    seconds: float = STORMY_S,
+    seconds: float = FAULT_PHASE_S,
     settings: Settings | None = None,
     faults: Faults | None = None,
     trace: Callable[[str], None] | None = None,

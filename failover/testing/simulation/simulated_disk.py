@@ -85,7 +85,7 @@ class SimulatedDisk:
         self._directory = directory
         self._number = 0
         self._memory = MemoryStorage() if directory is None else None
-        self._mounted: Mounted | None = None
+        self._mounted: MountedStorage | None = None
         self.durable = DurableState(HardState())
         """An independent record of the durable data, used to verify the storage code under test."""
         self.is_full = False
@@ -97,7 +97,7 @@ class SimulatedDisk:
         assert self._directory is not None
         return self._directory / f"{self._number}.db"
 
-    def mount(self) -> Mounted:
+    def mount(self) -> MountedStorage:
         """Open the storage for a new process, and verify that it contains exactly the durable data."""
         assert self._mounted is None, "the disk is already mounted by another process"
         real: Storage
@@ -113,7 +113,7 @@ class SimulatedDisk:
         except BaseException:
             real.close()  # Windows cannot delete a file that is still open
             raise
-        self._mounted = Mounted(self, real)
+        self._mounted = MountedStorage(self, real)
         return self._mounted
 
     def unmount(self) -> None:
@@ -154,7 +154,7 @@ class SimulatedDisk:
             raise Violation(f"the storage loaded {found}, but the durable state was {disk}")
 
 
-class Mounted:
+class MountedStorage:
     """One process's access to a simulated disk. Implements `Storage` by wrapping the real storage, with faults."""
 
     def __init__(self, disk: SimulatedDisk, real: Storage) -> None:
@@ -170,14 +170,14 @@ class Mounted:
         if self.is_dead:
             raise ProcessDied
 
-    def _changes(self) -> None:
+    def _before_change(self) -> None:
         self._check()
         self.before_write()
         if self._disk.is_full:
             raise StorageFailed("no space left on the simulated disk")
 
-    def _changes_snapshot(self) -> None:
-        self._changes()
+    def _before_snapshot_change(self) -> None:
+        self._before_change()
         if self.tears_after is not None:
             if self.tears_after == 0:
                 raise ProcessDied
@@ -188,12 +188,12 @@ class Mounted:
         return self.real.identity()
 
     def found(self, identity: Identity, hard_state: HardState) -> None:
-        self._changes()
+        self._before_change()
         self.real.found(identity, hard_state)
         self._disk.durable.hard_state = hard_state
 
     def begin_incarnation(self, at_least: int) -> tuple[int, int]:
-        self._changes()
+        self._before_change()
         return self.real.begin_incarnation(at_least)
 
     def load(self) -> Stored:
@@ -201,13 +201,13 @@ class Mounted:
         return self.real.load()
 
     def write(self, batch: tuple[Write, ...]) -> None:
-        self._changes()
+        self._before_change()
         self.real.write(batch)
         for write in batch:
             self._disk.durable.write(write)
 
     def snapshot_writer(self) -> SnapshotWriter:
-        self._changes()
+        self._before_change()
         return _MountedSnapshotWriter(self, self.real.snapshot_writer())
 
     def save_snapshot(self, meta: SnapshotMeta, chunks: Iterable[bytes], *, replaces_log: bool) -> None:
@@ -229,11 +229,11 @@ class Mounted:
         return self.real.get_note(key)
 
     def set_note(self, key: str, value: bytes) -> None:
-        self._changes()
+        self._before_change()
         self.real.set_note(key, value)
 
     def begin_anew(self, hard_state: HardState, notes: Mapping[str, bytes | None]) -> None:
-        self._changes()
+        self._before_change()
         self.real.begin_anew(hard_state, notes)
         self._disk.durable = DurableState(hard_state)
 
@@ -244,15 +244,15 @@ class Mounted:
 class _MountedSnapshotWriter:
     """Wraps a real `SnapshotWriter` to inject crashes and record the finished snapshot as durable."""
 
-    def __init__(self, mounted: Mounted, real: SnapshotWriter) -> None:
+    def __init__(self, mounted: MountedStorage, real: SnapshotWriter) -> None:
         self._mounted, self._real = mounted, real
 
     def add(self, chunk: bytes) -> None:
-        self._mounted._changes_snapshot()
+        self._mounted._before_snapshot_change()
         self._real.add(chunk)
 
     def finish(self, meta: SnapshotMeta, *, replaces_log: bool) -> None:
-        self._mounted._changes_snapshot()
+        self._mounted._before_snapshot_change()
         self._real.finish(meta, replaces_log=replaces_log)
         self._mounted._disk.durable.save_snapshot(meta, replaces_log=replaces_log)
 

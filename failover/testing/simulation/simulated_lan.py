@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import trio
 
-from failover.net.lan.zeroconf_board import HEARD_MAX, Note
+from failover.net.lan.mdns import DISCOVERED_MAX, TxtRecord
 from failover.testing.simulation.simulated_network import Network
 
 
@@ -36,7 +36,7 @@ class SimulatedLan:
     def carry(self, sender: SimulatedBoard, reader: SimulatedBoard) -> None:
         """Deliver the sender's current record to the reader, unless their link is cut."""
         if (sender.computer, reader.computer) not in self._network.cut:
-            reader.heard = [*reader.heard, sender.note][-HEARD_MAX:]
+            reader.heard = [*reader.heard, sender.note][-DISCOVERED_MAX:]
 
 
 class SimulatedBoard:
@@ -44,19 +44,19 @@ class SimulatedBoard:
 
     def __init__(self, lan: SimulatedLan, computer: int) -> None:
         self.computer = computer
-        self.note: Note = {}
-        self.heard: list[Note] = []
+        self.note: TxtRecord = {}
+        self.heard: list[TxtRecord] = []
         self.counters: Counter[str] = Counter()
         self._lan = lan
 
-    def post(self, note: Note) -> None:
+    def post(self, note: TxtRecord) -> None:
         """Publish a record to every endpoint on the LAN."""
         self.note = note
         self._lan.posted += 1
         for reader in self._lan.boards:
             self._lan.carry(self, reader)
 
-    def take(self) -> list[Note]:
+    def take(self) -> list[TxtRecord]:
         """Return the records received since the last call."""
         taken, self.heard = self.heard, []
         return taken

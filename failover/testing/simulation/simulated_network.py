@@ -63,9 +63,9 @@ class Network:
         """The (source, destination) links that drop all datagrams."""
         self.carried = 0
         self._time = time
-        self._dice = dice
+        self._rng = dice
         self._happened = happened
-        self._places: dict[Address, Socket] = {}
+        self._sockets: dict[Address, Socket] = {}
         self._next_ip = 0
         self._seed = seed
         self._access_links: dict[tuple[int, str], AccessLink] = {}
@@ -77,7 +77,7 @@ class Network:
 
     def open(self, computer: int, address: Address) -> Socket:
         """Create a socket for `computer`, bound to `address`."""
-        socket = self._places[address] = Socket(self, computer, address)
+        socket = self._sockets[address] = Socket(self, computer, address)
         return socket
 
     def move(self, socket: Socket, address: Address) -> None:
@@ -85,26 +85,26 @@ class Network:
         dead.
         """
         self.close(socket)
-        socket.seen_as = address
-        self._places[address] = socket
+        socket.public_address = address
+        self._sockets[address] = socket
 
     def close(self, socket: Socket) -> None:
         """Unbind the socket, so that datagrams sent to its address are dropped."""
-        if self._places.get(socket.seen_as) is socket:
-            del self._places[socket.seen_as]
+        if self._sockets.get(socket.public_address) is socket:
+            del self._sockets[socket.public_address]
 
     def carry(self, data: bytes, sender: Socket, target: Address) -> None:
         """Send a datagram across the network, where it may be delayed, duplicated or lost."""
         if len(data) > RELAYING_SIZE_MAX:
             raise Violation(f"a datagram of {len(data)} bytes exceeds the limit of {RELAYING_SIZE_MAX}")
-        place = self._places.get(target)
+        place = self._sockets.get(target)
         if place is None:
             return
         way = (sender.computer, place.computer)
         if way in self.cut:
             return
         link = self.slow.get(way, self.link) if self.slow else self.link
-        dice = self._dice.random
+        dice = self._rng.random
         copies = 1
         if link.double and dice() < link.double:
             self._happened["doubled"] += 1
@@ -119,7 +119,7 @@ class Network:
                 self._happened["late"] += 1
                 delay += link.late_s * dice()
             self.carried += 1
-            deliver: Action = partial(self._arrive, data, sender.seen_as, target)
+            deliver: Action = partial(self._arrive, data, sender.public_address, target)
             if link.profile:
                 # Apply the random delay before the access links. Otherwise it would reorder the burst that follows
                 # a stall.
@@ -139,7 +139,7 @@ class Network:
             self._time.at(exits_at, then)
 
     def _arrive(self, data: bytes, source: Address, target: Address) -> None:
-        place = self._places.get(target)
+        place = self._sockets.get(target)
         if place is not None and not place.arrive(data, source):
             self._happened["receive buffer full"] += 1
 
@@ -151,7 +151,7 @@ class Socket:
         self.computer = computer
         self.address = address
         """The local address, as seen by the process that owns the socket."""
-        self.seen_as = address
+        self.public_address = address
         """The public address that peers see. It differs from `address` after NAT rebinding."""
         self.is_deaf = False
         """True while the computer is asleep, which drops all incoming datagrams."""

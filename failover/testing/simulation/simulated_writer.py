@@ -14,9 +14,9 @@ from random import Random
 import trio
 
 from failover.errors import StorageFailed
-from failover.node.runtime.disk_writer import RETRY_S, Done, Failed, Job, Stored, Troubled
+from failover.node.runtime.disk_writer import RETRY_S, Done, Failed, Job, OnStorageError, Stored
 from failover.raft.effects import Write
-from failover.testing.simulation.simulated_disk import Mounted, ProcessDied, SimulatedDisk
+from failover.testing.simulation.simulated_disk import MountedStorage, ProcessDied, SimulatedDisk
 from failover.testing.simulation.virtual_time import VirtualTime
 
 Call = Callable[[Callable[[], None]], None]
@@ -32,16 +32,16 @@ class SimulatedWriter:
         time: VirtualTime,
         dice: Random,
         disk: SimulatedDisk,
-        mounted: Mounted,
+        mounted: MountedStorage,
         takes_s: tuple[float, float],
         call: Call,
         happened: Counter[str],
         stored: Stored,
         failed: Failed,
-        troubled: Troubled,
+        troubled: OnStorageError,
     ) -> None:
         self.stored_number = 0
-        self._time, self._dice = time, dice
+        self._time, self._rng = time, dice
         self._disk, self._mounted = disk, mounted
         self._takes_s = takes_s
         self._call = call
@@ -58,11 +58,11 @@ class SimulatedWriter:
 
     def write(self, write: Write) -> None:
         """Queue a write for the next transaction."""
-        self._give(write)
+        self._enqueue(write)
 
     def run(self, job: Job, done: Done) -> None:
         """Queue a storage job, and call `done` with its result when it finishes."""
-        self._give((job, done))
+        self._enqueue((job, done))
 
     async def close(self) -> None:
         """Wait for the queued work to finish, unless the disk is full, and then stop."""
@@ -78,14 +78,14 @@ class SimulatedWriter:
         self._is_dead = True
         self._idle.set()
         if self._batch:
-            survives = self._batch[: self._dice.randint(0, len(self._batch))]
+            survives = self._batch[: self._rng.randint(0, len(self._batch))]
             self._happened["crashed while writing"] += 1
             self._happened["torn: some writes survive"] += 0 < len(survives) < len(self._batch)
             if survives:
                 with suppress(StorageFailed):
                     self._mounted.write(survives)
-        elif self._job is not None and self._dice.random() < 0.7:
-            self._mounted.tears_after = self._dice.randint(0, 2) if self._dice.random() < 0.7 else None
+        elif self._job is not None and self._rng.random() < 0.7:
+            self._mounted.tears_after = self._rng.randint(0, 2) if self._rng.random() < 0.7 else None
             self._happened["crashed in a job of the disk"] += 1
             with suppress(StorageFailed, ProcessDied):
                 self._job[0]()
@@ -94,7 +94,7 @@ class SimulatedWriter:
     def _is_busy(self) -> bool:
         return bool(self._batch) or self._job is not None
 
-    def _give(self, item: Write | tuple[Job, Done]) -> None:
+    def _enqueue(self, item: Write | tuple[Job, Done]) -> None:
         if self._is_dead:
             return
         self._queue.append(item)
@@ -110,7 +110,7 @@ class SimulatedWriter:
             self._batch = tuple(batch)
         else:
             self._job = first
-        self._end_after(self._dice.uniform(*self._takes_s))
+        self._end_after(self._rng.uniform(*self._takes_s))
 
     def _end_after(self, seconds: float) -> None:
         self._time.at(max(self._time.now, self._disk.stalled_until) + seconds, self._end)
@@ -130,7 +130,7 @@ class SimulatedWriter:
             else:
                 result = self._job[0]()
         except StorageFailed as error:
-            self._refused(str(error))
+            self._on_disk_full(str(error))
             return
         except ProcessDied:
             self._call(_die)  # end the process even if it is only waiting for this write
@@ -140,9 +140,9 @@ class SimulatedWriter:
             self._is_dead = True
             self._call(lambda: self._failed(failure))
             return
-        self._well(result)
+        self._on_success(result)
 
-    def _refused(self, why: str) -> None:
+    def _on_disk_full(self, why: str) -> None:
         self._is_refused = True
         self._happened["disk full"] += 1
         self._end_after(RETRY_S)
@@ -153,7 +153,7 @@ class SimulatedWriter:
 
         self._call(tell)
 
-    def _well(self, result: object) -> None:
+    def _on_success(self, result: object) -> None:
         batch, job = self._batch, self._job
         self._batch, self._job = (), None
         was_refused, self._is_refused = self._is_refused, False

@@ -25,17 +25,17 @@ from failover.testing.linearizability.check import check_linearizable
 from failover.testing.linearizability.models import AppendOnlyList
 from failover.testing.simulation.cluster import SimulatedCluster
 from failover.testing.simulation.computer import Computer, MemberProcess, core_of
-from failover.testing.simulation.example_game import ExampleGame, Habits, ItemList
+from failover.testing.simulation.example_game import ExampleGame, ItemList, Workload
 from failover.testing.simulation.faults import Faults
 from failover.testing.simulation.schedule import FaultSchedule
 from failover.testing.simulation.simulated_network import Link
 from failover.testing.simulation.world import Program
 
-STORMY_S = 30.0
-ELECTS_WITHIN_S = 60.0
+FAULT_PHASE_S = 30.0
+ELECTION_LIMIT_S = 60.0
 """Time limit for electing a host. It allows for handshake retries: 5 s, or 30 s for peers considered failed."""
-AGREES_WITHIN_S = 60.0
-ASKS_AGAIN_AFTER_S = 0.2
+CONVERGENCE_LIMIT_S = 60.0
+RETRY_DELAY_S = 0.2
 DIGEST_EVERY = 16
 
 
@@ -55,7 +55,7 @@ class TrialResult:
 
 
 @dataclass(frozen=True, slots=True)
-class Ends:
+class LogEnd:
     """The last term and index of a member's log, and the latest membership in that log."""
 
     last_term: Term
@@ -86,7 +86,7 @@ class ClusterTrial:
         members: int | None = None,
         faults: Faults | None = None,
         witness: bool | None = None,
-        stormy_s: float = STORMY_S,
+        stormy_s: float = FAULT_PHASE_S,
         settle: Callable[[SimulatedCluster], None] | None = None,
         trace: Callable[[str], None] | None = None,
     ) -> None:
@@ -95,11 +95,11 @@ class ClusterTrial:
         self.faults = faults or Faults.draw(seed)
         self.members = members or dice.choice((1, 2, 3, 3, 3, 4, 5, 5, 6))
         self._has_witness = draws_witness(seed, self.members) if witness is None and program is None else witness
-        self._stormy_s = stormy_s
+        self._fault_phase_s = stormy_s
         self._settle = settle
         self._game: ExampleGame | None = None
         if program is None:
-            self._game = ExampleGame(Habits.draw(dice))
+            self._game = ExampleGame(Workload.draw(dice))
             program = Program(
                 machine=ItemList,
                 serve=self._game.serve if dice.random() < 0.8 else None,
@@ -125,19 +125,19 @@ class ClusterTrial:
         """
         with self.simulation as world:
             self._begin()
-            FaultSchedule(world, self._seed, self.faults, world.time.now + self._stormy_s)
-            world.run(self._stormy_s)
+            FaultSchedule(world, self._seed, self.faults, world.time.now + self._fault_phase_s)
+            world.run(self._fault_phase_s)
             healthy = self._make_healthy()
-            elected_s = world.run_until(lambda: self._has_host(healthy), ELECTS_WITHIN_S)
+            elected_s = world.run_until(lambda: self._has_host(healthy), ELECTION_LIMIT_S)
             agreed_s = self._agree(healthy)
             if self._settle is not None:
                 self._settle(world)
             looks = world.observer
             outcome = TrialResult(
                 # The next random number reflects all earlier RNG use.
-                zlib.crc32(f"{looks.digest} {world.dice.random()}".encode()),
+                zlib.crc32(f"{looks.digest} {world.rng.random()}".encode()),
                 world.time.now,
-                looks.one_tenure.tenures,
+                looks.one_host_session.tenures,
                 len(looks.one_history.committed),
                 elected_s,
                 agreed_s,
@@ -157,9 +157,9 @@ class ClusterTrial:
             world.add_computer(has_file=dice.random() < faults.files, disk_s=faults.disk_s, is_witness=True)
             world.happened["witnessed"] += 1
         world.network.link = Link()
-        world.found()
+        world.create_cluster()
         if len(world.computers) > 1:
-            world.bring_in(world.computers[1:])
+            world.join_computers(world.computers[1:])
         world.network.link = faults.link
 
     # --- recovery phase ---
@@ -168,7 +168,7 @@ class ClusterTrial:
         """Heal a quorum, give each other computer a random permanent fault, and return the healed computers."""
         world = self.simulation
         if self._game is not None:
-            self._game.is_calm = True
+            self._game.is_fault_free = True
         world.network.cut.clear()
         world.network.slow.clear()
         world.network.link = Link()
@@ -177,18 +177,18 @@ class ClusterTrial:
             computer.disk.is_full, computer.disk.stalled_until = False, 0.0
             if computer in healthy:
                 computer.is_kept_running = True
-                computer.start_again()
+                computer.restart()
                 if computer.process is not None:
-                    computer.process.fuse = None
+                    computer.process.crash_countdown = None
                     computer.process.wake()
             else:
-                self._make_sick(computer)
+                self._add_permanent_fault(computer)
         return healthy
 
-    def _make_sick(self, computer: Computer) -> None:
+    def _add_permanent_fault(self, computer: Computer) -> None:
         world = self.simulation
         others = [other.number for other in world.computers if other is not computer]
-        sickness = world.dice.choice(("off", "cut off", "mute", "deaf", "disk full", "disk hangs", "well"))
+        sickness = world.rng.choice(("off", "cut off", "mute", "deaf", "disk full", "disk hangs", "well"))
         world.happened[f"sick: {sickness}"] += 1
         match sickness:
             case "off":
@@ -211,14 +211,14 @@ class ClusterTrial:
         members = [c for c in world.computers if c.member in committed.members]
         for _ in range(50):
             chosen = dice.sample(members, dice.randint(1, len(members)))
-            if is_quorum(chosen, committed) and is_quorum(chosen, newest(chosen)):
+            if is_quorum(chosen, committed) and is_quorum(chosen, newest_membership(chosen)):
                 return chosen
         return members
 
     def _has_host(self, healthy: list[Computer]) -> bool:
         if self.simulation.observer.host() is not None:  # a faulty member that manages to be host also counts
             return True
-        if not is_quorum(in_touch(healthy), newest(healthy)):
+        if not is_quorum(reachable_members(healthy), newest_membership(healthy)):
             # The quorum changed: a learner was promoted just before it was cut off, or a faulty member became
             # necessary.
             self.simulation.happened["quorum moved away"] += 1
@@ -243,15 +243,15 @@ class ClusterTrial:
 
             def hears(result: object) -> None:
                 if isinstance(result, FailoverError):
-                    world.time.after(ASKS_AGAIN_AFTER_S, lambda: asked.discard(process))
+                    world.time.after(RETRY_DELAY_S, lambda: asked.discard(process))
                 else:
                     answered.add(process)
 
-            process.carry_out(task(process), hears)
+            process.run_task(task(process), hears)
 
         def is_done() -> bool:
-            present = in_touch(healthy)
-            if not is_quorum(present, newest(healthy)):
+            present = reachable_members(healthy)
+            if not is_quorum(present, newest_membership(healthy)):
                 return True
             for computer in present:
                 ask(computer.process)
@@ -260,12 +260,12 @@ class ClusterTrial:
                 computer.process in answered and applied(computer) >= goal for computer in present
             )
 
-        took_s = world.run_until(is_done, AGREES_WITHIN_S)
-        present = in_touch(healthy)
+        took_s = world.run_until(is_done, CONVERGENCE_LIMIT_S)
+        present = reachable_members(healthy)
         world.happened["lost touch"] += any(
             not computer.is_gone and computer not in present for computer in healthy
         )
-        world.happened["quorum moved away"] += not is_quorum(present, newest(healthy))
+        world.happened["quorum moved away"] += not is_quorum(present, newest_membership(healthy))
         return took_s
 
 
@@ -305,17 +305,17 @@ def applied(computer: Computer) -> int:
     return 0 if process is None or process.node is None else core_of(process.node).applied_index
 
 
-def in_touch(healthy: list[Computer]) -> list[Computer]:
+def reachable_members(healthy: list[Computer]) -> list[Computer]:
     """Return the healthy computers that are still members and can reach at least one of the others.
 
     A member that changes its address while disconnected, and returns after all the peers that it knew have left,
     can neither find the cluster nor be found. It needs a new ticket.
     """
     present = [computer for computer in healthy if not computer.is_gone]
-    return [one for one in present if len(present) == 1 or any(may_meet(one, other) for other in present)]
+    return [one for one in present if len(present) == 1 or any(can_connect(one, other) for other in present)]
 
 
-def may_meet(one: Computer, other: Computer) -> bool:
+def can_connect(one: Computer, other: Computer) -> bool:
     """Return True if both computers consider each other members and at least one knows the other's address."""
     here, there = addresses(one, other), addresses(other, one)
     return one is not other and bool(here and there) and (other.address in here or one.address in there)
@@ -338,25 +338,27 @@ def addresses(one: Computer, other: Computer) -> tuple[Address | None, ...]:
     return (*active, *peer.addresses.known, *peer.addresses.claimed, *chain(*noted))
 
 
-def ends(computer: Computer) -> Ends:
+def log_end(computer: Computer) -> LogEnd:
     """Return the end of the computer's log, from its running process or else from its disk."""
     process, disk = computer.process, computer.disk.durable
     if process is not None and process.node is not None:
         log = core_of(process.node).log
-        return Ends(log.last_term, log.last_index, log.membership)
+        return LogEnd(log.last_term, log.last_index, log.membership)
     if disk.entries:
         last = disk.entries[max(disk.entries)]
         memberships = [entry.membership for entry in disk.entries.values() if entry.membership is not None]
         membership = memberships[-1] if memberships else disk.snapshot.membership if disk.snapshot else None
-        return Ends(last.term, last.index, membership)
+        return LogEnd(last.term, last.index, membership)
     if disk.snapshot is not None:
-        return Ends(disk.snapshot.last_term, disk.snapshot.last_index, disk.snapshot.membership)
-    return Ends(Term(0), LogIndex(0), None)
+        return LogEnd(disk.snapshot.last_term, disk.snapshot.last_index, disk.snapshot.membership)
+    return LogEnd(Term(0), LogIndex(0), None)
 
 
-def newest(computers: list[Computer]) -> Membership | None:
+def newest_membership(computers: list[Computer]) -> Membership | None:
     """Return the membership from the most up-to-date log among `computers` (Raft paper, section 5.4.1)."""
-    best = max((ends(computer) for computer in computers), key=lambda e: (e.last_term, e.last_index), default=None)
+    best = max(
+        (log_end(computer) for computer in computers), key=lambda e: (e.last_term, e.last_index), default=None
+    )
     return best.membership if best is not None else None
 
 

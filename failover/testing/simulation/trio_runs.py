@@ -30,7 +30,7 @@ STEPS_MAX = 100_000
 """Maximum number of scheduler ticks at one instant of virtual time. More than this indicates a busy loop."""
 
 
-class Unsuitable(RuntimeError):
+class UnsupportedTrio(RuntimeError):
     """Raised if the installed trio version lacks the internals that the simulation needs."""
 
 
@@ -43,7 +43,7 @@ def check_trio() -> None:
     needed = ("GLOBAL_RUN_CONTEXT", "_ALLOW_DETERMINISTIC_SCHEDULING", "_r")
     missing = [name for name in needed if not hasattr(trio_run, name)]
     if missing:
-        raise Unsuitable(
+        raise UnsupportedTrio(
             f"trio {trio.__version__} lacks {', '.join(missing)}; install a trio version that the simulator "
             "supports (0.27 to 0.35)"
         )

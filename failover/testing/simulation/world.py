@@ -53,18 +53,18 @@ class World:
         clock_rates: tuple[float, ...] = (1.0,),
         trace: Callable[[str], None] | None = None,
     ) -> None:
-        self.dice = random.Random(f"stack {seed}")
+        self.rng = random.Random(f"stack {seed}")
         self.program = program
         self.clock_rates = clock_rates
         self.time = VirtualTime()
         self.happened: Counter[str] = Counter()
         """Counts of faults and notable events, which show what a run covered."""
-        self.network = Network(self.time, self.dice, link or Link(), self.happened, str(seed))
+        self.network = Network(self.time, self.rng, link or Link(), self.happened, str(seed))
         self.lan: SimulatedLan | None = None
         """The simulated LAN for mDNS discovery, if any. Set it before the first computer starts."""
         self.names: dict[str, list[str]] = {}
         """The simulated DNS records, mapping each host name to its IP addresses."""
-        self.asked: Counter[str] = Counter()
+        self.dns_lookups: Counter[str] = Counter()
         """Number of DNS lookups for each host name."""
         self.exit_notices: list[bytes] = []
         """Every exit notice that was sent, as an eavesdropper would have recorded it."""
@@ -72,7 +72,7 @@ class World:
         self.is_interrupted: Callable[[], bool] = lambda: False
         """Returns True once Ctrl+C has been pressed."""
         self._trace = trace
-        self._found: BaseException | None = None
+        self._violation: BaseException | None = None
 
     def true_time(self) -> float:
         """Return the simulated seconds since the start of the simulation."""
@@ -86,7 +86,7 @@ class World:
             self._trace(line)
 
     @contextmanager
-    def looking(self) -> Iterator[None]:
+    def capture_violations(self) -> Iterator[None]:
         """Capture an exception from a checker running inside a process, so that the process cannot catch it.
 
         `check` raises the exception later, outside the process.
@@ -94,19 +94,19 @@ class World:
         try:
             yield
         except BaseException as error:
-            self._found = self._found or error
+            self._violation = self._violation or error
 
     def check(self) -> None:
         """Raise KeyboardInterrupt after Ctrl+C, or the first exception that a checker raised inside a process."""
         if self.is_interrupted():
             raise KeyboardInterrupt
-        if self._found is not None:
-            raise self._found
+        if self._violation is not None:
+            raise self._violation
 
     async def resolve(self, host: str) -> list[str]:
         """Look up a host name in the simulated DNS. Used as `Surroundings.resolve`."""
         await trio.lowlevel.checkpoint()
-        self.asked[host] += 1
+        self.dns_lookups[host] += 1
         if host not in self.names:
             raise OSError(f"unknown host {host}")
         return self.names[host]

@@ -22,7 +22,7 @@ from failover.node.requests.host_session import HostSession, Request
 from failover.node.requests.reads import ReadBarriers
 from failover.node.runtime import lease_clock
 from failover.node.runtime.disk_writer import ThreadWriter
-from failover.state.answered_requests import AnsweredRequests
+from failover.state.deduplication import ClientSessions
 from failover.storage.sqlite import SqliteStorage
 from tests.processes.torture.strokes import Kind
 
@@ -50,8 +50,8 @@ def replies_before_commit(worker: Worker) -> None:
 
 def applies_what_is_asked_again(worker: Worker) -> None:
     """Nobody remembers which requests were carried out."""
-    AnsweredRequests.is_new = lambda self, caller: True  # type: ignore[method-assign]
-    AnsweredRequests.reply = lambda self, caller: None  # type: ignore[method-assign]
+    ClientSessions.is_new = lambda self, caller: True  # type: ignore[method-assign]
+    ClientSessions.reply = lambda self, caller: None  # type: ignore[method-assign]
 
 
 def host_ignores_its_end(worker: Worker) -> None:

@@ -28,7 +28,7 @@ class Kind(Enum):
     PAUSE = "pause"
     ONE_WAY = "one way"
     BOTH_WAYS = "both ways"
-    HALVES = "voter_sets"
+    HALVES = "halves"
     UNPLUG = "unplug"
     FILL = "fill"
     HAND_OVER = "hand over"

@@ -9,7 +9,7 @@ import trio
 from world import Player, World, in_virtual_time, settled, until, voters
 
 import failover
-from failover.node.bootstrap.storage_copies import NOTE_COPIED, NOTE_MET, read_met
+from failover.node.bootstrap.storage_copies import NOTE_COPIED, NOTE_INCARNATIONS, read_incarnations
 from failover.raft.core import Core
 from failover.storage.memory import MemoryStorage
 
@@ -186,11 +186,11 @@ async def test_a_backup_with_a_new_ticket_is_refused_while_it_opens_or_after(thr
 
 async def test_what_is_noted_of_others_is_their_newest_run(three):
     third = three.storages[2].identity().member
-    before = read_met(three.storages[0].get_note(NOTE_MET))[third]
+    before = read_incarnations(three.storages[0].get_note(NOTE_INCARNATIONS))[third]
     await three.close(2)
     three.players[2] = await three.open(2)
     await settled(three.players)
-    after = read_met(three.storages[0].get_note(NOTE_MET))
+    after = read_incarnations(three.storages[0].get_note(NOTE_INCARNATIONS))
     assert after[third].incarnation > before.incarnation and len(after) == 2
 
 
@@ -206,6 +206,6 @@ async def test_restarts_in_any_order_stop_nobody(three):
 
 async def test_a_damaged_note_of_runs_is_named(three):
     await three.close(1)
-    three.storages[1].set_note(NOTE_MET, b"x" * 65)
+    three.storages[1].set_note(NOTE_INCARNATIONS, b"x" * 65)
     with pytest.raises(failover.StorageCorrupt, match="runs is damaged"):
         await three.open(1)

@@ -14,7 +14,7 @@ from failover.node.runtime.fitness import (
     FitnessWatch,
     Measures,
     load_between,
-    look_at_this_computer,
+    sample_system,
     score,
 )
 
@@ -70,7 +70,7 @@ def test_load_is_what_was_worked_between_two_looks(before, after, load):
 
 
 def test_this_computer_can_be_looked_at():
-    seen = look_at_this_computer()
+    seen = sample_system()
     assert 0 <= seen.busy_s <= seen.total_s
 
 
@@ -85,7 +85,7 @@ def test_this_computer_can_be_looked_at():
 )
 def test_a_battery_counts_only_while_the_computer_runs_on_it(monkeypatch, battery, charge):
     monkeypatch.setattr(psutil, "sensors_battery", battery, raising=False)
-    assert look_at_this_computer().charge == charge
+    assert sample_system().charge == charge
 
 
 @pytest.mark.parametrize("error", [NotImplementedError, FileNotFoundError, PermissionError, ValueError])
@@ -94,9 +94,9 @@ def test_a_system_that_tells_nothing_of_its_battery_has_none(monkeypatch, error)
         raise error
 
     monkeypatch.setattr(psutil, "sensors_battery", refuse, raising=False)
-    assert look_at_this_computer().charge is None
+    assert sample_system().charge is None
     monkeypatch.delattr(psutil, "sensors_battery")
-    assert look_at_this_computer().charge is None
+    assert sample_system().charge is None
 
 
 @pytest.mark.parametrize(
@@ -117,7 +117,7 @@ def test_every_systems_processor_times_are_understood(monkeypatch, fields):
             return getattr(times, name)
 
     monkeypatch.setattr(psutil, "cpu_times", lambda: Times(fields.values()))
-    seen = look_at_this_computer()
+    seen = sample_system()
     assert seen.total_s == 100.0
     assert 8.0 <= seen.busy_s <= 10.0
 
@@ -127,7 +127,7 @@ def test_a_system_that_hides_its_processor_times_says_nothing_of_load(monkeypatc
         raise psutil.AccessDenied
 
     monkeypatch.setattr(psutil, "cpu_times", refuse)
-    assert load_between(look_at_this_computer(), look_at_this_computer()) == 0.0
+    assert load_between(sample_system(), sample_system()) == 0.0
 
 
 @pytest.mark.trio
@@ -140,11 +140,11 @@ async def test_the_loop_goes_on_while_the_computer_is_looked_at(monkeypatch):
         trio.from_thread.run(leave.wait, trio_token=token)
         return Computer(1.0, 2.0)
 
-    monkeypatch.setattr(fitness, "look_at_this_computer", slow)
+    monkeypatch.setattr(fitness, "sample_system", slow)
     seen = []
 
     async def look():
-        seen.append(await fitness.look_from_thread())
+        seen.append(await fitness.sample_in_thread())
 
     async with trio.open_nursery() as nursery:
         nursery.start_soon(look)

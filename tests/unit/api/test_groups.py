@@ -258,15 +258,15 @@ def founded_before(storage):
     from failover.ids import ClusterId, Generation, MemberId, SecretKey, Term
     from failover.net.crypto.noise import public_key
     from failover.net.secrets import Secrets
-    from failover.node.bootstrap.group import SAID, Founded
+    from failover.node.bootstrap.group import BOOTSTRAP_CODEC, ClusterCreated
     from failover.node.bootstrap.group_contact import NOTE_FOUNDING
-    from failover.node.bootstrap.joint_founding import JointFounding
+    from failover.node.bootstrap.static_bootstrap import StaticBootstrap
     from failover.state.log_records import MemberInfo
 
     infos = tuple(MemberInfo(MemberId(public_key(key)), "early", ()) for key in KEYS[:3])
     secrets = Secrets(1, SecretKey(b"p" * 32), SecretKey(b"e" * 32))
-    founding = JointFounding(ClusterId(b"c" * 16), Generation(b"g" * 16), secrets, Term(7), infos)
-    storage.set_note(NOTE_FOUNDING, SAID.encode(Founded(founding)))
+    founding = StaticBootstrap(ClusterId(b"c" * 16), Generation(b"g" * 16), secrets, Term(7), infos)
+    storage.set_note(NOTE_FOUNDING, BOOTSTRAP_CODEC.encode(ClusterCreated(founding)))
     founding.write_to(storage, KEYS[0], 0.1)
     return storage.identity()
 

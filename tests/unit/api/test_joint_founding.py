@@ -10,7 +10,7 @@ import failover
 from failover.ids import ClusterId, Generation, MemberId, SecretKey, Term
 from failover.net.crypto.noise import public_key
 from failover.net.secrets import Secrets
-from failover.node.bootstrap.joint_founding import JointFounding
+from failover.node.bootstrap.static_bootstrap import StaticBootstrap
 from failover.state.log_records import MemberInfo
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
@@ -25,7 +25,7 @@ def founding_of(world, count):
         for number, (key, place) in enumerate(zip(KEYS, places, strict=False), 1)
     )
     secrets = Secrets(1, SecretKey(b"p" * 32), SecretKey(b"e" * 32))
-    return JointFounding(ClusterId(b"c" * 16), Generation(b"g" * 16), secrets, Term(7), members), places
+    return StaticBootstrap(ClusterId(b"c" * 16), Generation(b"g" * 16), secrets, Term(7), members), places
 
 
 async def start(world, founding, places, number):

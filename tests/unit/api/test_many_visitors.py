@@ -12,7 +12,7 @@ from failover.messages import WIRE
 from failover.net.frames import HEADER_SIZE_MAX
 from failover.net.transfers.protocol import SNAPSHOT_SIZE_MAX
 from failover.node.membership import absent_members, changes
-from failover.node.membership.absent_members import AWAY_S, CLOSED_S, INACTIVE_MAX
+from failover.node.membership.absent_members import EVICT_AFTER_CLOSE_S, EVICT_AFTER_S, INACTIVE_MAX
 from failover.raft.membership import Membership
 from failover.raft.messages import InstallSnapshot
 from failover.state.cluster_info import MEMBERS_MAX
@@ -25,8 +25,8 @@ SOON = failover.Settings(timing=failover.Timing(snapshot_entries=30, kept_entrie
 @pytest.mark.trio(run=in_virtual_time)
 async def test_visitors_who_went_make_room_for_the_next_and_the_ticket_stays_good(world, monkeypatch):
     monkeypatch.setattr(changes, "MEMBERS_MAX", 6)
-    monkeypatch.setattr(absent_members, "AWAY_S", 1.0)
-    monkeypatch.setattr(absent_members, "HERE_S", 0.5)
+    monkeypatch.setattr(absent_members, "EVICT_AFTER_S", 1.0)
+    monkeypatch.setattr(absent_members, "CONNECTED_S", 0.5)
     friends = await world.cluster(3, settings=SOON)
     names = {friend.member.id for friend in friends}
     ticket = await friends[0].member.invite(uses=64)
@@ -78,7 +78,7 @@ async def test_a_friend_who_was_here_after_a_visitor_keeps_the_place_when_all_re
         await world.open(storage=storage, at=friend.address)
         for storage, friend in zip(storages, friends[:3], strict=False)
     ]
-    await trio.sleep(AWAY_S)
+    await trio.sleep(EVICT_AFTER_S)
     await world.open(ticket=await friends[1].member.invite())
     members = {info.member for info in friends[0].member.status().members}
     assert friends[3].member.id in members and visitor.member.id not in members
@@ -103,7 +103,9 @@ async def test_where_all_are_here_one_more_is_refused_in_words(world, monkeypatc
     began = trio.current_time()
     await gone.close()
     late = await world.open(ticket=ticket)
-    assert CLOSED_S < trio.current_time() - began < CLOSED_S + 5, "it may have been back in a moment"
+    assert EVICT_AFTER_CLOSE_S < trio.current_time() - began < EVICT_AFTER_CLOSE_S + 5, (
+        "it may have been back in a moment"
+    )
     assert len(late.member.status().members) == 4
 
 
@@ -179,7 +181,7 @@ async def test_who_made_room_comes_back_to_a_host_that_it_never_met(world):
     await until(lambda: info(founder, host).votes)
     await founder.member.hand_over()
     again = await world.open(storage=storage)
-    assert await again.member.request(b"more", AWAY_S + 5) == b"%d" % (MEMBERS_MAX + 1)
+    assert await again.member.request(b"more", EVICT_AFTER_S + 5) == b"%d" % (MEMBERS_MAX + 1)
     assert host.member.is_host
 
 
@@ -189,7 +191,7 @@ async def test_who_was_cut_off_waits_while_all_are_here_and_then_plays_on(world,
     players = await world.cluster(4)
     away = next(player for player in players if info(players[0], player).kind == "learner")
     world.air.cut.add(away.address)
-    await trio.sleep(AWAY_S)
+    await trio.sleep(EVICT_AFTER_S)
     late = await world.open(ticket=await players[0].member.invite())
     world.air.cut.clear()
     await trio.sleep(10)
@@ -217,7 +219,7 @@ async def test_who_made_room_keeps_nobody_from_newer_rules(world, four_places):
     host, first, _ = await one_made_room(world, 0, storage=own)
     await host.close()
     host = await world.open(storage=own, machine=Newer())
-    await trio.sleep(AWAY_S + 1)
+    await trio.sleep(EVICT_AFTER_S + 1)
     for _ in range(3):
         assert host.member.status().version == 1
         await visit(world, host, 1, machine=Newer())

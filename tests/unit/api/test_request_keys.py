@@ -6,7 +6,7 @@ from world import Ledger, host_of, in_virtual_time, settled, until
 
 import failover
 from failover.messages import KeyedAsk
-from failover.state.answered_requests import KEYS_MAX
+from failover.state.deduplication import KEYS_MAX
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

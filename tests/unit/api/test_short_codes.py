@@ -389,7 +389,7 @@ async def test_a_port_that_another_program_keeps_for_itself_is_named(monkeypatch
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as other:
         other.bind(("", 0))
         port = other.getsockname()[1]
-        monkeypatch.setattr(lan_sockets, "CALL_PORT", port)  # other tests use the real one at this moment
+        monkeypatch.setattr(lan_sockets, "DISCOVERY_PORT", port)  # other tests use the real one at this moment
         async with failover.open_member(Ledger(), found=True, bind="127.0.0.1") as ada:
             with pytest.raises(failover.PortInUse, match=str(port)):
                 await ada.short_code()

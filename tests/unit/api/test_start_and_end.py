@@ -8,7 +8,7 @@ from world import Ledger, host_of, in_virtual_time, settled, until, voters
 
 import failover
 from failover.node.bootstrap.startup import NOTE_CLUSTER
-from failover.state.log_records import MemberInfo, Moved
+from failover.state.log_records import MemberInfo, UpdateAddresses
 from tests.tiers import by_tier
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
@@ -169,7 +169,7 @@ async def test_a_name_moves_no_cursor_and_turns_no_line_round(world, monkeypatch
 
     assert names() == {"?[2JAda?", "Bob??\N{SNOWMAN} \u0417\u043e\u044f"}
     assert founder.events(failover.MemberJoined)[-1].name == "Bob??\N{SNOWMAN} \u0417\u043e\u044f"
-    await bob.member._parts.requests.act(Moved(MemberInfo(bob.member.id, "\u202eboB", ())))
+    await bob.member._parts.requests.act(UpdateAddresses(MemberInfo(bob.member.id, "\u202eboB", ())))
     await until(lambda: names() == {"?[2JAda?", "?boB"})
 
 

@@ -8,7 +8,7 @@ from world import host_of, in_virtual_time, until
 
 import failover
 from failover.net import frames
-from failover.net.frames import Way
+from failover.net.frames import Direction
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
@@ -134,7 +134,7 @@ async def test_what_nobody_took_before_the_host_changed_is_thrown_away(world):
 async def test_a_member_that_speaks_for_the_host_is_not_believed(world):
     host, liar = await world.cluster(2)
     epoch = host.member.epoch
-    for way in (Way.FROM_HOST, Way.MEMBER):
+    for way in (Direction.FROM_HOST, Direction.MEMBER):
         frame = frames.unreliable(way, epoch.generation, epoch.term, b"you have won")
         liar.member._parts.loop.send_unreliable((host.member.id,), frame)
     await trio.sleep(0.1)

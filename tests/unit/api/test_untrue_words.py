@@ -13,8 +13,8 @@ import failover
 from failover.encoding.codec import Codec
 from failover.ids import LogIndex, SecretKey, Term
 from failover.messages import (
-    GUEST_KINDS,
     INTRODUCED_MAX,
+    JOINER_KINDS,
     WIRE,
     Answer,
     AnswerReadIndex,
@@ -126,7 +126,7 @@ async def test_who_only_holds_a_ticket_ends_no_generation(world):
     stranger = Peers(
         private_key=os.urandom(32), cluster=ticket.cluster, name="stranger", incarnation=5, previous_incarnation=0,
         secrets=Secrets(0, SecretKey(bytes(32)), SecretKey(ticket.entry_key)), codec=WIRE, transmit=line.send,
-        entropy=os.urandom, addresses=(line.address,), guest_kinds=GUEST_KINDS,
+        entropy=os.urandom, addresses=(line.address,), guest_kinds=JOINER_KINDS,
     )  # fmt: skip
     contact = next(each for each in ticket.contacts if each.member == second.member.id)
     invite = (ticket.invite_id, ticket.invite_secret)

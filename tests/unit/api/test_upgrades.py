@@ -203,16 +203,16 @@ async def test_who_asks_to_join_while_the_rules_rise_is_judged_by_the_new_ones()
             await hosts(players.everybody(), host)
         await host.member.invite()
         changing, asked = host.member._parts.server.changes, list[MemberId]()
-        raise_it, invite = changing._raise, host.member.invites()[-1].id
+        raise_it, invite = changing._upgrade_version, host.member.invites()[-1].id
 
         def raise_and_be_asked(cluster_info: ClusterInfo) -> None:
             raise_it(cluster_info)
-            if changing._raised_at > 0 and not asked:
+            if changing._upgrade_index > 0 and not asked:
                 asked.append(MemberId(b"n" * 32))
                 action = Admit(MemberInfo(asked[0], "late", ()), invite)
                 changing.on_request(Caller(host.member.id, 2**62, 1, 1), ACTIONS.encode(action))
 
-        changing._raise = raise_and_be_asked  # type: ignore[method-assign]
+        changing._upgrade_version = raise_and_be_asked  # type: ignore[method-assign]
         await players.update(2, crashes=True)
         await until(lambda: players.versions() == {2})
         await players.settled()
@@ -224,18 +224,18 @@ async def test_who_asks_to_join_while_the_rules_rise_is_judged_by_the_new_ones()
 def cut_off_when_it_raises(host: Player, after_s: float) -> list[float]:
     """From so long after it raises the version, nothing of what this host sends arrives. Returns when it did."""
     changing, context = host.member._parts.server.changes, host.member._parts.engine._peers._context
-    raise_it, transmit, appended_at = changing._raise, context.transmit, list[float]()
+    raise_it, transmit, appended_at = changing._upgrade_version, context.transmit, list[float]()
 
     def watched(cluster_info: ClusterInfo) -> None:
         raise_it(cluster_info)
-        if changing._raised_at > 0 and not appended_at:
+        if changing._upgrade_index > 0 and not appended_at:
             appended_at.append(trio.current_time())
 
     def watched_transmit(data: bytes, address: Any) -> None:
         if not appended_at or trio.current_time() < appended_at[0] + after_s:
             transmit(data, address)
 
-    changing._raise, context.transmit = watched, watched_transmit  # type: ignore[method-assign]
+    changing._upgrade_version, context.transmit = watched, watched_transmit  # type: ignore[method-assign]
     return appended_at
 
 

@@ -13,7 +13,7 @@ from trio.testing import MockClock
 
 import failover
 from failover.net.addresses import Address
-from failover.node.runtime.disk_writer import Failed, InlineWriter, Stored, Troubled, Writer
+from failover.node.runtime.disk_writer import Failed, InlineWriter, OnStorageError, Stored, Writer
 from failover.node.runtime.fitness import Computer
 
 DELAY_S = 0.0005
@@ -179,7 +179,7 @@ async def idle_computer() -> Computer:
     return Computer(busy_s=0.0, total_s=trio.current_time())
 
 
-def write_at_once(storage: failover.Storage, stored: Stored, failed: Failed, troubled: Troubled) -> Writer:
+def write_at_once(storage: failover.Storage, stored: Stored, failed: Failed, troubled: OnStorageError) -> Writer:
     """A file, too: while a thread writes, virtual time would run away."""
     return InlineWriter(storage, stored)
 

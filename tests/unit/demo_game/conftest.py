@@ -24,7 +24,7 @@ from demo_game.table.commands import (
     Start,
 )
 from demo_game.table.commands import SetOption as Set
-from demo_game.table.machine import carry_out
+from demo_game.table.machine import apply_order
 from demo_game.table.table import Phase, Table
 
 MEMBERS = tuple(bytes([number]) * 32 for number in range(1, 9))
@@ -41,7 +41,7 @@ class Room:
     def ask(self, command: Command, who: int | None = None, number: int = 0) -> Reply:
         """Give an order as the `who`-th member; None is the host itself."""
         sender = None if who is None else self.members[who]
-        self.table, reply = carry_out(self.table, Order(command, number), sender, self.now_ms)
+        self.table, reply = apply_order(self.table, Order(command, number), sender, self.now_ms)
         return reply
 
     def do(self, command: Command, who: int | None = None, number: int = 0) -> Accepted:

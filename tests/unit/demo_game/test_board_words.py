@@ -65,9 +65,9 @@ def test_what_was_taken_meanwhile_is_remembered_until_the_player_attacks(mine: T
         attacked(mine, 3, 2, 7),
         attacked(mine, 4, 0, 9),
     ]
-    changes.see(attacks, [], 0, 10.0)
+    changes.update(attacks, [], 0, 10.0)
     assert changes.taken == {7: 2, 9: 4}
-    changes.see([attacked(mine, 0, 4, 9)], [], 0, 11.0)
+    changes.update([attacked(mine, 0, 4, 9)], [], 0, 11.0)
     assert changes.taken == {}
 
 
@@ -76,22 +76,22 @@ def test_new_dice_are_marked_the_players_own_for_longer(room: Any) -> None:
     queue, before = AttackQueue(lambda: None), room.table
     room.do(EndTurn(before.turn, 0), room.on_turn())
     queue.applied(Applied(b"", None, b"", before, room.table))  # type: ignore[arg-type]
-    [end] = queue.ends()
+    [end] = queue.pop_new_dice()
     assert end.seat == 0 and sum(count for _, count in end.dice) == sum(room.table.position.dice) - sum(
         before.position.dice
     )
     for place, seconds in ((0, OWN_DICE_S), (1, OTHERS_DICE_S)):
         changes = RecentChanges()
-        changes.see([], [end], place, 100.0)
+        changes.update([], [end], place, 100.0)
         assert changes.new_dice(100.0 + seconds - 0.1) == dict(end.dice)
-        assert changes.again_s(100.0) == pytest.approx(seconds)
-        assert changes.new_dice(100.0 + seconds) == {} and changes.again_s(100.0 + seconds) is None
+        assert changes.next_expiry_s(100.0) == pytest.approx(seconds)
+        assert changes.new_dice(100.0 + seconds) == {} and changes.next_expiry_s(100.0 + seconds) is None
 
 
 def test_a_turns_end_forgets_what_was_taken_before_it() -> None:
     changes = RecentChanges()
     changes.taken = {3: 1}
-    changes.see([], [NewDice(1, ((5, 1),))], 0, 1.0)
+    changes.update([], [NewDice(1, ((5, 1),))], 0, 1.0)
     assert changes.taken == {3: 1}
-    changes.see([], [NewDice(0, ((5, 1),))], 0, 1.0)
+    changes.update([], [NewDice(0, ((5, 1),))], 0, 1.0)
     assert changes.taken == {}

@@ -24,7 +24,7 @@ def test_a_bot_answers_alike_however_often_it_is_asked_and_only_allowed_moves(sk
         start = rules.deal(balance.seed_number(number), 4, STANDARD)
         move = decide(start, skill)
         assert move == decide(start, skill)
-        assert rules.objection(start, move) is None
+        assert rules.why_illegal(start, move) is None
 
 
 @pytest.mark.long

@@ -16,7 +16,7 @@ import failover
 from demo_game.cli import main
 from demo_game.cli import options as cli_options
 from demo_game.play.player import Player
-from demo_game.play.session import Opening
+from demo_game.play.session import SessionConfig
 from demo_game.showcase import showcase
 from demo_game.showcase.figures import Departure, Failover
 from demo_game.showcase.verdict import Verdict
@@ -78,11 +78,13 @@ class Windows:
     """In place of the window: what it was opened with."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.shown: list[tuple[start.Looks, start.First, Opening, str | None]] = []
+        self.shown: list[tuple[start.DisplayOptions, start.LaunchOptions, SessionConfig, str | None]] = []
         monkeypatch.setattr(start, "show", self.show)
-        monkeypatch.setattr(start, "there_is_a_display", lambda: True)
+        monkeypatch.setattr(start, "has_display", lambda: True)
 
-    def show(self, looks: start.Looks, first: start.First, table: start.TableOf, name: str | None) -> None:
+    def show(
+        self, looks: start.DisplayOptions, first: start.LaunchOptions, table: start.TableOf, name: str | None
+    ) -> None:
         opening, _ = table()
         self.shown.append((looks, first, opening, name))
 
@@ -96,7 +98,7 @@ def test_options_without_a_command_are_those_of_the_menu(
         result = run(*word, *options)
         assert result.exit_code == 0, result.output
     (plain, first, _, no_name), (dev, *_), (small, _, opening, name) = windows.shown
-    assert first == start.First() and no_name is None and not plain.dev and plain.size == (1280, 720)
+    assert first == start.LaunchOptions() and no_name is None and not plain.dev and plain.size == (1280, 720)
     assert dev.dev and small.size == (960, 540) and opening.name == name == "Ada"
 
 
@@ -108,7 +110,7 @@ def test_help_without_a_command_is_of_all_commands() -> None:
 
 def test_without_a_display_no_window_is_tried(monkeypatch: pytest.MonkeyPatch) -> None:
     windows = Windows(monkeypatch)
-    monkeypatch.setattr(start, "there_is_a_display", lambda: False)
+    monkeypatch.setattr(start, "has_display", lambda: False)
     result = run("--dev")
     assert result.exit_code == 2 and "there is no display" in result.output and not windows.shown
 
@@ -171,13 +173,13 @@ def test_an_address_that_is_none_is_named_before_anything_is_made(tmp_path: Path
 
 def test_a_ticket_comes_from_anywhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "ticket").write_text("fo1-abc\n def\n", encoding="utf-8")
-    assert cli_options.ticket_of(f"@{tmp_path / 'ticket'}") == "fo1-abcdef"
+    assert cli_options.read_ticket(f"@{tmp_path / 'ticket'}") == "fo1-abcdef"
     for encoding in ("utf-8-sig", "utf-16"):  # as Notepad and PowerShell save it
         (tmp_path / "saved").write_text("fo1-abc\r\ndef\r\n", encoding=encoding)
-        assert cli_options.ticket_of(f"@{tmp_path / 'saved'}") == "fo1-abcdef"
+        assert cli_options.read_ticket(f"@{tmp_path / 'saved'}") == "fo1-abcdef"
     monkeypatch.setenv(cli_options.TICKET_VARIABLE, "fo1-env")
-    assert cli_options.ticket_of(None) == "fo1-env" and cli_options.ticket_of(" fo1-x ") == "fo1-x"
-    assert cli_options.ticket_of(" k7qf 3mda\n") == "k7qf3mda"
+    assert cli_options.read_ticket(None) == "fo1-env" and cli_options.read_ticket(" fo1-x ") == "fo1-x"
+    assert cli_options.read_ticket(" k7qf 3mda\n") == "k7qf3mda"
 
 
 def test_lines_typed_by_players_are_understood(room: Any) -> None:
@@ -193,10 +195,10 @@ def test_lines_typed_by_players_are_understood(room: Any) -> None:
         ("map small", SetOption(Option.MAP, 0)),
         ("turn 60", SetOption(Option.TURN, 60)),
     ):
-        assert console.command_of(line, room.table, player) == command
+        assert console.parse_command(line, room.table, player) == command
     for line in ("", "attack!", "Z9xA1", "turn soon", "start now"):
         with pytest.raises(ValueError, match="type help"):
-            console.command_of(line, Table(), player)
+            console.parse_command(line, Table(), player)
 
 
 def test_the_figures_are_those_measured() -> None:
@@ -239,7 +241,7 @@ async def test_a_game_at_which_nobody_can_type_goes_on(
     monkeypatch.setattr("sys.stdin", given)
     seat: Any = SimpleNamespace(say=lambda text: None)
     with trio.move_on_after(0.5) as patience:
-        await console._Seat.listen(seat)
+        await console._TerminalPlayer.read_commands(seat)
     assert patience.cancelled_caught is goes_on
 
 
@@ -273,5 +275,5 @@ async def test_the_terminal_says_why_the_host_changed(cause: str, verb: str) -> 
         yield failover.HostChanged(member_id(1), epoch, 20.0, 5.0, "silent", cause=cause)
 
     seat = SimpleNamespace(member=SimpleNamespace(state=table, events=events), banner="")
-    await console._Seat.hear(seat)
+    await console._TerminalPlayer.watch_events(seat)
     assert seat.banner == f"Ada {verb}. Björn hosts now: 25 ms. Same dice."

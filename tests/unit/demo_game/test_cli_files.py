@@ -11,7 +11,7 @@ from demo_game.cli import main
 from demo_game.cli import options as cli_options
 from demo_game.play.host_function import bot_move
 from demo_game.replay.replay import Replay, load_untrusted
-from demo_game.replay.replay_text import lines_of, new_lines, retold
+from demo_game.replay.replay_text import lines_of, new_lines, transcript
 from demo_game.rules import luck
 from demo_game.rules.bots import Skill
 from demo_game.table.commands import (
@@ -130,7 +130,7 @@ def test_replay_tells_the_story(game: Replay, file: Path) -> None:
     result = run("replay", file, "--headless")
     assert result.exit_code == 0, result.output
     lines = result.output.splitlines()
-    assert lines == list(retold(game))
+    assert lines == list(transcript(game))
     text = result.output
     assert lines[0].endswith("The game begins: the nonces are shown.") and " The map is dealt, seal " in text
     for words in ("Round 2 of 3.", "Björn hosts now. Same dice.", "Björn: “still there?”", " beats "):
@@ -160,7 +160,9 @@ def test_the_boards_show_each_step_and_the_new_host_across_the_top(game: Replay)
 def test_the_story_of_a_game_met_in_the_middle_says_so(game: Replay) -> None:
     kept = RecordedTable()
     start, entry = game.start, game.entries[0]
-    lines = list(retold(replace(game, start=replace(start, phase=Phase.REVEAL), entries=(entry,), is_cut=True)))
+    lines = list(
+        transcript(replace(game, start=replace(start, phase=Phase.REVEAL), entries=(entry,), is_cut=True))
+    )
     assert lines[0].endswith("In the middle of the game's beginning.") and "no more was kept" in lines[-1]
     assert kept.replay() is None
 

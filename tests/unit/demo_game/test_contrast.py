@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from demo_game.play.session import Opening
-from demo_game.window.drawing.look import Look
+from demo_game.play.session import SessionConfig
+from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.game import OVERLAY_LAYERS, Game, Services
 from demo_game.window.member.saved import Saved, Settings
 from tests.ui.contrast import contrast, contrasts
@@ -32,11 +32,11 @@ def test_every_text_stands_out(show: Callable[[Game], None], tmp_path: Path) -> 
         end=lambda: None,
         clock=lambda: 100.0,
     )
-    game = Game(Saved(tmp_path), lambda *_: (Opening("Ada", tmp_path), ()), services)
+    game = Game(Saved(tmp_path), lambda *_: (SessionConfig("Ada", tmp_path), ()), services)
     game.browser.start = lambda: None  # type: ignore[method-assign]
     game.saved.settings = Settings(name="Ada", learned=2)
     show(game)
-    page = game.page(Look(1280.0, 720.0, lambda text, size, bold: len(text) * size * 0.56))
+    page = game.page(FrameContext(1280.0, 720.0, lambda text, size, bold: len(text) * size * 0.56))
     # What a card lies on is darkened, and not to be read.
     weak = [
         (text.words, ratio)

@@ -36,11 +36,11 @@ def test_moves_are_accepted_requests_that_mean_something_each_counted_once() -> 
         RunningFigures(),
         {"Ada": [ADA, answer(Chat("hello")), answer(Back(b"")), answer(Chat("x"), 1.0, NO)]},
     )
-    running.look(records, 0.5)
-    running.look(records, 1.0)
+    running.update(records, 0.5)
+    running.update(records, 1.0)
     assert running.moves == 1
     records["Ada"].append(answer(Chat("again")))
-    running.look(records, 1.5)
+    running.update(records, 1.5)
     assert running.moves == 2
 
 
@@ -48,17 +48,17 @@ def test_an_answer_read_before_its_entry_does_not_look_lost() -> None:
     early = {"Ada": [ADA, entry(1, Chat("a")), answer(Chat("a"), 1.0), answer(Chat("b"), 2.0)]}
     assert len(settled(early, 1.5)["Ada"]) == 3
     running = RunningFigures()
-    running.look(early, 1.5)
+    running.update(early, 1.5)
     assert running.verdict is not None and running.verdict.lost == 0
-    running.look(early, 4.0)
+    running.update(early, 4.0)
     assert running.verdict.lost == 1
 
 
 def test_the_verdict_is_not_made_anew_all_the_time() -> None:
     running = RunningFigures()
-    running.look({"Ada": [ADA]}, 1.0)
+    running.update({"Ada": [ADA]}, 1.0)
     first = running.verdict
-    running.look({"Ada": [ADA, entry(1, Chat("a"))]}, 2.9)
+    running.update({"Ada": [ADA, entry(1, Chat("a"))]}, 2.9)
     assert running.verdict is first
-    running.look({"Ada": [ADA, entry(1, Chat("a"))]}, 3.0)
+    running.update({"Ada": [ADA, entry(1, Chat("a"))]}, 3.0)
     assert running.verdict is not None and running.verdict.commands == 1

@@ -84,7 +84,7 @@ def said(
         yield member
 
     async def run() -> None:
-        opening = session.Opening("Ada", folder, **({"found": True} | how), journal=Journal(out))
+        opening = session.SessionConfig("Ada", folder, **({"found": True} | how), journal=Journal(out))
         with trio.move_on_after(END_AT_S):
             await session.headless(opening, lambda key: Player(key, "Ada"), (), lines.append)
 

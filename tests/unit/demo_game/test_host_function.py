@@ -165,7 +165,7 @@ def test_who_plays_alone_begins_whatever_the_seed(new_room: Any) -> None:
 
 def test_nobody_hurries_who_plays_alone_and_no_bot_takes_the_seat(room: Any) -> None:
     alone(room)
-    assert room.table.running_ms is None
+    assert room.table.enforced_limit_ms is None
     for missed in (0, 9):
         seats = tuple(replace(seat, missed=missed) if seat.is_person else seat for seat in room.table.seats)
         assert plan(replace(room.table, seats=seats), room.now_ms + 10**7, PACE) == Plan(None, None)

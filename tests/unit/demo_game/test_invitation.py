@@ -71,7 +71,7 @@ class Lobby:
             member.is_host = member.id == host
         for _ in range(3):
             for member, window in self.windows.items():
-                window.attend(self.members[member], self.table, status, solo=False)
+                window.poll(self.members[member], self.table, status, solo=False)
         return self.windows[ADA].code, self.windows[BJOERN].code
 
 
@@ -122,5 +122,5 @@ def test_a_removal_brings_a_new_code_to_whoever_showed_one() -> None:
     lobby = Lobby()
     lobby.hosted_by(ADA)
     for window in lobby.windows.values():
-        window.void()
+        window.mark_revoked()
     assert lobby.hosted_by(BJOERN) == ("CODE-2", "")

@@ -34,7 +34,7 @@ def test_a_game_counts_once_however_often_its_end_is_seen(played: PlayedGames) -
     assert table.position is not None
     first = rules.ranking(table.position)[0]
     for _ in range(3):
-        played.note(table, first)
+        played.record_result(table, first)
     [game] = played.games()
     assert (game.rank, game.players) == (1, 4)
 
@@ -45,13 +45,13 @@ def test_who_gave_up_has_not_won_what_a_bot_won_with_the_seat(played: PlayedGame
     place = rules.ranking(table.position)[0]
     seats = list(table.seats)
     seats[place] = replace(seats[place], standing=Standing.SURRENDERED)
-    played.note(replace(table, seats=tuple(seats)), place)
+    played.record_result(replace(table, seats=tuple(seats)), place)
     assert [game.rank for game in played.games()] == [4]
 
 
 def test_against_bots_alone_their_best_counts_and_with_people_it_is_a_game_of_people(played: PlayedGames) -> None:
-    played.note(over(5, bots=3), 0)
-    played.note(over(6, bots=1), 0)
+    played.record_result(over(5, bots=3), 0)
+    played.record_result(over(6, bots=1), 0)
     assert [game.skill for game in played.games()] == [3, 0]
 
 
@@ -67,7 +67,7 @@ def test_a_streak_ends_with_a_loss_and_the_best_is_remembered() -> None:
 def test_what_is_wrong_in_the_file_of_results_counts_as_not_played(played: PlayedGames, content: str) -> None:
     (played.replays.parent / "played.json").write_text(content, encoding="utf-8")
     assert played.games() == []
-    played.note(over(5), 0)
+    played.record_result(over(5), 0)
     assert len(played.games()) == 1
 
 
@@ -80,7 +80,7 @@ def test_the_last_replays_are_kept_and_those_saved_on_purpose_are_never_deleted(
     short_game().save(mine)
     for number in range(5):
         for _ in range(2):  # a game that is opened again after its end
-            played.keep(short_game(), bytes([number]) * 32)
+            played.save_replay(short_game(), bytes([number]) * 32)
     assert len(list((played.replays / "latest").iterdir())) == 3
     assert played.files()[-1] == mine and len(played.files()) == 4
     assert load_untrusted(played.files()[0]) == short_game()

@@ -16,7 +16,7 @@ from unittest.mock import Mock
 import pytest
 
 from demo_game.cli import table
-from demo_game.cli.options import ticket_of
+from demo_game.cli.options import read_ticket
 from demo_game.play.journal import Journal
 from demo_game.showcase.players import _environment
 from demo_game.showcase.process_end import interpreter
@@ -30,7 +30,7 @@ def test_a_piped_ticket_may_have_a_byte_order_mark(
 ) -> None:
     raw = mark + "K7QF-3MDA\r\n".encode(encoding)
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(raw), encoding="cp1252"))
-    assert ticket_of("-") == "K7QF-3MDA"
+    assert read_ticket("-") == "K7QF-3MDA"
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
@@ -52,9 +52,9 @@ def test_the_log_is_utf8_in_a_legacy_locale(tmp_path: Path) -> None:
 def test_a_closed_pipe_does_not_end_the_game(monkeypatch: pytest.MonkeyPatch) -> None:
     echo = Mock(side_effect=[OSError(errno.EINVAL, "Invalid argument"), OSError(errno.ENOSPC, "No space left")])
     monkeypatch.setattr("click.echo", echo)
-    table._say("into a pipe that was closed on Windows")
+    table._print_line("into a pipe that was closed on Windows")
     with pytest.raises(OSError, match="No space left"):
-        table._say("onto a full disk")
+        table._print_line("onto a full disk")
 
 
 def test_journal_times_have_the_resolution_of_the_performance_counter(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -25,7 +25,7 @@ DATA = Path(__file__).parent / "data"
 def test_a_replay_is_verified(stored: Path) -> None:
     replay = load_untrusted(stored)
     finding = verify(replay)
-    assert finding.is_right and finding.is_over, finding.problem
+    assert finding.is_valid and finding.is_over, finding.problem
     assert finding.host_changes == 2 and len(replay.entries) > 100
 
 

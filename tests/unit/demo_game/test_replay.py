@@ -17,12 +17,12 @@ from demo_game.replay.replay import (
     Claim,
     Entry,
     Replay,
+    build_replay,
     decode_replay_untrusted,
-    first_of_chain,
-    is_due,
+    extend_chain,
+    is_digest_due,
     load_untrusted,
-    next_of_chain,
-    sealed,
+    start_chain,
     tables,
 )
 from demo_game.replay.verify import compare, verify
@@ -49,7 +49,7 @@ from demo_game.table.commands import (
     encode_order,
 )
 from demo_game.table.machine import digest_of
-from demo_game.table.plausibility import objection
+from demo_game.table.plausibility import validation_error
 from demo_game.table.table import Phase, Table
 from tests.ui.replays import RecordedTable
 
@@ -144,14 +144,14 @@ def replay_of(kept: RecordedTable) -> Replay:
 
 def forged(start: Table, entries: tuple[Entry, ...]) -> Replay:
     """What somebody writes who changes a game and computes all claims anew."""
-    chain, table = first_of_chain(start), start
+    chain, table = start_chain(start), start
     claims = [Claim(chain[:8], digest_of(start))]
-    made = sealed(start, entries, claims, chain, start, is_cut=False)
+    made = build_replay(start, entries, claims, chain, start, is_cut=False)
     for entry, after, _ in tables(made):
-        digest = digest_of(after) if is_due(entry, table, after) else b""
-        chain, table = next_of_chain(chain, entry, digest), after
+        digest = digest_of(after) if is_digest_due(entry, table, after) else b""
+        chain, table = extend_chain(chain, entry, digest), after
         claims.append(Claim(chain[:8], digest))
-    return sealed(start, entries, claims, chain, table, is_cut=False)
+    return build_replay(start, entries, claims, chain, table, is_cut=False)
 
 
 @pytest.fixture(scope="module")
@@ -165,7 +165,7 @@ def test_a_game_is_kept_from_its_start_to_its_end(game: Replay) -> None:
     assert last.phase is Phase.OVER and isinstance(reply, Accepted) and entry is game.entries[-1]
     assert game.names == tuple(seat.name for seat in last.seats) and len(game.names) == 3
     finding = verify(game)
-    assert finding.is_right and finding.is_over and finding.rounds == 3 and finding.host_changes == 1
+    assert finding.is_valid and finding.is_over and finding.rounds == 3 and finding.host_changes == 1
     assert finding.entries == len(game.entries) > 40 and finding.digest == digest_of(last)
 
 
@@ -194,7 +194,7 @@ def test_it_can_be_saved_at_any_time_in_the_game() -> None:
     lengths = []
     for _ in range(20):
         finding = verify(replay_of(kept))
-        assert finding.is_right, finding.problem
+        assert finding.is_valid, finding.problem
         lengths.append(finding.entries)
         log.play(1)
     assert lengths == sorted(set(lengths)) and lengths[0] == 3
@@ -207,11 +207,11 @@ def test_the_game_before_can_be_had_until_the_next_one_starts() -> None:
     log.do(Rematch(), 0)
     log.do(Chat("again!"), 0)
     before = replay_of(kept)
-    assert before.start.game == 0 and verify(before).is_right
+    assert before.start.game == 0 and verify(before).is_valid
     assert before.entries[-1].order == encode_order(Order(Rematch(), 0, 10_000 + 2))
     log.begin()
     after = replay_of(kept)
-    assert after.start.game == 1 and len(after.entries) == 3 and verify(after).is_right
+    assert after.start.game == 1 and len(after.entries) == 3 and verify(after).is_valid
 
 
 def test_who_comes_in_later_has_the_game_from_there_and_it_is_the_same() -> None:
@@ -225,7 +225,7 @@ def test_who_comes_in_later_has_the_game_from_there_and_it_is_the_same() -> None
     log.machines.append(late)
     log.play()
     one, other = replay_of(kept), replay_of(late)
-    assert verify(one).is_right and verify(other).is_right and other.start.phase is Phase.PLAY
+    assert verify(one).is_valid and verify(other).is_valid and other.start.phase is Phase.PLAY
     comparison = compare(one, other)
     assert not comparison.problem and comparison.common == len(other.entries) < len(one.entries)
     assert verify(one).digest == verify(other).digest
@@ -237,7 +237,7 @@ def test_a_journal_beside_it_changes_nothing() -> None:
     log.gather()
     log.begin()
     log.play(5)
-    assert verify(replay_of(kept)).is_right
+    assert verify(replay_of(kept)).is_valid
 
 
 def test_another_thread_may_ask_while_it_is_played() -> None:
@@ -246,7 +246,7 @@ def test_another_thread_may_ask_while_it_is_played() -> None:
     def ask() -> None:
         while not stop.is_set():
             replay = kept.replay()
-            if replay is not None and not verify(replay).is_right:
+            if replay is not None and not verify(replay).is_valid:
                 wrong.append(replay)
 
     thread = threading.Thread(target=ask)
@@ -265,8 +265,8 @@ def test_another_thread_may_ask_while_it_is_played() -> None:
 def test_no_more_is_kept_than_fits_and_the_file_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(recorder, "ENTRIES_MAX", 15)
     replay = replay_of(played())
-    assert replay.is_cut and len(replay.entries) == 15 and verify(replay).is_right
-    assert not verify(replace(replay, is_cut=False)).is_right
+    assert replay.is_cut and len(replay.entries) == 15 and verify(replay).is_valid
+    assert not verify(replace(replay, is_cut=False)).is_valid
 
 
 @pytest.mark.parametrize("size", [65_535, 65_536])
@@ -277,7 +277,7 @@ def test_an_order_of_any_length_that_the_library_lets_pass_is_survived(size: int
     log.begin()
     kept.apply(b"x" * size, Context(500, MEMBERS[2], 500.0))  # type: ignore[arg-type]
     replay = replay_of(kept)
-    assert replay.is_cut is (size > 65_535) and verify(replay).is_right
+    assert replay.is_cut is (size > 65_535) and verify(replay).is_valid
 
 
 def test_orders_cannot_fill_the_memory() -> None:
@@ -296,7 +296,7 @@ def test_orders_cannot_fill_the_memory() -> None:
 def test_a_change_of_any_byte_is_found() -> None:
     replay = replay_of(played(6))
     data = b"Hexhold replay\n" + encode(replay)
-    assert verify(decode_replay_untrusted(data)).is_right
+    assert verify(decode_replay_untrusted(data)).is_valid
     dice = random.Random(1)
     for place in range(len(data)):
         changed = bytearray(data)
@@ -306,7 +306,7 @@ def test_a_change_of_any_byte_is_found() -> None:
         except BadReplay as error:
             assert "\n" not in str(error)
             continue
-        assert not verify(found).is_right, f"byte {place}"
+        assert not verify(found).is_valid, f"byte {place}"
 
 
 def test_the_first_entry_that_differs_is_named(game: Replay) -> None:
@@ -330,7 +330,7 @@ def test_entries_left_out_doubled_or_swapped_are_found(game: Replay) -> None:
     shorter = replace(game, entries=entries[:-1], claims=claims[:-1])
     longer = replace(game, entries=(*entries, entries[-1]), claims=(*claims, claims[-1]))
     swapped = replace(game, entries=(entries[1], entries[0], *entries[2:]))
-    assert not any(verify(each).is_right for each in (shorter, longer, swapped))
+    assert not any(verify(each).is_valid for each in (shorter, longer, swapped))
 
 
 def test_a_forgery_is_in_order_by_itself_and_another_players_file_shows_it(game: Replay) -> None:
@@ -338,7 +338,7 @@ def test_a_forgery_is_in_order_by_itself_and_another_players_file_shows_it(game:
     assert forged(game.start, game.entries) == game
     entries = game.entries[:20] + game.entries[21:]
     forgery = forged(game.start, entries)
-    assert verify(forgery).is_right
+    assert verify(forgery).is_valid
     assert compare(game, game) == compare(game, forged(game.start, game.entries))
     comparison = compare(game, forgery)
     assert comparison.problem == f"they differ at entry {game.entries[20].index}" and comparison.common == 20
@@ -407,10 +407,10 @@ def made_up_tables(table: Table) -> list[Table]:
 def test_a_made_up_start_is_refused_before_it_is_played() -> None:
     kept = played(6)
     entry, table = replay_of(kept).entries[-1], kept.view()
-    assert objection(table) is None
+    assert validation_error(table) is None
     for each in made_up_tables(table):
         claim = Claim(bytes(8), bytes(16))
-        made = sealed(each, (entry,), (claim, claim), bytes(32), each, is_cut=False)
+        made = build_replay(each, (entry,), (claim, claim), bytes(32), each, is_cut=False)
         with pytest.raises(BadReplay, match="damaged"):
             decode_replay_untrusted(b"Hexhold replay\n" + encode(made))
 
@@ -445,7 +445,7 @@ def test_a_forged_start_never_breaks_anything_worse_than_the_replay() -> None:
 
 def test_every_table_of_a_game_passes_the_scrutiny(game: Replay) -> None:
     for _, table, _ in tables(game):
-        assert objection(table) is None
+        assert validation_error(table) is None
 
 
 @pytest.mark.slow
@@ -465,5 +465,5 @@ def test_tables_of_random_orders_pass_the_scrutiny_and_are_kept() -> None:
     for _ in range(400):
         log.time += dice.choice([0.0, 3.0])
         log.do(dice.choice(commands)(), dice.choice([None, 0, 1, 2]))
-        assert objection(kept.view()) is None
-    assert verify(replay_of(kept)).is_right
+        assert validation_error(kept.view()) is None
+    assert verify(replay_of(kept)).is_valid

@@ -39,7 +39,7 @@ def test_one_command_tries_everything_and_writes_a_short_text(
 
     monkeypatch.setattr(command, "run", run)
     monkeypatch.setattr(command, "_run_in_windows", run)
-    monkeypatch.setattr(start, "there_is_a_display", lambda: True)
+    monkeypatch.setattr(start, "has_display", lambda: True)
     result, text = asked(tmp_path)
     assert result.exit_code == 0, result.output
     assert shown == [(0, True), (3, False)], "first as text, then in windows"
@@ -62,6 +62,6 @@ def test_what_does_not_work_is_in_the_text_and_nobody_is_named(
     monkeypatch.setattr(command, "run", lambda _: Figures(complaints=[f"Ada ended: {secret}"]))
     result, text = asked(tmp_path, "--headless")
     assert result.exit_code == 1 and "not everything works" in result.output
-    assert "FAILS   showcase as text: DidNotWork: Ada ended: (removed)" in text
+    assert "FAILS   showcase as text: CheckFailed: Ada ended: (removed)" in text
     assert "skipped showcase in windows" in text
     assert not [part for part in (str(Path.home()), "192.0.2.7", "fe80", "failover1-", "0f0f") if part in text]

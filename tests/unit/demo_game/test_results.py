@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from demo_game.replay.account import SeatAccount, account_of
+from demo_game.replay.account import SeatStats, seat_stats
 from demo_game.replay.replay import tables
 from demo_game.table.ranking import ranked
 from demo_game.table.table import Phase, Table
@@ -36,22 +36,22 @@ def test_who_was_out_later_comes_before_who_was_out_earlier(over: Table) -> None
 
 def test_an_account_has_every_attack_and_every_turn() -> None:
     replay = short_game(4)
-    seats = account_of(replay)
+    seats = seat_stats(replay)
     last = [table for _, table, _ in tables(replay)][-1]
     assert last.position is not None
-    assert sum(len(seat.brought) for seat in seats) == last.position.turn
+    assert sum(len(seat.reinforcements) for seat in seats) == last.position.turn
     assert sum(seat.attacks for seat in seats) > 40
     for place, seat in enumerate(seats):
-        assert seat.won <= seat.attacks and 0 <= seat.hoped <= seat.attacks
+        assert seat.won <= seat.attacks and 0 <= seat.expected_wins <= seat.attacks
         gained = seat.won - sum(sum(by_seat.values()) for by_seat in seat.lost.values())
         assert last.position.owners.count(place) == last.history[0][place] + gained
 
 
-def account(brought: int = 5, attacks: int = 10, won: int = 6, hoped: float = 6.0) -> SeatAccount:
-    return SeatAccount(brought=[brought] * 5, attacks=attacks, won=won, hoped=hoped)
+def account(brought: int = 5, attacks: int = 10, won: int = 6, hoped: float = 6.0) -> SeatStats:
+    return SeatStats(reinforcements=[brought] * 5, attacks=attacks, won=won, expected_wins=hoped)
 
 
-def told(table: Table, place: int, mine: SeatAccount) -> str:
+def told(table: Table, place: int, mine: SeatStats) -> str:
     return " ".join(reasons(table, place, [mine if other == place else account() for other in range(4)]))
 
 
@@ -73,8 +73,8 @@ def test_who_was_as_good_as_the_winner_is_told_no_reason_that_is_none(over: Tabl
 
 
 def test_the_best_moment_is_told_unless_it_was_the_beginning() -> None:
-    assert best_moment(SeatAccount(best=(14, 4))) == "At your best you held 14 territories, in round 4."
-    assert best_moment(SeatAccount(best=(10, 1))) == ""
+    assert best_moment(SeatStats(best=(14, 4))) == "At your best you held 14 territories, in round 4."
+    assert best_moment(SeatStats(best=(10, 1))) == ""
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from demo_game.rules import prospects, rules
-from demo_game.rules.balance import finish, seed_number
+from demo_game.rules.balance import play_to_end, seed_number
 from demo_game.rules.bots import Skill
 from demo_game.rules.land import SIZES, SMALL, STANDARD, Size
 from demo_game.rules.rules import Attack, EndTurn, IllegalMove, Position
@@ -155,7 +155,7 @@ def test_regions_are_connected_and_apart() -> None:
 def test_every_game_keeps_the_invariants_and_ends(number: int, players: int, size: Size) -> None:
     start = rules.deal(seed_number(number), players, size, rounds=6)
     dice = sum(start.dice)
-    for after, battle in finish(start, [Skill.MEDIUM] * players):
+    for after, battle in play_to_end(start, [Skill.MEDIUM] * players):
         rules.check(after)
         if battle is not None:
             assert sum(after.dice) <= dice
@@ -166,53 +166,53 @@ def test_every_game_keeps_the_invariants_and_ends(number: int, players: int, siz
 @settings(max_examples=10, deadline=None)
 def test_the_text_of_a_position_is_read_back_as_it_was(number: int, moves: int) -> None:
     where = rules.deal(seed_number(number), 4, STANDARD)
-    for step, (after, _) in enumerate(finish(where, [Skill.EASY] * 4)):
+    for step, (after, _) in enumerate(play_to_end(where, [Skill.EASY] * 4)):
         where = after
         if step == moves:
             break
-    assert rules.position_of(rules.position_text(where)) == where
+    assert rules.parse_position(rules.position_text(where)) == where
 
 
 def test_the_text_of_a_finished_game_says_who_won() -> None:
-    *_, (last, _) = finish(rules.deal(SEED, 2, SMALL), [Skill.HARD] * 2)
-    assert rules.position_of(rules.position_text(last)) == last
+    *_, (last, _) = play_to_end(rules.deal(SEED, 2, SMALL), [Skill.HARD] * 2)
+    assert rules.parse_position(rules.position_text(last)) == last
 
 
 def test_moves_are_written_as_players_say_them() -> None:
     assert rules.move_text(Attack(0, 39)) == "A1xE8" and rules.move_text(EndTurn()) == "end"
     for move in (Attack(3, 17), EndTurn()):
-        assert rules.move_of(rules.move_text(move)) == move
+        assert rules.parse_move(rules.move_text(move)) == move
 
 
 @pytest.mark.parametrize("text", ["", "A1", "A1xI1", "A9xB1", "a1xb1", "A1xB1 ", "end\n", "\0" * 9])
 def test_what_is_no_move_is_not_read_as_one(text: str) -> None:
     with pytest.raises(ValueError, match="no move"):
-        rules.move_of(text)
+        rules.parse_move(text)
 
 
 @given(st.text(max_size=300))
 def test_garbage_is_no_position(text: str) -> None:
     with pytest.raises(ValueError, match=r"position|territories"):
-        rules.position_of(text)
+        rules.parse_position(text)
 
 
 def test_a_position_that_cannot_be_is_not_read() -> None:
     text = rules.position_text(position())
     for wrong in (text.replace("small", "large"), text.replace("a1", "h1", 1), text[:-1] + "h"):
         with pytest.raises(ValueError, match=r"position|territories"):
-            rules.position_of(wrong)
+            rules.parse_position(wrong)
 
 
 @pytest.mark.parametrize("number", range(12))
 def test_a_certain_winner_wins_even_by_playing_badly(number: int) -> None:
     players = 2 + number % 4
     where = rules.deal(seed_number(number), players, SMALL)
-    for after, _ in finish(where, [Skill.MEDIUM] * players):
+    for after, _ in play_to_end(where, [Skill.MEDIUM] * players):
         where = after
         if prospects.certain_winner(where) >= 0 or where.outcome is not None:
             break
     winner = prospects.certain_winner(where)
     skills = [Skill.EASY if seat == winner else Skill.HARD for seat in range(players)]
-    for after, _ in finish(where, skills):
+    for after, _ in play_to_end(where, skills):
         where = after
     assert where.outcome is not None and where.outcome.winner == winner

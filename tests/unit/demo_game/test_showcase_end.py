@@ -15,7 +15,7 @@ import pytest
 
 import failover
 from demo_game.play.journal import Journal, read
-from demo_game.showcase.players import Players, ShowFailed, _Process
+from demo_game.showcase.players import Players, ShowcaseFailed, _Process
 from demo_game.table.commands import Chat, HostChanged, Join, Order, encode_order
 from demo_game.table.machine import Hexhold
 
@@ -71,7 +71,7 @@ def test_players_that_are_asked_to_leave_have_ended_well(
     for name in ("Ada", "Björn"):
         players._start_player(name, ["host"])
     players.end()
-    assert players.bad_ends() == []
+    assert players.failed_exits() == []
 
 
 def test_the_orders_that_players_wrote_down_lead_to_their_digests(tmp_path: Path) -> None:
@@ -101,5 +101,5 @@ def test_the_timeout_factor_extends_a_wait(
     monkeypatch.setattr(time, "monotonic", lambda: now[0])
     monkeypatch.setattr(time, "sleep", lambda _: now.append(now.pop() + 1))
     players = Players(tmp_path, 3, "small", deadline=1000, timeout_factor=factor)
-    with nullcontext() if is_in_time else pytest.raises(ShowFailed, match="too slow"):
+    with nullcontext() if is_in_time else pytest.raises(ShowcaseFailed, match="too slow"):
         players.wait_for(lambda: now[0] >= 30 or None, 10, "too slow")

@@ -14,13 +14,13 @@ from demo_game.cli import showcase as cli_showcase
 from demo_game.play.player import Player
 from demo_game.showcase.figures import Departure, Failover, Figures
 from demo_game.showcase.players import Area
-from demo_game.showcase.showcase import Show
+from demo_game.showcase.showcase import ShowcaseConfig
 from demo_game.table.commands import EndTurn, Rematch, Start
-from demo_game.window.drawing.look import Look
+from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Page, Text
 from demo_game.window.drawing.screenshots import png
 from demo_game.window.showcase.overview_page import Overview, PlayerRow, overview_page
-from demo_game.window.showcase.tiles import LEAST, TITLE, overlap, tiles
+from demo_game.window.showcase.tiles import SIZE_MIN, TITLE_BAR_HEIGHT, overlap, tiles
 from demo_game.window.showcase.window_display import NoWindow
 
 SCREENS = (
@@ -37,9 +37,9 @@ def test_windows_stay_on_the_screen_are_large_enough_and_none_hides_another(scre
     areas = tiles(screen, windows, below_title=True)
     assert len(areas) == windows
     for area in areas:
-        assert area.width >= LEAST[0] and area.height >= LEAST[1]
+        assert area.width >= SIZE_MIN[0] and area.height >= SIZE_MIN[1]
         assert area.x >= screen.x and area.x + area.width <= screen.x + screen.width
-        assert area.y >= screen.y + TITLE and area.y + area.height <= screen.y + screen.height
+        assert area.y >= screen.y + TITLE_BAR_HEIGHT and area.y + area.height <= screen.y + screen.height
     for one, other in combinations(areas, 2):
         assert (one.x, one.y) != (other.x, other.y)
 
@@ -53,7 +53,7 @@ def test_on_a_large_screen_they_are_side_by_side() -> None:
 
 
 def test_a_screen_that_is_too_small_gets_windows_all_the_same() -> None:
-    assert [(s.x, s.y, s.width, s.height) for s in tiles(Area(0, 0, 800, 480), 2)] == [(0, 0, *LEAST)] * 2
+    assert [(s.x, s.y, s.width, s.height) for s in tiles(Area(0, 0, 800, 480), 2)] == [(0, 0, *SIZE_MIN)] * 2
 
 
 FULL = Overview(
@@ -75,7 +75,7 @@ FULL = Overview(
 
 
 def shown(facts: Overview, width: float = 1280.0, height: float = 720.0) -> Page:
-    return overview_page(facts, Look(width, height, lambda words, size, bold: len(words) * size * 0.55))
+    return overview_page(facts, FrameContext(width, height, lambda words, size, bold: len(words) * size * 0.55))
 
 
 def words(page: Page) -> list[str]:
@@ -111,16 +111,16 @@ def test_the_end_says_what_was_wrong_if_anything_was() -> None:
 
 
 def test_without_a_window_it_is_shown_as_text(monkeypatch: pytest.MonkeyPatch) -> None:
-    shows: list[Show] = []
+    shows: list[ShowcaseConfig] = []
 
-    def refuse(show: Show) -> Figures:
+    def refuse(show: ShowcaseConfig) -> Figures:
         raise NoWindow("no such display")
 
-    def run(show: Show) -> Figures:
+    def run(show: ShowcaseConfig) -> Figures:
         shows.append(show)
         return Figures()
 
-    monkeypatch.setattr(cli_showcase.start, "there_is_a_display", lambda: True)
+    monkeypatch.setattr(cli_showcase.start, "has_display", lambda: True)
     monkeypatch.setattr(cli_showcase, "_run_in_windows", refuse)
     monkeypatch.setattr(cli_showcase, "run", run)
     result = CliRunner().invoke(main, ["showcase", "--players", "5"])
@@ -141,7 +141,7 @@ def test_without_a_window_it_is_shown_as_text(monkeypatch: pytest.MonkeyPatch) -
     ],
 )
 def test_the_options_choose_the_departures(monkeypatch: pytest.MonkeyPatch, options: str, planned: str) -> None:
-    shows: list[Show] = []
+    shows: list[ShowcaseConfig] = []
     monkeypatch.setattr(cli_showcase, "run", lambda show: shows.append(show) or Figures())
     assert CliRunner().invoke(main, ["showcase", "--headless", *options.split()]).exit_code == 0
     assert [each.value for each in shows[0].departures] == planned.split()

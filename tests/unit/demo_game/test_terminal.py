@@ -14,7 +14,7 @@ from demo_game.rules.land import LARGE
 from demo_game.rules.palette import GLYPHS
 from demo_game.table.commands import Chat, HostChanged
 from demo_game.table.table import Table, with_seat
-from demo_game.terminal.board_text import Machine, Scene, picture
+from demo_game.terminal.board_text import NetworkRow, Scene, render
 from demo_game.terminal.console import invitation_with
 
 SIZES = [(80, 24), (100, 30), (132, 40), (90, 25)]
@@ -24,7 +24,7 @@ def shown(scene: Scene, width: int, height: int) -> str:
     console = Console(
         record=True, width=width, height=height, file=io.StringIO(), force_terminal=True, legacy_windows=False
     )
-    console.print(picture(scene, width, height))
+    console.print(render(scene, width, height))
     return console.export_text()
 
 
@@ -38,7 +38,7 @@ def test_a_picture_fits_its_terminal_to_the_cell(room: Any, people: int, width: 
         seats = tuple(replace(s, name=names[s.colour % 4]) for s in room.table.seats)
         room.table = replace(room.table, seats=seats)
         room.do(Chat("日本語 " * 20), 0)
-    scene = Scene(room.table, machines=(Machine("ada-laptop", "host"), Machine("björn", "gone", 3.0)))
+    scene = Scene(room.table, machines=(NetworkRow("ada-laptop", "host"), NetworkRow("björn", "gone", 3.0)))
     lines = shown(scene, width, height).rstrip("\n").split("\n")
     assert len(lines) <= height - 1
     assert max(cell_len(line) for line in lines) <= width

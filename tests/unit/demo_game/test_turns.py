@@ -19,7 +19,7 @@ from demo_game.table.commands import (
     Tick,
     Timeout,
 )
-from demo_game.table.table import Phase, stand_in
+from demo_game.table.table import Phase, substitute_bot
 
 
 def a_move(room: Any) -> Attack:
@@ -176,10 +176,10 @@ def test_after_two_missed_turns_a_bot_plays_at_once_until_any_input(room: Any) -
         room.now_ms += 10_000
         room.do(time_out(room))
         room.do(end(room), room.on_turn())
-    assert room.on_turn() == idle and stand_in(room.table) == (Skill.MEDIUM, 0)
+    assert room.on_turn() == idle and substitute_bot(room.table) == (Skill.MEDIUM, 0)
     room.do(a_move(room))
     room.do(Back(b""), idle)
-    assert stand_in(room.table) is None
+    assert substitute_bot(room.table) is None
     assert "a person plays" in room.refused(a_move(room))
 
 
@@ -205,7 +205,7 @@ def test_a_bot_plays_a_surrendered_seat_to_the_end(room: Any) -> None:
     room.deal(2)
     who = room.on_turn()
     room.do(Surrender(), who)
-    assert stand_in(room.table) == (Skill.MEDIUM, 0)
+    assert substitute_bot(room.table) == (Skill.MEDIUM, 0)
     assert "a bot plays" in room.refused(a_move(room), who)
     assert "a bot plays" in room.refused(Surrender(), who)
     room.do(Join("again"), who)

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from demo_game.play.home_folder import STORAGE, has_game, latest_game
-from demo_game.play.session import Opening
+from demo_game.play.session import SessionConfig
 from demo_game.window import start
 from demo_game.window.member.link import Link
 from demo_game.window.member.saved import Saved
@@ -73,14 +73,14 @@ def test_many_games_are_all_on_a_card_and_can_be_forgotten(desk: Desk) -> None:
 def test_a_join_in_vain_leaves_the_folder_as_it_was(tmp_path: Path) -> None:
     folder = tmp_path / "data"
     for ticket in ("failover1-mistyped", None):  # None: an earlier run had begun to join, and resumes now
-        link = Link(Opening("Ada", folder, ticket=ticket, bind="127.0.0.1"), lambda: None)
+        link = Link(SessionConfig("Ada", folder, ticket=ticket, bind="127.0.0.1"), lambda: None)
         link.join()
         assert link.error and not has_game(folder)
 
 
 def test_the_named_folder_is_used_until_a_game_is_in_it(tmp_path: Path) -> None:
     named = tmp_path / "data"
-    opener = start._Opener(Saved(tmp_path), lambda: (Opening("Ada", named), ()), named)
+    opener = start._Opener(Saved(tmp_path), lambda: (SessionConfig("Ada", named), ()), named)
     first, _ = opener("failover1-mistyped", False, None)
     second, _ = opener("failover1-right", False, None)
     assert first.data == second.data == named and not second.found
@@ -91,7 +91,9 @@ def test_the_named_folder_is_used_until_a_game_is_in_it(tmp_path: Path) -> None:
     assert third.data.parent == named and third.found
     third.data.mkdir()
     (third.data / STORAGE).touch()
-    assert latest_game(named) == start.First(data=named).folder == third.data, "it goes on where it was last"
+    assert latest_game(named) == start.LaunchOptions(data=named).folder == third.data, (
+        "it goes on where it was last"
+    )
 
 
 def test_what_was_typed_stays_in_its_line_with_the_error_below(desk: Desk) -> None:

@@ -10,24 +10,24 @@ from typing import Any
 import pytest
 
 import failover
-from demo_game.play.session import Opening
+from demo_game.play.session import SessionConfig
 from demo_game.replay.replay import tables
 from demo_game.rules.palette import LEAF
 from demo_game.table.commands import Attack, EndTurn
 from demo_game.table.table import Phase
 from demo_game.window.drawing import shapes
-from demo_game.window.drawing.look import Look
+from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import RADIUS
 from demo_game.window.game import Game, Services
 from demo_game.window.member.played_games import PlayedGames
 from demo_game.window.member.saved import Saved
 from demo_game.window.screens.aim import attackers
-from demo_game.window.screens.board import HELD_S, Board
+from demo_game.window.screens.board import DEFERRED_INPUT_S, Board
 from demo_game.window.screens.lobby import Lobby
 from demo_game.window.screens.menu import Menu
-from demo_game.window.screens.overlays import Alone
+from demo_game.window.screens.overlays import ContinueAloneCard
 from demo_game.window.screens.playback import Playback
-from demo_game.window.screens.results import PATIENCE_S, Results
+from demo_game.window.screens.results import INPUT_DELAY_S, Results
 from tests.ui.replays import short_game
 from tests.ui.scenes import Played, played, table_of, with_turn_of
 
@@ -45,11 +45,11 @@ class Desk:
             end=lambda: setattr(self, "ended", True),
             clock=lambda: self.now,
         )
-        self.game = Game(Saved(folder), lambda *_: (Opening("Ada", folder), ()), services)
+        self.game = Game(Saved(folder), lambda *_: (SessionConfig("Ada", folder), ()), services)
         self.game.browser.start = lambda: None  # type: ignore[method-assign]
 
     def page(self) -> Any:
-        return self.game.page(Look(1280.0, 720.0, lambda text, size, bold: len(text) * size * 0.56))
+        return self.game.page(FrameContext(1280.0, 720.0, lambda text, size, bold: len(text) * size * 0.56))
 
     def keys(self, *names: str) -> None:
         for name in names:
@@ -143,10 +143,10 @@ def test_what_was_meant_for_the_board_is_no_rematch(desk: Desk) -> None:
     assert over.phase is Phase.OVER
     link.table = over
     desk.game.shows_focus = True
-    desk.game.over(Results(desk.game))
+    desk.game.open_overlay(Results(desk.game))
     desk.keys("space", "enter")
     assert not link.asked  # type: ignore[attr-defined]
-    desk.now += PATIENCE_S
+    desk.now += INPUT_DELAY_S
     desk.keys("enter")
     assert [type(each).__name__ for each in link.asked] == ["Rematch"]  # type: ignore[attr-defined]
 
@@ -264,7 +264,7 @@ def test_waiting_is_the_default_where_moves_would_be_lost(desk: Desk) -> None:
         future: Future[failover.Loss] = Future()
         future.set_result(failover.Loss(failover.LogIndex(90), failover.LogIndex(90 + lost), 0, ()))
         link.loss = lambda future=future: future  # type: ignore[method-assign]
-        desk.game.over(Alone(desk.game))
+        desk.game.open_overlay(ContinueAloneCard(desk.game))
         page = desk.page()
         green = {
             target.name
@@ -282,14 +282,14 @@ def test_a_click_that_comes_before_the_last_answer_is_not_lost(desk: Desk) -> No
     link = at_the_board(desk)
     link.pending, link.pending_s = EndTurn(0, 0), 0.03
     desk.keys("space")
-    assert not link.asked and not desk.game.told  # type: ignore[attr-defined]
+    assert not link.asked and not desk.game.toast_messages  # type: ignore[attr-defined]
     link.pending = None
     desk.game.step()
     desk.game.step()
     assert [type(each) for each in link.asked] == [EndTurn]  # type: ignore[attr-defined]
     link.pending = EndTurn(0, 0)
     desk.keys("space")
-    desk.now += HELD_S
+    desk.now += DEFERRED_INPUT_S
     link.pending = None
     desk.game.step()
     assert len(link.asked) == 1, "after a change of host nobody expects it any more"  # type: ignore[attr-defined]

@@ -18,7 +18,7 @@ from demo_game.table.agreement import FRESH_S, Agreement
 from demo_game.table.table import Line, LineKind, Phase, Table
 from demo_game.window.drawing import glyphs, hexes, shapes
 from demo_game.window.drawing.fields import Field
-from demo_game.window.drawing.look import Look, page_size
+from demo_game.window.drawing.frame_context import FrameContext, page_size
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.sound_waves import NAMES, RATE, wave
 from demo_game.window.drawing.text_order import displayed
@@ -27,7 +27,7 @@ from demo_game.window.member.host_changes import BANNER_S, HostChanges
 from demo_game.window.member.requests import sentence
 from demo_game.window.member.saved import Saved, Settings
 from demo_game.window.screens.aim import Aim, attackers, odds, targets
-from demo_game.window.screens.attack_animation import WAITING_MAX, AttackAnimation
+from demo_game.window.screens.attack_animation import QUEUED_MAX, AttackAnimation
 from tests.ui.scenes import member_id, status_of, table_of, with_turn_of
 
 
@@ -35,7 +35,7 @@ def measure(text: str, size: float, bold: bool) -> float:
     return len(text) * size * (0.62 if bold else 0.56)
 
 
-LOOK = Look(1280.0, 720.0, measure)
+LOOK = FrameContext(1280.0, 720.0, measure)
 
 
 # --- fields ---
@@ -80,12 +80,12 @@ def test_whatever_is_written_fits_its_room() -> None:
 def test_where_there_is_little_room_names_are_shortened_and_the_message_never_is() -> None:
     page, message = Page(LOOK), "{} left. {} hosts now: 94 ms. Same dice."
     names = ("Zoë Østergård", "Maximiliane Henriette von Hohenstein")
-    assert page.filled(message, names, 16.0, 2_000.0) == message.format(*names)
-    short = page.filled(message, names, 16.0, 460.0)
+    assert page.format_to_fit(message, names, 16.0, 2_000.0) == message.format(*names)
+    short = page.format_to_fit(message, names, 16.0, 460.0)
     assert short.startswith("Zoë Ø") and short.endswith(" hosts now: 94 ms. Same dice.") and "…" in short
     assert measure(short, 16.0, False) <= 460.0
     odd = ("{}", "{0}")
-    assert page.filled(message, odd, 16.0, 2_000.0) == "{} left. {0} hosts now: 94 ms. Same dice."
+    assert page.format_to_fit(message, odd, 16.0, 2_000.0) == "{} left. {0} hosts now: 94 ms. Same dice."
 
 
 def test_a_text_is_broken_between_words_and_a_long_word_where_it_must_be() -> None:
@@ -97,7 +97,7 @@ def test_a_text_is_broken_between_words_and_a_long_word_where_it_must_be() -> No
 
 def test_prose_that_does_not_fit_says_so() -> None:
     page = Page(LOOK)
-    page.prose("one two three four five six seven eight nine ten", Box(0, 0, 100, 48), 16.0)
+    page.paragraph("one two three four five six seven eight nine ten", Box(0, 0, 100, 48), 16.0)
     texts = [item.words for item in page.items if hasattr(item, "words")]
     assert len(texts) == 2 and texts[-1].endswith("…")
 
@@ -106,7 +106,7 @@ def test_the_uppermost_target_is_pressed() -> None:
     page = Page(LOOK)
     page.target("below", Box(0, 0, 100, 100))
     page.target("above", Box(50, 50, 100, 100))
-    assert [page.press_at(*spot) for spot in ((10, 10), (60, 60), (500, 500))] == ["below", "above", ""]
+    assert [page.target_at(*spot) for spot in ((10, 10), (60, 60), (500, 500))] == ["below", "above", ""]
 
 
 def test_every_window_shows_at_least_the_smallest_page() -> None:
@@ -190,9 +190,9 @@ def test_a_press_chooses_attacks_or_says_why_not() -> None:
 def test_what_can_attack_no_more_is_let_go() -> None:
     here, aim = position(), Aim()
     aim.chosen = attackers(here)[0]
-    aim.tidy(here, mine=True)
+    aim.clear_stale_selection(here, mine=True)
     assert aim.chosen != SEA
-    aim.tidy(here, mine=False)
+    aim.clear_stale_selection(here, mine=False)
     assert aim.chosen == SEA
 
 
@@ -267,7 +267,7 @@ def test_attacks_are_shown_one_after_the_other_and_the_map_waits_for_them() -> N
 
 @pytest.mark.parametrize("each_s", [0.45, 0.0])
 def test_a_picture_that_lags_gives_up_following(each_s: float) -> None:
-    fights, tables = AttackAnimation(), fought(WAITING_MAX + 1)
+    fights, tables = AttackAnimation(), fought(QUEUED_MAX + 1)
     fights.add(tables)
     shown = fights.shown(tables[-1], 5.0, each_s)
     assert shown is not None and not shown.running and shown.position is tables[-1].position
@@ -294,19 +294,19 @@ def before_and_after() -> tuple[Table, Table]:
 
 def test_the_banner_says_who_left_who_hosts_the_milliseconds_and_that_the_dice_are_the_same() -> None:
     story, (before, after) = HostChanges(), before_and_after()
-    story.seen(before, 9.0)
-    story.heard(host_changed(), before, 10.0)
+    story.on_table(before, 9.0)
+    story.on_event(host_changed(), before, 10.0)
     first = story.banner(10.0, before)
     assert first is not None and first.words == "Björn timed out. Ada hosts now: 84 ms.", (
         "the dice are not known yet"
     )
-    story.seen(after, 10.01)
+    story.on_table(after, 10.01)
     shown = story.banner(10.02, after)
     assert shown is not None and (shown.tone, shown.words) == (
         "moved",
         "Björn timed out. Ada hosts now: 84 ms. Same dice.",
     )
-    assert story.told(after.lines[-1]) == "Ada hosts now. Same dice. 84 ms"
+    assert story.format_line(after.lines[-1]) == "Ada hosts now. Same dice. 84 ms"
     assert story.banner(10.0 + BANNER_S, after) is None
     [move] = story.recent
     assert move.game == before.game
@@ -321,69 +321,74 @@ def test_the_banner_says_you_to_whom_it_means() -> None:
         ("crashed", "Björn crashed. You host now: 84 ms. Same dice."),
         ("handed over", "Björn handed over. You host now: 84 ms. Same dice."),
     ):
-        story.seen(before, 9.0)
-        story.heard(host_changed(cause=cause), before, 10.0)
-        story.seen(after, 10.01)
-        assert story.told_of(story.recent[-1], after).words == words
-        story._heard = b""
+        story.on_table(before, 9.0)
+        story.on_event(host_changed(cause=cause), before, 10.0)
+        story.on_table(after, 10.01)
+        assert story.migration_banner(story.recent[-1], after).words == words
+        story._last_host = b""
     story.me = member_id(1)
-    told = story.told_of(story.recent[-1], after).words
+    told = story.migration_banner(story.recent[-1], after).words
     assert told == "You handed over. Ada hosts now: 84 ms. Same dice."
 
 
 def test_whoever_hosted_for_a_moment_only_is_not_told_that_it_hosts() -> None:
     story, (before, after) = HostChanges(), before_and_after()
     story.me = member_id(2)
-    story.seen(before, 9.0)
-    story.heard(replace(host_changed(), host=member_id(2)), before, 10.0)
-    story.seen(after, 10.01)  # Ada spoke first
-    assert story.told_of(story.recent[-1], after).words == "Björn timed out. Ada hosts now: 84 ms. Same dice."
+    story.on_table(before, 9.0)
+    story.on_event(replace(host_changed(), host=member_id(2)), before, 10.0)
+    story.on_table(after, 10.01)  # Ada spoke first
+    assert (
+        story.migration_banner(story.recent[-1], after).words
+        == "Björn timed out. Ada hosts now: 84 ms. Same dice."
+    )
 
 
 def test_an_attack_that_was_on_its_way_does_not_hide_that_the_dice_are_the_same() -> None:
     story, (before, after) = HostChanges(), before_and_after()
     assert after.position is not None
     moved, _ = rules.play(after.position, next(rules.attacks(after.position)))
-    story.seen(before, 9.0)
-    story.heard(host_changed(), before, 10.0)
-    story.seen(replace(after, position=moved), 10.1)
+    story.on_table(before, 9.0)
+    story.on_event(host_changed(), before, 10.0)
+    story.on_table(replace(after, position=moved), 10.1)
     assert story.recent[-1].same_dice and moved.seal != before.seal
 
 
 def test_other_dice_are_not_called_the_same() -> None:
     story, (before, after) = HostChanges(), before_and_after()
     assert after.position is not None
-    forged = rules.position_of(rules.position_text(after.position).replace(after.position.seed.hex(), "ab" * 32))
-    story.seen(before, 9.0)
-    story.heard(host_changed(), before, 10.0)
-    story.seen(replace(after, position=forged), 10.1)
+    forged = rules.parse_position(
+        rules.position_text(after.position).replace(after.position.seed.hex(), "ab" * 32)
+    )
+    story.on_table(before, 9.0)
+    story.on_event(host_changed(), before, 10.0)
+    story.on_table(replace(after, position=forged), 10.1)
     shown = story.banner(10.2, after)
     assert shown is not None and not shown.words.endswith("Same dice.")
 
 
 def test_two_changes_in_a_row_each_name_their_own_host() -> None:
     story, (before, _) = HostChanges(), before_and_after()
-    story.seen(before, 9.0)
-    story.heard(host_changed(), before, 10.0)
-    story.heard(replace(host_changed(50.0), host=member_id(2)), before, 10.1)
+    story.on_table(before, 9.0)
+    story.on_event(host_changed(), before, 10.0)
+    story.on_event(replace(host_changed(50.0), host=member_id(2)), before, 10.1)
     assert [(move.source, move.target) for move in story.recent] == [("Björn", "Ada"), ("Ada", "Chloé")]
 
 
 def test_a_silent_host_is_amber_only_once_it_is_felt_and_no_quorum_is_red() -> None:
     story, table = HostChanges(), table_of(2, 3)
-    story.host_is(False, 10.0)
+    story.set_has_host(False, 10.0)
     assert story.banner(10.1, table) is None
     silent = story.banner(10.3, table)
     assert silent is not None and (silent.tone, silent.words) == ("silent", "Host silent for 0.3 s, clock paused")
-    story.heard(failover.QuorumLost(1, 2, ("Ada",)), table, 10.5)
+    story.on_event(failover.QuorumLost(1, 2, ("Ada",)), table, 10.5)
     red = story.banner(10.6, table)
     assert red is not None and red.tone == "alone" and red.words == "Ada does not answer: play waits."
     assert [name for name, _ in red.actions] == ["wait", "alone"]
     story.wait()
     waiting = story.banner(10.7, table)
     assert waiting is not None and [name for name, _ in waiting.actions] == ["alone"]
-    story.heard(failover.QuorumRegained(), table, 11.0)
-    story.host_is(True, 11.0)
+    story.on_event(failover.QuorumRegained(), table, 11.0)
+    story.set_has_host(True, 11.0)
     assert story.banner(11.1, table) is None
 
 
@@ -391,10 +396,10 @@ def test_who_only_watches_has_a_name_too() -> None:
     story, table = HostChanges(), table_of(2, 3)
     watcher = member_id(7)
     assert story.name_of(watcher, table) == watcher.hex()[:8]
-    story.know([replace(status_of(table).members[0], member=watcher, name="Grace")])
+    story.record_names([replace(status_of(table).members[0], member=watcher, name="Grace")])
     assert story.name_of(watcher, table) == "Grace" and story.name_of(member_id(0), table) == "Ada"
     line = Line(1, LineKind.HOST, 255, f"Ada left. {watcher.hex()[:8]} hosts now.")
-    assert story.told(line) == "Grace hosts now."
+    assert story.format_line(line) == "Grace hosts now."
 
 
 # --- words, agreement, what is saved, sounds ---
@@ -409,21 +414,21 @@ def test_who_would_host_next_and_why() -> None:
 
 def test_members_agree_on_the_newest_digest_that_can_be_compared() -> None:
     one, other, behind = Agreement(), Agreement(), Agreement()
-    assert one.telling() is None and one.shown(0.0) == ("", 0, 0)
+    assert one.outgoing_message() is None and one.summary(0.0) == ("", 0, 0)
     for index in (8, 16):
         for each in (one, other):
-            each.note(index, bytes([index]) * 16)
-    behind.note(8, b"x" * 16)
-    told, stale = other.telling(), behind.telling()
+            each.record(index, bytes([index]) * 16)
+    behind.record(8, b"x" * 16)
+    told, stale = other.outgoing_message(), behind.outgoing_message()
     assert told is not None and stale is not None
-    one.heard_untrusted(b"o", told, 1.0)
-    assert one.shown(1.0) == ("10101010", 2, 2) and one.words(1.0) == "10101010 on 2 of 2"
-    one.heard_untrusted(b"b", stale, 1.0)
-    assert one.shown(1.0) == ("10101010", 2, 3), "another digest of the same entry is not agreement"
-    assert one.shown(1.1 + FRESH_S) == ("10101010", 1, 1)
+    one.receive_untrusted(b"o", told, 1.0)
+    assert one.summary(1.0) == ("10101010", 2, 2) and one.summary_text(1.0) == "10101010 on 2 of 2"
+    one.receive_untrusted(b"b", stale, 1.0)
+    assert one.summary(1.0) == ("10101010", 2, 3), "another digest of the same entry is not agreement"
+    assert one.summary(1.1 + FRESH_S) == ("10101010", 1, 1)
     for body in (b"", b"d", b"p" * 25, told[:-1], told + b"x"):
-        one.heard_untrusted(b"z", body, 1.0)
-    assert one.shown(1.0)[2] == 3
+        one.receive_untrusted(b"z", body, 1.0)
+    assert one.summary(1.0)[2] == 3
 
 
 @pytest.mark.parametrize(

@@ -8,9 +8,9 @@ import random
 from collections.abc import Callable
 
 from failover.net.addresses import Address
-from failover.net.lan.short_code_giver import CodeGiver
+from failover.net.lan.short_code_client import CodeClient
 from failover.net.lan.short_code_list import CodeLister
-from failover.net.lan.short_code_seeker import CodeSeeker
+from failover.net.lan.short_code_server import CodeServer
 
 DELAY_S = 0.002
 CODE = "K7QF-3MDA"
@@ -24,7 +24,7 @@ class CodeLan:
         self.random = random.Random(seed)
         self.loss = loss
         self.now = 500.0
-        self.ends: dict[Address, CodeGiver | CodeSeeker | CodeLister | Callable[[bytes, Address], None]] = {}
+        self.ends: dict[Address, CodeServer | CodeClient | CodeLister | Callable[[bytes, Address], None]] = {}
         self.log: list[tuple[bytes, Address, Address]] = []
         self.meddle: Callable[[bytes, Address, Address], list[bytes]] = lambda data, source, target: [data]
         self._queue: list[tuple[float, int, bytes, Address, Address]] = []
@@ -39,9 +39,9 @@ class CodeLan:
 
     def giver(
         self, number: int = 1, *, code: str = CODE, uses: int = 1, valid_s: float = 600.0, title: str = ""
-    ) -> CodeGiver:
+    ) -> CodeServer:
         address = Address(f"192.168.1.{number}", 4000)
-        giver = CodeGiver(
+        giver = CodeServer(
             code=code, ticket=f"{TICKET}{number}", uses=uses, valid_until=self.now + valid_s,
             entropy=random.Random(f"giver {number} {self.random.random()}").randbytes,
             transmit=lambda data, target: self.send(data, address, target), title=title,
@@ -49,9 +49,9 @@ class CodeLan:
         self.ends[address] = giver
         return giver
 
-    def seeker(self, number: int = 9, *, code: str = CODE, port: int = 5000) -> CodeSeeker:
+    def seeker(self, number: int = 9, *, code: str = CODE, port: int = 5000) -> CodeClient:
         address = Address(f"192.168.1.{number}", port)
-        seeker = CodeSeeker(
+        seeker = CodeClient(
             code=code, now=self.now, call=lambda data: self.call(data, address),
             entropy=random.Random(f"seeker {number} {self.random.random()}").randbytes,
             transmit=lambda data, target: self.send(data, address, target),
@@ -70,19 +70,19 @@ class CodeLan:
 
     def call(self, data: bytes, source: Address) -> None:
         for target, end in self.ends.items():
-            if isinstance(end, CodeGiver):
+            if isinstance(end, CodeServer):
                 self.send(data, source, target)
 
-    def address_of(self, end: CodeGiver | CodeSeeker | CodeLister) -> Address:
+    def address_of(self, end: CodeServer | CodeClient | CodeLister) -> Address:
         return next(address for address, each in self.ends.items() if each is end)
 
     def run(self, seconds: float) -> None:
         end = self.now + seconds
         for _ in range(100_000):
             ticking = [
-                each for each in self.ends.values() if isinstance(each, CodeGiver | CodeSeeker | CodeLister)
+                each for each in self.ends.values() if isinstance(each, CodeServer | CodeClient | CodeLister)
             ]
-            ticking = [each for each in ticking if not (isinstance(each, CodeSeeker) and each.ticket)]
+            ticking = [each for each in ticking if not (isinstance(each, CodeClient) and each.ticket)]
             due = min((each.deadline for each in ticking if each.deadline > self.now - 1), default=float("inf"))
             arrival = self._queue[0][0] if self._queue else float("inf")
             if min(due, arrival) > end:
@@ -92,7 +92,7 @@ class CodeLan:
             if arrival <= self.now:
                 _, _, data, source, target = heapq.heappop(self._queue)
                 found = self.ends.get(target)
-                if isinstance(found, CodeGiver | CodeSeeker | CodeLister):
+                if isinstance(found, CodeServer | CodeClient | CodeLister):
                     found.datagram_received(data, source, self.now)
                 elif found is not None:
                     found(data, source)

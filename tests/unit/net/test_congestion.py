@@ -199,7 +199,7 @@ def round_trips(
         took, count = seconds(number), int(controller.window)
         now += took
         for _ in range(count):
-            controller.acknowledged(1, took, count, now)
+            controller.on_ack(1, took, count, now)
         now += 1e-6
     return now
 
@@ -207,7 +207,7 @@ def round_trips(
 def test_the_window_grows_only_where_it_is_used():
     controller = CongestionController()
     for number in range(1000):
-        controller.acknowledged(1, 0.04, 1, number * 0.04)
+        controller.on_ack(1, 0.04, 1, number * 0.04)
     assert controller.window == 8
     round_trips(controller, lambda _: 0.04, 20, 41.0)
     assert controller.window > 100
@@ -225,17 +225,17 @@ def test_heavy_loss_shrinks_the_window_to_what_came_through():
     controller = CongestionController()
     now = round_trips(controller, lambda _: 0.04, 12)
     before = controller.window
-    controller.lost(int(before / 2))
+    controller.on_loss(int(before / 2))
     for _ in range(int(before / 2)):
-        controller.acknowledged(1, 0.04, int(before), now + 0.05)
-    controller.acknowledged(1, 0.04, int(before), now + 0.1)
-    assert not controller.is_starting and before * 0.3 < controller.window < before * 0.7
+        controller.on_ack(1, 0.04, int(before), now + 0.05)
+    controller.on_ack(1, 0.04, int(before), now + 0.1)
+    assert not controller.in_slow_start and before * 0.3 < controller.window < before * 0.7
 
 
 def test_another_path_has_another_shortest_round_trip():
     controller = CongestionController()
     round_trips(controller, lambda _: 0.001, 5)
-    controller.moved()
+    controller.on_path_change()
     assert controller.base_s == float("inf") and controller.round_trip.smoothed_s is None
 
 
@@ -244,9 +244,9 @@ def test_pace_spreads_the_window_over_the_round_trip():
     round_trips(controller, lambda _: 0.1, 5)
     now, left = 10.0, 0
     while now < 10.1:
-        count = controller.may_leave(now)
+        count = controller.pacing_credit(now)
         assert count <= 8
-        controller.left(count)
+        controller.on_sent(count)
         left += count
         now = max(controller.next_at(now), now + 1e-4)
     assert controller.window < left < 2 * controller.window + 8

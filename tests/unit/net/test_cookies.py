@@ -11,7 +11,13 @@ from failover.errors import MalformedBytes
 from failover.net.addresses import Address
 from failover.net.crypto import cookies, handshake
 from failover.net.crypto.cookies import COOKIE_LIFE_S, MAKER_SEED_SIZE, CookieMaker, CookieSealer, ReceivedCookies
-from failover.net.crypto.handshake_limits import BURST_SOURCE, LOAD_PER_S, HandshakeLimits, Load, network_of
+from failover.net.crypto.handshake_limits import (
+    BURST_SOURCE,
+    LOAD_PER_S,
+    HandshakeLimits,
+    LoadDetector,
+    network_of,
+)
 
 HERE = Address("192.0.2.1", 7000)
 
@@ -98,18 +104,18 @@ def test_kept_cookies_end_and_are_few():
 
 
 def test_load_is_more_than_twenty_in_a_second():
-    load = Load()
-    assert [load.one_more(0.01 * number) for number in range(25)] == [False] * LOAD_PER_S + [True] * 5
-    assert not load.one_more(1.3)
-    calm = Load()
-    assert not any(calm.one_more(number / 19) for number in range(200))
+    load = LoadDetector()
+    assert [load.record(0.01 * number) for number in range(25)] == [False] * LOAD_PER_S + [True] * 5
+    assert not load.record(1.3)
+    calm = LoadDetector()
+    assert not any(calm.record(number / 19) for number in range(200))
 
 
 def test_the_limits_of_one_source_are_no_limits_of_another_and_a_place_of_ones_own_is_free():
     limits = HandshakeLimits()
 
     def allowed(source, *, own=False):
-        return limits.allow(source, 1000.0, has_own_place=lambda: own) is None
+        return limits.allow(source, 1000.0, is_exempt=lambda: own) is None
 
     assert sum(allowed(HERE) for _ in range(200)) == BURST_SOURCE
     others = [Address(f"198.51.100.{number}", 1) for number in range(250)]

@@ -8,7 +8,7 @@ from memory_network import Network, Player, meet, notice, pair
 
 from failover.ids import MemberId
 from failover.net.addresses import Address
-from failover.net.crypto.copy_detection import MET_MAX, NO_RUN, CopyDetector, Run, sealed_run
+from failover.net.crypto.copy_detection import MET_MAX, NO_RUN, CopyDetector, SealedIncarnation, sealed_run
 
 KEY = b"\x02" * 32
 
@@ -42,7 +42,7 @@ def from_backup(bob: Player, of: int, incarnation: int = 1000) -> None:
 OWN = sealed_run(KEY, 30, b"now now.")
 
 
-def another(incarnation: int, key: bytes = KEY) -> Run:
+def another(incarnation: int, key: bytes = KEY) -> SealedIncarnation:
     return sealed_run(key, incarnation, b"elswhere")
 
 
@@ -182,14 +182,14 @@ def test_a_stranger_and_a_thief_of_our_key_learn_nothing_and_move_nothing():
 @pytest.mark.parametrize(
     "shown",
     [
-        Run(35, bytes(24)),
+        SealedIncarnation(35, bytes(24)),
         another(35, key=b"\x03" * 32),
-        Run(35, another(34).seal),
+        SealedIncarnation(35, another(34).seal),
         OWN,
         another(20),
         another(5),
         NO_RUN,
-        Run(2**64 - 1, b"x" * 24),
+        SealedIncarnation(2**64 - 1, b"x" * 24),
     ],
     ids=[
         "no seal",
@@ -205,21 +205,21 @@ def test_a_stranger_and_a_thief_of_our_key_learn_nothing_and_move_nothing():
 def test_a_lying_member_cannot_make_an_honest_one_stop(shown):
     mine = runs()
     mine.on_later = lambda: pytest.fail("believed")
-    mine.own_run_reported(shown)
+    mine.on_own_incarnation_reported(shown)
     assert mine.later is None and mine._counters["response: later run without proof"] == 1
 
 
 @pytest.mark.parametrize("incarnation", [21, 29, 30, 31, 10**12])
 def test_a_run_that_this_storage_cannot_know_of_is_believed_with_its_seal(incarnation):
     mine = runs()
-    mine.own_run_reported(another(incarnation))
+    mine.on_own_incarnation_reported(another(incarnation))
     assert mine.later == another(incarnation)
 
 
 def test_a_member_that_lies_over_the_wire_stops_nobody():
     network = Network()
     alice, bob = pair(network)
-    alice.peers._members[bob.member].replay_filter.run = Run(10**6, b"a guess of 24 bytes.....")
+    alice.peers._members[bob.member].replay_filter.run = SealedIncarnation(10**6, b"a guess of 24 bytes.....")
     bob.peers = bob.build(previous_incarnation=10, incarnation=10**7)
     reconnect(network, alice, bob)
     assert bob.peers.copy_detector.later is None
@@ -254,7 +254,7 @@ def test_restarts_however_many_are_no_copies():
 def test_what_is_remembered_of_runs_is_bounded():
     mine = runs()
     for number in range(2 * MET_MAX):
-        mine.proved(MemberId(number.to_bytes(32, "big")), another(1))
+        mine.record_incarnation(MemberId(number.to_bytes(32, "big")), another(1))
     assert len(mine.met) == MET_MAX
     newest = MemberId((2 * MET_MAX - 1).to_bytes(32, "big"))
     assert newest in mine.met and mine.of(MemberId(bytes(32))) == NO_RUN

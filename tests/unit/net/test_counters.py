@@ -18,7 +18,7 @@ ADVICE = "docs/reference/counters.md says what each reason means, under its area
 SAID_BY = {
     "initiation": ("responder", "handshake_limits", "handshake_replay"),
     "announcement": ("announcements",),
-    "code": ("short_code_giver", "short_code_seeker", "short_code_list", "short_code_exchange"),
+    "code": ("short_code_server", "short_code_client", "short_code_list", "short_code_exchange"),
 }
 """Areas whose reasons are put together at run time, `f"area: {reason}"`: the files of net/ that say the second
 half, where they return a text, drop with it, or raise MalformedBytes with it."""

@@ -6,7 +6,7 @@ from memory_network import Network, append, meet, notice, pair
 from failover.net import frames
 from failover.net.addresses import Address
 from failover.net.crypto import noise
-from failover.net.frames import Way
+from failover.net.frames import Direction
 from failover.net.peer.context import PeerRole
 from failover.net.secrets import Secrets
 
@@ -39,7 +39,7 @@ def test_nothing_else_is_read_from_who_has_departed():
         frames.open_batch(99, 100),
         frames.candidate_addresses((Address("192.0.2.1", 9),)),
         frames.join(b"x"),
-        frames.unreliable(Way.MEMBER, b"g" * 16, 1, b"x"),
+        frames.unreliable(Direction.MEMBER, b"g" * 16, 1, b"x"),
     ):
         peer.emit(content, network.now)
     network.run(3)

@@ -8,7 +8,7 @@ import trio
 from trio.testing import MockClock
 
 from failover.net.addresses import Address
-from failover.net.diagnostics.faulty_link import WAITING_MAX, Dice, FaultyLink
+from failover.net.diagnostics.faulty_link import WAITING_MAX, FaultyLink, SeededRandom
 from failover.net.diagnostics.faulty_transport import FaultyTransport
 from failover.net.settings import Faults, FaultSettings
 
@@ -95,7 +95,7 @@ def test_more_loss_loses_the_same_and_more():
 
 
 def test_the_dice_are_the_same_on_every_machine():
-    dice = Dice("sent 1")
+    dice = SeededRandom("sent 1")
     assert [round(dice.draw(), 6) for _ in range(4)] == [0.811974, 0.477464, 0.079267, 0.564208]
     many = [dice.draw() for _ in range(20_000)]
     assert 0 <= min(many) < 0.001 and 0.999 < max(many) < 1 and abs(statistics.mean(many) - 0.5) < 0.01

@@ -28,8 +28,8 @@ SAMPLES = [
     (frames.end(9, True), frames.End(9, True)),
     (frames.candidate_addresses((V4, V6)), frames.Addresses((V4, V6))),
     (
-        frames.unreliable(frames.Way.TO_HOST, b"g" * 16, 2**64 - 1, b"u" * 1024),
-        frames.Unreliable(frames.Way.TO_HOST, b"g" * 16, 2**64 - 1, b"u" * 1024),
+        frames.unreliable(frames.Direction.TO_HOST, b"g" * 16, 2**64 - 1, b"u" * 1024),
+        frames.Unreliable(frames.Direction.TO_HOST, b"g" * 16, 2**64 - 1, b"u" * 1024),
     ),
 ]
 
@@ -79,8 +79,8 @@ def test_reserved_types_are_unknown_for_now(number):
         frames.ack(1, 0, 1 << 4096),
         frames.accept(1, 0, 1 << 4096),
         frames.end(1, True)[:-1] + b"\2",
-        frames.unreliable(frames.Way.MEMBER, b"g" * 16, 1, b""),
-        frames.unreliable(frames.Way.MEMBER, b"g" * 16, 1, bytes(1025)),
+        frames.unreliable(frames.Direction.MEMBER, b"g" * 16, 1, b""),
+        frames.unreliable(frames.Direction.MEMBER, b"g" * 16, 1, bytes(1025)),
         frames.unreliable(3, b"g" * 16, 1, b"x"),  # no such way
         b"\x09\x09" + bytes(100),
         b"\x09\x01\x00",  # an empty address in a list
@@ -105,7 +105,7 @@ def test_an_opening_and_a_whole_chunk_fit_into_one_datagram():
 
 
 def test_the_largest_unreliable_fits_into_one_datagram_with_room_for_fields_to_come():
-    largest = frames.unreliable(frames.Way.MEMBER, bytes(16), 1, bytes(frames.UNRELIABLE_SIZE_MAX))
+    largest = frames.unreliable(frames.Direction.MEMBER, bytes(16), 1, bytes(frames.UNRELIABLE_SIZE_MAX))
     assert len(largest) <= FRAMES_SIZE_MAX - 64
 
 

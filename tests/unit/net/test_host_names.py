@@ -82,7 +82,7 @@ def test_a_ticket_names_machines_in_one_form_only(host):
     ],
 )  # fmt: skip
 def test_a_name_server_cannot_point_at_everything(ip, is_worth):
-    assert names.is_worth_a_try(ip, allow_loopback=False) is is_worth
+    assert names.is_usable_ip(ip, allow_loopback=False) is is_worth
 
 
 def test_the_longest_ticket_fits_a_short_code_by_leaving_members_out():

@@ -9,10 +9,10 @@ import pytest
 from memory_network import Network, meet, pair
 
 from failover.net import frames
-from failover.net.addresses import Address, is_fair
+from failover.net.addresses import Address, is_safe_target
 from failover.net.crypto.handshake import TYPE_RESPONSE
 from failover.net.datagram import TYPE_DATA
-from failover.net.lan.announcements import is_near
+from failover.net.lan.announcements import is_lan_address
 
 VICTIM = Address("203.0.113.9", 9999)
 FACTOR = 3
@@ -116,6 +116,6 @@ MAPPED = ("::ffff:127.0.0.1", "::ffff:224.0.0.251", "::ffff:255.255.255.255", ":
 @pytest.mark.parametrize("ip", MAPPED)
 def test_an_ipv4_address_in_the_spelling_of_ipv6_is_judged_as_what_it_is(ip):
     own = (Address("10.0.0.1", 7000), Address("2001:db8::1", 7000))
-    assert not is_fair(Address(ip, 9999), own)
-    assert not is_near(Address(ip, 9999), allow_loopback=False)
-    assert is_fair(Address("::ffff:10.0.0.2", 9999), own)
+    assert not is_safe_target(Address(ip, 9999), own)
+    assert not is_lan_address(Address(ip, 9999), allow_loopback=False)
+    assert is_safe_target(Address("::ffff:10.0.0.2", 9999), own)

@@ -7,7 +7,7 @@ from memory_network import Network, Player, announcement, meet, pair
 
 from failover.net import frames
 from failover.net.transfers.incoming import KEPT_S, Incoming
-from failover.net.transfers.protocol import SNAPSHOT_SILENCE_S, SNAPSHOTS_AT_ONCE, MemorySink, MemorySource
+from failover.net.transfers.protocol import CONCURRENT_SNAPSHOTS_MAX, SNAPSHOT_TIMEOUT_S, MemorySink, MemorySource
 
 SIZE = 2_000_000
 CHUNKS = -(-SIZE // 1088)
@@ -38,7 +38,7 @@ def test_a_transfer_that_fell_silent_goes_on_where_it_was():
     send(network, alice, bob)
     network.run(1)
     network.cut.add(bob.address)
-    network.run(SNAPSHOT_SILENCE_S + 5)
+    network.run(SNAPSHOT_TIMEOUT_S + 5)
     assert alice.peers.snapshots_done == [(bob.member, False)] and alice.link().transfers_out == 0
     network.cut.clear()
     network.run(5)
@@ -148,7 +148,7 @@ def test_what_nobody_comes_for_is_deleted(counted):
     send(network, alice, bob)
     network.run(1)
     network.cut.add(alice.address)
-    network.run(SNAPSHOT_SILENCE_S + 5)
+    network.run(SNAPSHOT_TIMEOUT_S + 5)
     assert Counted.there == 1 and bob.link().transfers_in == 0
     network.run(KEPT_S + 30)
     assert Counted.there == 0
@@ -174,7 +174,7 @@ def test_of_many_senders_two_at_once_may_fill_the_disk(counted):
     for number, each in enumerate(others):
         send(network, each, bob, bytes([number]) * SIZE)
         network.run(0.1)
-    assert Counted.there == SNAPSHOTS_AT_ONCE
+    assert Counted.there == CONCURRENT_SNAPSHOTS_MAX
     assert bob.peers.counters["transfer: too many snapshots"] == 3
     assert [bool(each.peers.snapshots_done) for each in others] == [False, False, True, True, True]
 
@@ -208,7 +208,7 @@ def test_an_accept_that_tells_of_too_much_is_dropped(below, bitmap):
     network.cut.add(bob.address)
     send(network, alice, bob)
     peer = alice.peers._members[bob.member]
-    peer.sender.accepted(frames.Accept(1, below, bitmap), network.now)
+    peer.sender.on_accept(frames.Accept(1, below, bitmap), network.now)
     assert alice.peers.counters["transfer: impossible ACCEPT"] == 1 and chunks_sent(network, alice) == 0
 
 
@@ -238,7 +238,7 @@ class Slow(MemorySink):
 
     @property
     def is_busy(self):
-        return 200 < len(self._pieces) < 1000 and self.is_behind
+        return 200 < len(self._chunks) < 1000 and self.is_behind
 
     is_behind = True
 
@@ -253,7 +253,7 @@ def test_a_slow_disk_holds_the_sender_back_and_the_check_is_waited_for():
     alice, bob = pair(network, open_sink=lambda member, header, size: sink)
     send(network, alice, bob)
     network.run(1)
-    assert len(sink._pieces) == 201 and bob.peers.counters["transfer: no room for chunk"] > 10
+    assert len(sink._chunks) == 201 and bob.peers.counters["transfer: no room for chunk"] > 10
     sink.is_behind = False
     network.run(6)
     assert arrived_whole(bob, alice) and alice.peers.snapshots_done == [(bob.member, True)]
@@ -265,8 +265,8 @@ def test_what_arrived_is_kept_like_a_set():
     arriving, there = Incoming(frames.Open(1, True, 1088 * 300, b"", b"h"), 0.0), set()
     for step in range(300):
         number = step * 77 % 300
-        arriving.take(number)
+        arriving.mark_received(number)
         there.add(number)
         below = next(n for n in range(301) if n not in there)
         assert arriving.below == below and all(arriving.has(n) == (n in there) for n in range(300))
-    assert arriving.is_complete and arriving.arrived == (299, 0)
+    assert arriving.is_complete and arriving.ack_fields == (299, 0)

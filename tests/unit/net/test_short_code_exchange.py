@@ -9,10 +9,10 @@ from collections import Counter
 import pytest
 
 from failover.net.addresses import Address
-from failover.net.lan import short_code_exchange, short_code_giver, short_code_seeker
+from failover.net.lan import short_code_client, short_code_exchange, short_code_server
+from failover.net.lan.short_code_client import SEEK_S, TRIALS_MAX
 from failover.net.lan.short_code_exchange import CONFIRM, HERE, LIST, LISTED, OPEN, SEEK, SIZES, datagram
-from failover.net.lan.short_code_giver import EXCHANGES_MAX, TRY_EVERY_S, CodeGiver
-from failover.net.lan.short_code_seeker import SEEK_S, TRIALS_MAX
+from failover.net.lan.short_code_server import EXCHANGES_MAX, GUESS_INTERVAL_S, CodeServer
 from tests.unit.net.code_world import CODE, TICKET, CodeLan
 
 STRANGER = Address("192.168.1.66", 6666)
@@ -50,7 +50,7 @@ def test_a_wrong_code_gets_silence():
     lan = CodeLan()
     giver, seeker = lan.giver(), lan.seeker(code="K7QF-3MDB")
     lan.run(SEEK_S + 1)
-    assert seeker.ticket is None and seeker.met == 1
+    assert seeker.ticket is None and seeker.server_count == 1
     assert giver.uses == 1 and giver.counters["code: confirm: wrong code"] == 1
     assert not sent(lan, short_code_exchange.TICKET)
     assert len(sent(lan, CONFIRM)) > 3, "it has asked again, and heard nothing"
@@ -73,7 +73,7 @@ def test_one_guess_is_judged_in_five_seconds():
     for number in range(20, 60):
         lan.seeker(number, code="0000-0000")
         lan.run(0.5)
-    assert 20 / TRY_EVERY_S <= giver.counters["code: confirm: wrong code"] <= 20 / TRY_EVERY_S + 1
+    assert 20 / GUESS_INTERVAL_S <= giver.counters["code: confirm: wrong code"] <= 20 / GUESS_INTERVAL_S + 1
 
 
 def test_right_codes_do_not_wait_for_each_other():
@@ -98,7 +98,7 @@ def test_who_guesses_and_guesses_keeps_nobody_else_out():
         lan.run(0.5)
         if seeker.ticket:
             break
-    assert seeker.ticket and lan.now - began <= TRY_EVERY_S + 0.5
+    assert seeker.ticket and lan.now - began <= GUESS_INTERVAL_S + 0.5
 
 
 def test_a_code_is_good_for_so_many_uses_and_so_long():
@@ -108,7 +108,7 @@ def test_a_code_is_good_for_so_many_uses_and_so_long():
     lan.run(1)
     late = lan.seeker(9)
     lan.run(SEEK_S)
-    assert late.ticket is None and late.met == 0
+    assert late.ticket is None and late.server_count == 0
     lan.run(20)
     assert giver.is_over(lan.now)
     other = lan.giver(2, valid_s=30.0)
@@ -117,7 +117,7 @@ def test_a_code_is_good_for_so_many_uses_and_so_long():
     lan.ends[Address("192.168.1.2", 4000)] = other
     too_late = lan.seeker(10)
     lan.run(SEEK_S)
-    assert too_late.ticket is None and too_late.met == 0
+    assert too_late.ticket is None and too_late.server_count == 0
 
 
 def test_several_games_on_one_lan_are_told_apart_by_the_code():
@@ -236,7 +236,7 @@ def test_a_recorded_conversation_is_of_no_use():
     replies = [data for data, source, _ in lan.log if source == giver_address]
     for data in replies:
         second.datagram_received(data, giver_address, lan.now)
-    assert second.met == 0 and second.ticket is None
+    assert second.server_count == 0 and second.ticket is None
 
 
 def test_without_the_cookie_nothing_is_computed_or_kept():
@@ -251,7 +251,7 @@ def test_without_the_cookie_nothing_is_computed_or_kept():
 
 def test_a_flood_of_exchanges_is_bounded_in_number_and_rate(monkeypatch):
     begun = []
-    monkeypatch.setattr(short_code_giver, "SPAKE2_B", lambda *a, **k: begun.append(1) or FakeSide())
+    monkeypatch.setattr(short_code_server, "SPAKE2_B", lambda *a, **k: begun.append(1) or FakeSide())
     lan = CodeLan()
     giver = lan.giver()
     for second in range(60):
@@ -264,7 +264,7 @@ def test_a_flood_of_exchanges_is_bounded_in_number_and_rate(monkeypatch):
         lan.now += 1
     assert len(giver._exchanges) <= EXCHANGES_MAX
     assert len(begun) <= EXCHANGES_MAX * 4, "each holds its place for 20 s"
-    assert len(giver._failures) <= short_code_giver.SOURCES_MAX
+    assert len(giver._failures) <= short_code_server.SOURCES_MAX
 
 
 class FakeSide:
@@ -278,7 +278,7 @@ def test_a_seeker_lets_eight_givers_guess_and_no_more(monkeypatch):
     for number in range(200):
         source = Address(f"192.168.3.{number}", 1)
         seeker.datagram_received(datagram(HERE, seeker._nonce, bytes(16)), source, lan.now)
-    assert seeker.met == TRIALS_MAX
+    assert seeker.server_count == TRIALS_MAX
     assert seeker.counters["code: too many givers"] == 200 - TRIALS_MAX
 
 
@@ -309,7 +309,7 @@ def test_secrets_are_compared_in_constant_time(monkeypatch):
     """Tailscale TS-2025-003: the comparison that stops at the first wrong byte tells how many were right."""
     compared: list[tuple[bytes, bytes]] = []
     monkeypatch.setattr(
-        short_code_giver.hmac, "compare_digest", lambda a, b: compared.append((a, b)) or REAL_COMPARE(a, b)
+        short_code_server.hmac, "compare_digest", lambda a, b: compared.append((a, b)) or REAL_COMPARE(a, b)
     )
     lan = CodeLan()
     lan.giver()
@@ -326,7 +326,7 @@ REAL_COMPARE = hmac.compare_digest
 
 def test_a_giver_that_is_full_of_waiting_guesses_judges_each_in_its_turn():
     lan = CodeLan()
-    giver: CodeGiver = lan.giver(uses=2)
+    giver: CodeServer = lan.giver(uses=2)
     wrong = [lan.seeker(number, code="0000-0000") for number in (20, 21)]
     lan.run(0.05)
     right = lan.seeker(22)
@@ -342,4 +342,4 @@ def test_the_seeker_asks_for_as_long_as_it_promises():
     while lan.ends:
         lan.run(0.5)
     assert lan.now - began == pytest.approx(SEEK_S, abs=0.6)
-    assert short_code_seeker.SEEK_S > 2 * TRY_EVERY_S and seeker.met == 0
+    assert short_code_client.SEEK_S > 2 * GUESS_INTERVAL_S and seeker.server_count == 0

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from failover.encoding.displayed_text import displayed_title
 from failover.net.addresses import Address
-from failover.net.lan import short_code_giver
+from failover.net.lan import short_code_server
 from failover.net.lan.short_code_exchange import (
     HERE,
     LIST,
@@ -143,7 +143,7 @@ def test_questions_are_answered_at_a_bounded_rate_and_seekers_do_not_feel_it():
     for number in range(2_000):  # in two seconds
         giver.datagram_received(datagram(LIST, number.to_bytes(16, "big"), b""), STRANGER, lan.now)
         lan.now += 0.001
-    allowed = short_code_giver.LISTED_BURST + 2 * short_code_giver.LISTED_RATE
+    allowed = short_code_server.LISTED_BURST + 2 * short_code_server.LISTED_RATE
     assert allowed - 1 <= len(answers(lan)) <= allowed + 1
     assert giver.counters["code: list: too many"] == 2_000 - len(answers(lan))
     seeker = lan.seeker()

@@ -9,8 +9,8 @@ from memory_network import Network, append, notice, pair
 from failover.ids import MemberId
 from failover.net import frames
 from failover.net.crypto.replay_window import ReplayWindow
-from failover.net.peer import complaint_log as complaints
-from failover.net.peer.complaint_log import ComplaintLog
+from failover.net.peer import rate_limited_log as complaints
+from failover.net.peer.rate_limited_log import RateLimitedLog
 
 
 def test_datagrams_and_bytes_are_those_on_the_wire():
@@ -63,14 +63,14 @@ def test_loss_is_not_told_from_a_few_datagrams():
 
 def test_the_arrived_are_counted_as_a_slow_count_does():
     dice, window, seen, highest = random.Random(5), ReplayWindow(), set(), 0
-    assert window.arrived() == (0, 0)
+    assert window.delivery_counts() == (0, 0)
     for _ in range(6000):
         counter = max(0, highest + dice.randint(-30, 40))
         if window.is_fresh(counter):
             window.mark(counter)
             seen.add(counter)
             highest = max(highest, counter)
-        marked, there_are = window.arrived()
+        marked, there_are = window.delivery_counts()
         oldest = highest + 1 - there_are
         assert oldest % 64 == 0 and (oldest == 0 or 960 < there_are <= 1024)
         assert marked == sum(1 for each in range(oldest, highest + 1) if each in seen)
@@ -130,23 +130,23 @@ def test_a_stranger_writes_nothing_into_the_log(caplog):
 
 
 def test_what_a_peer_wrote_cannot_forge_or_flood_the_log(caplog):
-    noted = ComplaintLog()
-    noted.note(MemberId(b"a" * 32), 0.0, "bad\nERROR forged \x1b[2Jé" + "x" * 10_000)
+    noted = RateLimitedLog()
+    noted.warn(MemberId(b"a" * 32), 0.0, "bad\nERROR forged \x1b[2Jé" + "x" * 10_000)
     (line,) = warnings(caplog)
     assert "\n" not in line and "\x1b" not in line and line.isascii() and len(line) < 250
 
 
 def test_guests_with_ever_new_keys_fill_neither_log_nor_memory(caplog):
-    noted = ComplaintLog()
+    noted = RateLimitedLog()
     for number in range(5_000):
-        noted.note(MemberId(number.to_bytes(32, "big")), number / 100, "x")
+        noted.warn(MemberId(number.to_bytes(32, "big")), number / 100, "x")
     assert len(warnings(caplog)) == complaints.PEERS_MAX
     for number in range(5_000):
-        noted.note(MemberId(number.to_bytes(32, "big")), 1000 + number / 100, "x")
+        noted.warn(MemberId(number.to_bytes(32, "big")), 1000 + number / 100, "x")
     assert len(warnings(caplog)) == 2 * complaints.PEERS_MAX
     assert len(noted._noted) <= complaints.PEERS_MAX
 
 
 def test_the_line_is_a_warning(caplog):
-    ComplaintLog().note(MemberId(b"a" * 32), 0.0, "x")
+    RateLimitedLog().warn(MemberId(b"a" * 32), 0.0, "x")
     assert [record.levelno for record in caplog.records] == [logging.WARNING]

@@ -8,7 +8,7 @@ from memory_network import Network, announcement, append, notice, pair
 from failover.net import frames
 from failover.net.transfers.congestion import WINDOW_MAX, RoundTripTime
 from failover.net.transfers.protocol import (
-    BATCHES_AT_ONCE,
+    CONCURRENT_BATCHES_MAX,
     SNAPSHOT_SIZE_MAX,
     MemorySink,
     MemorySource,
@@ -200,8 +200,8 @@ def test_a_claimed_size_allocates_nothing():
     raw = Raw()
     raw.say(*(frames.open_batch(n, 2**20) for n in range(1, 100)))
     assert raw.budget.used == 0
-    assert raw.bob.link().transfers_in == BATCHES_AT_ONCE
-    assert raw.counters["transfer: superseded"] == 99 - BATCHES_AT_ONCE
+    assert raw.bob.link().transfers_in == CONCURRENT_BATCHES_MAX
+    assert raw.counters["transfer: superseded"] == 99 - CONCURRENT_BATCHES_MAX
 
 
 def test_too_large_claims_are_refused():
@@ -244,7 +244,7 @@ def test_chunks_far_ahead_are_not_kept():
     raw.bob.peers.set_open_sink(lambda member, header, size: sink)
     raw.say(frames.open_snapshot(1, 100 << 20, bytes(32), raw.header))
     raw.say(*(frames.chunk(1, n, bytes(1088)) for n in (WINDOW_MAX, WINDOW_MAX + 1, 50_000)))
-    assert list(sink._pieces) == [WINDOW_MAX * 1088] and raw.counters["transfer: no room for chunk"] == 2
+    assert list(sink._chunks) == [WINDOW_MAX * 1088] and raw.counters["transfer: no room for chunk"] == 2
 
 
 def test_memory_for_all_unfinished_transfers_is_capped():

@@ -8,14 +8,14 @@ import pytest
 from memory_network import Network, meet, notice, pair
 
 from failover.net import frames
-from failover.net.frames import Unreliable, Way
+from failover.net.frames import Direction, Unreliable
 from failover.net.peer.unreliable_rate import OVERHEAD_SIZE, bucket_of
 
 GENERATION = b"G" * 16
 
 
 def frame(body: bytes) -> bytes:
-    return frames.unreliable(Way.MEMBER, GENERATION, 3, body)
+    return frames.unreliable(Direction.MEMBER, GENERATION, 3, body)
 
 
 def listening(player):
@@ -37,12 +37,12 @@ def test_what_one_sends_the_other_hears_with_its_stamp_and_sender():
     heard = listening(bob)
     alice.peers.send_unreliable([bob.member], frame(b"here"), network.now)
     network.run(0.1)
-    assert heard == [(alice.member, Unreliable(Way.MEMBER, GENERATION, 3, b"here"))]
+    assert heard == [(alice.member, Unreliable(Direction.MEMBER, GENERATION, 3, b"here"))]
     assert bob.received() == []
 
 
 def test_on_the_wire_it_is_as_the_document_says():
-    assert frames.unreliable(Way.FROM_HOST, GENERATION, 3, b"here") == (
+    assert frames.unreliable(Direction.FROM_HOST, GENERATION, 3, b"here") == (
         bytes([14, 2]) + GENERATION + struct.pack("<QH", 3, 4) + b"here"
     )
 

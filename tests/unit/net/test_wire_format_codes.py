@@ -27,7 +27,7 @@ GOLDEN_ANNOUNCEMENT = (
 
 def golden() -> dict[str, Any]:
     """One conversation with fixed dice, and the dice of its seeker."""
-    from failover.net.lan import short_code_seeker
+    from failover.net.lan import short_code_client
     from tests.unit.net.code_world import CODE, TICKET, CodeLan
 
     drawn: list[bytes] = []
@@ -40,13 +40,13 @@ def golden() -> dict[str, Any]:
         return SPAKE2_A(password, entropy_f=draw, **options)
 
     lan = CodeLan(seed=74)
-    original, short_code_seeker.SPAKE2_A = short_code_seeker.SPAKE2_A, overheard
+    original, short_code_client.SPAKE2_A = short_code_client.SPAKE2_A, overheard
     try:
         lan.giver()
         lan.seeker()
         lan.run(0.1)
     finally:
-        short_code_seeker.SPAKE2_A = original
+        short_code_client.SPAKE2_A = original
     datagrams = [data.hex() for data, _, _ in lan.log]
     return {
         "code": CODE,

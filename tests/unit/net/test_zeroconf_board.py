@@ -14,14 +14,14 @@ import trio
 import zeroconf
 
 import failover
-from failover.net.lan import zeroconf_board
-from failover.net.lan.zeroconf_board import HEARD_MAX, VALUE_SIZE_MAX, Networks, ZeroconfBoard, read_untrusted
+from failover.net.lan import mdns
+from failover.net.lan.mdns import DISCOVERED_MAX, VALUE_SIZE_MAX, Networks, ZeroconfMdns, read_untrusted
 from failover.node.discovery.lan_search import MISSING_S
 from tests.unit.node.tally import Tally
 from tests.waiting import DEADLINE_S
 
 
-async def heard(board: ZeroconfBoard, what: bytes) -> None:
+async def heard(board: ZeroconfMdns, what: bytes) -> None:
     with trio.fail_after(DEADLINE_S):
         while not any(note.get("f") == what for note in board.take()):  # noqa: ASYNC110
             await trio.sleep(0.05)
@@ -29,11 +29,11 @@ async def heard(board: ZeroconfBoard, what: bytes) -> None:
 
 async def test_what_one_posts_the_other_hears_and_later_comers_too() -> None:
     said = os.urandom(40)
-    one, other = (ZeroconfBoard("127.0.0.1", os.urandom) for _ in range(2))
+    one, other = (ZeroconfMdns("127.0.0.1", os.urandom) for _ in range(2))
     try:
         one.post({"f": said})
         await heard(other, said)
-        late = ZeroconfBoard("127.0.0.1", os.urandom)
+        late = ZeroconfMdns("127.0.0.1", os.urandom)
         await heard(late, said)
         await late.aclose()
         news = os.urandom(40)
@@ -62,10 +62,10 @@ def test_hostile_records_are_dropped() -> None:
 
 
 async def test_a_flood_of_notes_is_bounded() -> None:
-    board = ZeroconfBoard("127.0.0.1", os.urandom)
+    board = ZeroconfMdns("127.0.0.1", os.urandom)
     try:
-        board._heard.extend({"f": bytes([number % 256])} for number in range(10_000))
-        assert len(board.take()) <= HEARD_MAX and board.take() == []
+        board._discovered.extend({"f": bytes([number % 256])} for number in range(10_000))
+        assert len(board.take()) <= DISCOVERED_MAX and board.take() == []
     finally:
         await board.aclose()
 
@@ -77,7 +77,7 @@ async def test_without_a_network_there_is_one_line_and_no_error(
         raise OSError(19, "No such device")
 
     monkeypatch.setattr(zeroconf, "Zeroconf", refuse)
-    board = ZeroconfBoard("192.0.2.77", os.urandom)
+    board = ZeroconfMdns("192.0.2.77", os.urandom)
     await board.aclose()
     board.post({"f": b"x"})
     assert board.take() == []
@@ -96,9 +96,9 @@ async def test_a_board_that_was_opened_before_the_network_was_there_hears_and_is
         return engine(**options)
 
     monkeypatch.setattr(zeroconf, "Zeroconf", begin)
-    monkeypatch.setattr(zeroconf_board, "_networks", lambda: networks)
-    monkeypatch.setattr(zeroconf_board, "LOOK_S", 0.05)
-    one, other = (ZeroconfBoard("127.0.0.1", os.urandom) for _ in range(2))
+    monkeypatch.setattr(mdns, "_networks", lambda: networks)
+    monkeypatch.setattr(mdns, "POLL_INTERVAL_S", 0.05)
+    one, other = (ZeroconfMdns("127.0.0.1", os.urandom) for _ in range(2))
     try:
         one.post({"f": b"one"})
         other.post({"f": b"other"})

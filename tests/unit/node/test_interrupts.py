@@ -21,7 +21,7 @@ from tally import until
 
 import failover
 import failover.machines
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 from tests.processes.worker import Ledger
 from tests.waiting import DEADLINE_S
 
@@ -111,7 +111,7 @@ def test_what_is_marked_is_put_off_and_what_is_not_is_found():
     def bare() -> bool:
         return trio.lowlevel.currently_ki_protected()
 
-    @unbroken
+    @ki_protected
     class Marked:
         def method(self) -> bool:
             return bare()

@@ -13,9 +13,9 @@ import failover
 from failover.errors import BadSettings
 from failover.ids import MemberId, fingerprint
 from failover.net.secrets import SECRETS_MAX, Secrets
-from failover.node.membership.join_approval import GIVEN_UP_S, QUESTIONS_MAX, REMEMBERED_S, JoinApproval, Verdict
+from failover.node.membership.join_approval import APPROVALS_MAX, GIVEN_UP_S, REMEMBERED_S, Decision, JoinApproval
 from failover.state.cluster_info import ClusterInfo
-from failover.state.log_records import Admit, Depart, MemberInfo, NewSecrets, OpenInvite
+from failover.state.log_records import Admit, MemberInfo, NewSecrets, OpenInvite, RemoveMember
 from failover.state.replica import Replica
 from tests.unit.node.test_membership import SECRETS, A, B, C, apply
 from tests.waiting import DEADLINE_S
@@ -37,12 +37,12 @@ class Asked:
         context = SimpleNamespace(settings=settings, surroundings=surroundings, events=events)
         self.confirming = JoinApproval(context)  # type: ignore[arg-type]
 
-    def judge(self, info: MemberInfo = JOINER) -> Verdict:
-        return self.confirming.judge(info)[0]
+    def judge(self, info: MemberInfo = JOINER) -> Decision:
+        return self.confirming.on_request(info)[0]
 
-    def joiner_goes_on(self, seconds: float) -> Verdict:
+    def joiner_goes_on(self, seconds: float) -> Decision:
         """It asks four times a second; the last verdict."""
-        verdict = Verdict.OPEN
+        verdict = Decision.OPEN
         for _ in range(round(seconds * 4)):
             self.now += 0.25
             verdict = self.judge()
@@ -51,17 +51,17 @@ class Asked:
 
 def test_without_the_setting_nobody_is_asked():
     asked = Asked(failover.Settings())
-    assert asked.judge() is Verdict.YES and asked.heard == []
+    assert asked.judge() is Decision.YES and asked.heard == []
 
 
 def test_a_joiner_is_asked_about_once_however_often_it_asks():
     asked = Asked()
-    assert asked.joiner_goes_on(10) is Verdict.OPEN
+    assert asked.joiner_goes_on(10) is Decision.OPEN
     assert asked.heard == [failover.JoinRequested(B, "ben", failover.fingerprint(B))]
     assert asked.confirming.waiting == tuple(asked.heard)
     asked.confirming.answer(B, is_yes=True)
     assert asked.confirming.waiting == ()
-    assert asked.judge() is Verdict.YES and len(asked.heard) == 1
+    assert asked.judge() is Decision.YES and len(asked.heard) == 1
 
 
 def test_the_first_answer_counts():
@@ -69,34 +69,34 @@ def test_the_first_answer_counts():
     asked.judge()
     asked.confirming.answer(B, is_yes=False, reason="who?")
     asked.confirming.answer(B, is_yes=True)
-    assert asked.confirming.judge(JOINER) == (Verdict.NO, "who?")
+    assert asked.confirming.on_request(JOINER) == (Decision.NO, "who?")
 
 
 def test_a_question_that_nobody_answers_is_a_refusal_in_time():
     asked = Asked()
-    assert asked.joiner_goes_on(20) is Verdict.OPEN
-    assert asked.joiner_goes_on(0.5) is Verdict.NO
-    assert "nobody confirmed it within 20 s" in asked.confirming.judge(JOINER)[1]
+    assert asked.joiner_goes_on(20) is Decision.OPEN
+    assert asked.joiner_goes_on(0.5) is Decision.NO
+    assert "nobody confirmed it within 20 s" in asked.confirming.on_request(JOINER)[1]
 
 
 def test_a_refusal_stands_for_half_a_minute_then_it_is_asked_anew():
     asked = Asked()
     asked.judge()
     asked.confirming.answer(B, is_yes=False)
-    assert asked.joiner_goes_on(REMEMBERED_S - 1) is Verdict.NO and len(asked.heard) == 1
-    assert asked.joiner_goes_on(2) is Verdict.OPEN and len(asked.heard) == 2
+    assert asked.joiner_goes_on(REMEMBERED_S - 1) is Decision.NO and len(asked.heard) == 1
+    assert asked.joiner_goes_on(2) is Decision.OPEN and len(asked.heard) == 2
 
 
 def test_who_gave_up_waits_no_more_and_makes_room():
     asked = Asked()
-    for number in range(QUESTIONS_MAX + 4):
-        assert asked.judge(replace(JOINER, member=MemberId(bytes([number]) * 32))) is Verdict.OPEN
-    assert len(asked.heard) == len(asked.confirming.waiting) == QUESTIONS_MAX
+    for number in range(APPROVALS_MAX + 4):
+        assert asked.judge(replace(JOINER, member=MemberId(bytes([number]) * 32))) is Decision.OPEN
+    assert len(asked.heard) == len(asked.confirming.waiting) == APPROVALS_MAX
     asked.now += GIVEN_UP_S + 0.1
     assert asked.confirming.waiting == ()
-    assert asked.judge() is Verdict.OPEN and asked.heard[-1] == failover.JoinRequested(B, "ben", fingerprint(B))
+    assert asked.judge() is Decision.OPEN and asked.heard[-1] == failover.JoinRequested(B, "ben", fingerprint(B))
     asked.confirming.answer(C, is_yes=True)  # nobody of that name waits
-    assert asked.judge() is Verdict.OPEN
+    assert asked.judge() is Decision.OPEN
 
 
 def test_what_a_tenure_has_asked_goes_with_it():
@@ -104,7 +104,7 @@ def test_what_a_tenure_has_asked_goes_with_it():
     asked.judge()
     asked.confirming.answer(B, is_yes=True)
     asked.confirming.clear()
-    assert asked.judge() is Verdict.OPEN and len(asked.heard) == 2
+    assert asked.judge() is Decision.OPEN and len(asked.heard) == 2
 
 
 def test_a_fingerprint_is_sixteen_letters_in_fours_and_of_the_key_alone():
@@ -136,7 +136,7 @@ def test_a_departure_makes_an_epoch_due_and_the_first_secrets_for_it_count():
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b""), A, B)
     apply(replica, None, NewSecrets(secrets(2)))
     assert in_directory(replica).secrets == (SECRETS,), "nobody has gone"
-    apply(replica, None, Depart(B), A)
+    apply(replica, None, RemoveMember(B), A)
     assert in_directory(replica).are_new_secrets_due
     for wrong in (1, 3):
         apply(replica, None, NewSecrets(secrets(wrong)))
@@ -148,9 +148,9 @@ def test_a_departure_makes_an_epoch_due_and_the_first_secrets_for_it_count():
 def test_the_last_four_epochs_are_kept_and_a_snapshot_holds_them():
     replica, _ = founded()
     for epoch in range(2, 9):
-        apply(replica, None, Depart(B), A)
+        apply(replica, None, RemoveMember(B), A)
         apply(replica, None, NewSecrets(secrets(epoch)))
-    apply(replica, None, Depart(B), A)
+    apply(replica, None, RemoveMember(B), A)
     assert [each.version for each in in_directory(replica).secrets] == [8, 7, 6, 5] and SECRETS_MAX == 4
     other, _ = founded()
     other.restore(replica.applied_index, list(replica.snapshot()))
@@ -160,9 +160,9 @@ def test_the_last_four_epochs_are_kept_and_a_snapshot_holds_them():
 def test_a_removal_closes_all_invites_and_a_leave_none():
     replica, _ = founded()
     apply(replica, None, OpenInvite(b"i" * 16, b"s" * 32, 2, 0))
-    apply(replica, None, Depart(B), A)
+    apply(replica, None, RemoveMember(B), A)
     assert set(in_directory(replica).invites) == {b"i" * 16}
-    apply(replica, None, Depart(C, is_removal=True), A)
+    apply(replica, None, RemoveMember(C, is_removal=True), A)
     assert in_directory(replica).invites == {}
 
 

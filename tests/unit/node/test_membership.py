@@ -25,12 +25,12 @@ from failover.state.log_records import (
     Admit,
     AppCommand,
     Caller,
-    Depart,
     MemberInfo,
-    Moved,
     OpenInvite,
+    RemoveMember,
     SystemAction,
     SystemCommand,
+    UpdateAddresses,
     Versions,
 )
 from failover.state.replica import Replica
@@ -55,7 +55,7 @@ def test_a_request_of_a_member_that_was_removed_meanwhile_is_not_done_again() ->
     replica, machine = founded()
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b""), A, B)
     apply(replica, Caller(B, 1, 1, 1), b"once")
-    apply(replica, Caller(A, 1, 1, 1), Depart(B), A)
+    apply(replica, Caller(A, 1, 1, 1), RemoveMember(B), A)
     assert apply(replica, Caller(B, 1, 1, 1), b"once") is None
     assert machine.items == ["once"]
 
@@ -63,7 +63,7 @@ def test_a_request_of_a_member_that_was_removed_meanwhile_is_not_done_again() ->
 def test_who_left_leaves_nothing_behind_in_the_table_of_requests() -> None:
     replica, _ = founded()
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b""), A, B)
-    assert apply(replica, Caller(B, 1, 1, 1), Depart(B), A) is not None
+    assert apply(replica, Caller(B, 1, 1, 1), RemoveMember(B), A) is not None
     assert replica.answered_requests.dump() == []
 
 
@@ -150,7 +150,7 @@ async def test_a_newcomer_that_crashed_between_admission_and_note_joins_with_the
 async def test_a_member_cannot_say_where_another_one_is() -> None:
     async with member(found=True) as founder, member(ticket=await founder.invite()) as other:
         with pytest.raises(failover.Refused):
-            await other._parts.requests.act(Moved(MemberInfo(founder.id, "x", ("127.0.0.1:1",))))
+            await other._parts.requests.act(UpdateAddresses(MemberInfo(founder.id, "x", ("127.0.0.1:1",))))
 
 
 async def test_a_host_that_ignores_requests_hears_new_ones_for_ever() -> None:

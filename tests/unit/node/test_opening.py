@@ -27,7 +27,7 @@ async def test_a_newcomer_is_told_that_there_is_no_host_to_admit_it(monkeypatch:
         ticket = await founder.invite()
         air().cut.add(other.address)
         await until(lambda: not founder.is_host)
-        monkeypatch.setattr("failover.node.bootstrap.newcomer.ADMITTED_WITHIN_S", 0.3)
+        monkeypatch.setattr("failover.node.bootstrap.join_client.ADMITTED_WITHIN_S", 0.3)
         with trio.fail_after(5), pytest.raises(failover.Unreachable, match="to have a host"):
             async with member(ticket=ticket):
                 pass

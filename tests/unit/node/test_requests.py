@@ -15,7 +15,7 @@ import failover
 from failover.ids import MemberId, Term
 from failover.messages import Answer, Verdict
 from failover.node.requests.client import RequestClient
-from failover.state.answered_requests import WINDOW, AnsweredRequests
+from failover.state.deduplication import WINDOW, ClientSessions
 from failover.state.log_records import Caller
 
 pytestmark = pytest.mark.virtual_time
@@ -76,7 +76,7 @@ async def test_what_a_host_refused_is_not_asked_of_the_next_one(nursery) -> None
 
 @given(st.lists(st.tuples(st.integers(1, 300), st.integers(0, 40)), max_size=60))
 def test_no_number_is_ever_new_twice_and_the_table_is_bounded(calls: list[tuple[int, int]]) -> None:
-    sessions, carried_out = AnsweredRequests(), set()
+    sessions, carried_out = ClientSessions(), set()
     for number, open_before in calls:
         caller = Caller(A, 1, number, max(1, number - open_before))
         if sessions.is_new(caller):

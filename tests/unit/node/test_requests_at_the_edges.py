@@ -31,7 +31,7 @@ from failover.node.requests.host_session import HostSession, Request
 from failover.raft.effects import StopReason
 from failover.raft.messages import Entry
 from failover.raft.status import Role
-from failover.state.answered_requests import OUTSTANDING_MAX, AnsweredKeys
+from failover.state.deduplication import OUTSTANDING_MAX, IdempotencyTable
 from failover.state.log_records import RECORDS
 from failover.state.replica import Replica
 from failover.testing.simulation.trio_runs import deterministic_runs
@@ -254,7 +254,7 @@ def check(world: Edges) -> Counter[str]:
             else:
                 assert what in ("cancelled", "Refused", "NotHost", "Closed")
     assert not world.requests._pending
-    assert world.requests._places.value == OUTSTANDING_MAX
+    assert world.requests._slots.value == OUTSTANDING_MAX
     return seen
 
 
@@ -269,7 +269,7 @@ def test_what_a_caller_hears_is_what_was_done(seed, closes):
 
 
 def keys_are_forgotten(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(AnsweredKeys, "add", lambda self, member, mark, reply: None)
+    patch.setattr(IdempotencyTable, "add", lambda self, member, mark, reply: None)
 
 
 def refusals_are_forgotten(patch: pytest.MonkeyPatch) -> None:

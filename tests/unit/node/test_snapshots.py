@@ -18,7 +18,7 @@ from tally import Tally, founded, member, until
 import failover
 from failover.ids import LogIndex, MemberId
 from failover.net.transfers.protocol import MemorySource, SnapshotSource
-from failover.node.recovery.snapshots import IN_MEMORY_MAX, PIECE, WAITING_MAX, FileSink, Spool
+from failover.node.recovery.snapshots import BACKLOG_MAX, CHUNK_SIZE, IN_MEMORY_MAX, FileSink, Spool
 from failover.state.replica import Replica
 from failover.storage.memory import MemoryStorage
 from failover.storage.sqlite import SqliteStorage
@@ -221,7 +221,7 @@ def test_what_waits_for_a_slow_disk_is_bounded() -> None:
     while not sink.is_busy:
         sink.write(taken, bytes(1000))
         taken += 1000
-    assert WAITING_MAX <= taken < WAITING_MAX + 2 * PIECE
+    assert BACKLOG_MAX <= taken < BACKLOG_MAX + 2 * CHUNK_SIZE
     disk.catch_up()
     assert not sink.is_busy
     sink.abort()
@@ -232,10 +232,10 @@ def test_a_temporary_folder_that_is_full_ends_the_transfer_and_not_the_member() 
     disk = LateDisk()
     sink = FileSink(disk.run, MemoryStorage())
     sink._file.write = _full  # type: ignore[method-assign]
-    sink.write(0, bytes(PIECE))
+    sink.write(0, bytes(CHUNK_SIZE))
     disk.catch_up()
     with pytest.raises(OSError, match="no room"):
-        sink.write(PIECE, b"more")
+        sink.write(CHUNK_SIZE, b"more")
     sink.finish(bytes(32))
     disk.catch_up()
     with pytest.raises(OSError, match="no room"):

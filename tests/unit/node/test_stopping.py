@@ -49,7 +49,7 @@ async def test_a_keyboard_interrupt_in_the_block_comes_out_as_itself() -> None:
 
 
 async def test_nobody_at_the_address_of_the_ticket_is_said_plainly(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("failover.node.bootstrap.newcomer.UNREACHABLE_AFTER_S", 0.1)
+    monkeypatch.setattr("failover.node.bootstrap.join_client.UNREACHABLE_AFTER_S", 0.1)
     async with member(found=True) as founder:
         ticket = await founder.invite()
     with pytest.raises(failover.Unreachable, match="nobody answered at 10"):

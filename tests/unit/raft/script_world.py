@@ -129,7 +129,7 @@ class World(CoreWorld[Process]):
             letter = Letter(sender, words.name(to), message)
             fate = self._fate(letter)
             self.sent.append(letter)
-            self.one_vote.says(MemberId(sender.encode()), to, message)
+            self.one_vote.on_send(MemberId(sender.encode()), to, message)
             self._carry(letter, fate)
             text = words.message(message) + {"": "", "cut": "  (lost)", "hold": "  (held)"}[fate]
             if self._is_shown(letter) and self.trace.is_news(f"{sender} -> {letter.to}", text):

@@ -14,11 +14,11 @@ from trio.testing import memory_stream_pair
 from world import settled, until, voters
 
 from failover.service import ServiceMachine
+from failover.service.http.app_state import AppState
+from failover.service.http.auth import Auth
 from failover.service.http.connection import Connection
-from failover.service.http.guard import Guard
-from failover.service.http.queue_calls import return_overdue
-from failover.service.http.served import Served
-from failover.service.http.site import Site
+from failover.service.http.queue_handlers import requeue_expired
+from failover.service.http.router import Router
 from failover.service.log_stream import open_log
 
 TOKEN = "a-token-for-tests"
@@ -90,10 +90,10 @@ class Client:
 class ServedMember:
     """A member's HTTP, without a socket."""
 
-    def __init__(self, nursery: trio.Nursery, served: Served, guard: Guard) -> None:
+    def __init__(self, nursery: trio.Nursery, served: AppState, guard: Auth) -> None:
         self._nursery = nursery
         self.served = served
-        self.site = Site(served, guard)
+        self.site = Router(served, guard)
 
     def connect(self) -> Client:
         mine, its = memory_stream_pair()
@@ -106,9 +106,9 @@ async def opened(player: Any, *, bind: str = "127.0.0.1", token: str | None = TO
     """The HTTP of a member for the length of a block."""
     with open_log() as logs:
         async with trio.open_nursery() as nursery:
-            served = Served(player.member, logs, stop)
-            nursery.start_soon(return_overdue, served)
-            yield ServedMember(nursery, served, Guard(bind, token))
+            served = AppState(player.member, logs, stop)
+            nursery.start_soon(requeue_expired, served)
+            yield ServedMember(nursery, served, Auth(bind, token))
             nursery.cancel_scope.cancel()
 
 

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 import trio
 
-from failover.service import command_guard, command_runner
+from failover.service import command_runner, command_supervisor
 from failover.service.command_runner import CommandFails, CommandRunner
 
 pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="a guard needs POSIX")
@@ -35,7 +35,7 @@ def runner_of(script: str, **options: Any) -> CommandRunner:
 
 @pytest.fixture(autouse=True)
 def without_patience(monkeypatch):
-    monkeypatch.setattr(command_runner, "PAUSE_S", 0.01)
+    monkeypatch.setattr(command_runner, "RESTART_DELAY_S", 0.01)
 
 
 async def test_a_command_that_cannot_run_here_is_left_to_another_machine(caplog):
@@ -103,13 +103,13 @@ async def test_what_a_killed_guard_has_left_is_gone_before_the_next_start(tmp_pa
     notes = tmp_path / "notes"
     script = f"import os, time; open({str(notes)!r}, 'a').write(str(os.getpid()) + ' '); time.sleep(60)"
     command = ["sh", "-c", f'{sys.executable} -c "{script}"; true']
-    runner = CommandRunner(command, {**os.environ, command_guard.MARK: str(tmp_path)})
+    runner = CommandRunner(command, {**os.environ, command_supervisor.MARK: str(tmp_path)})
     async with trio.open_nursery() as nursery:
         nursery.start_soon(runner.serve, FakeHost())
         while not (notes.exists() and notes.read_text()):  # noqa: ASYNC110 - it is another process
             await trio.sleep(0.01)
         server = int(notes.read_text())
-        guard = next(p for p in command_guard.descendants() if b"command_guard" in cmdline(p))
+        guard = next(p for p in command_supervisor.descendants() if b"command_supervisor" in cmdline(p))
         os.kill(guard, signal.SIGKILL)
         while len(notes.read_text().split()) < 2:  # noqa: ASYNC110 - as above
             await trio.sleep(0.01)

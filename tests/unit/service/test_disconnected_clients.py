@@ -13,7 +13,7 @@ from world import in_virtual_time, until
 
 import failover
 from failover.service.http.connection import Connection
-from failover.service.http.messages import Refusal
+from failover.service.http.messages import HttpError
 from failover.service.http.relay import relay
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
@@ -43,8 +43,8 @@ async def connect(request, server, nursery, monkeypatch):
     async def respond(asked):
         try:
             return await relay(("localhost", 1), asked, asked.path)
-        except Refusal as refusal:
-            return refusal.answer
+        except HttpError as refusal:
+            return refusal.response
 
     def connect_to_relay():
         ours, theirs = memory_stream_pair()

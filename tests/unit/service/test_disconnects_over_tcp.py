@@ -10,10 +10,10 @@ from world import until
 
 import failover
 from failover.service import ServiceMachine
-from failover.service.http.guard import Guard
-from failover.service.http.served import Served
-from failover.service.http.server import Door
-from failover.service.http.site import Site
+from failover.service.http.app_state import AppState
+from failover.service.http.auth import Auth
+from failover.service.http.router import Router
+from failover.service.http.server import ConnectionLimiter
 from failover.service.log_stream import open_log
 
 
@@ -21,9 +21,9 @@ async def test_a_message_skips_a_disconnected_consumer_and_reaches_a_half_closed
     settings = failover.Settings(lan_discovery=False)
     async with failover.open_member(ServiceMachine(), found=True, bind="127.0.0.1", settings=settings) as member:
         with open_log() as logs:
-            served = Served(member, logs)
-            door = Door(Site(served, Guard("127.0.0.1", None)).respond)
-            (listener,) = await nursery.start(partial(trio.serve_tcp, door.enter, 0, host="127.0.0.1"))
+            served = AppState(member, logs)
+            door = ConnectionLimiter(Router(served, Auth("127.0.0.1", None)).respond)
+            (listener,) = await nursery.start(partial(trio.serve_tcp, door.serve, 0, host="127.0.0.1"))
             connect = partial(trio.open_tcp_stream, *listener.socket.getsockname())
 
             async with await connect() as stream:

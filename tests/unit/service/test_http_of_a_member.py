@@ -15,11 +15,11 @@ from world import in_virtual_time
 
 import failover
 from failover.service import ServiceMachine, serve_http
-from failover.service.http.connection import IDLE_S, REQUEST_S
+from failover.service.http.app_state import WAITING_MAX
+from failover.service.http.connection import IDLE_TIMEOUT_S, REQUEST_TIMEOUT_S
 from failover.service.http.request_reader import BODY_SIZE_MAX, HEADERS_SIZE_MAX
 from failover.service.http.routes import ROUTES
-from failover.service.http.served import WAITING_MAX
-from failover.service.http.server import Door
+from failover.service.http.server import ConnectionLimiter
 
 virtual = pytest.mark.trio(run=in_virtual_time)
 
@@ -125,7 +125,9 @@ async def test_what_is_no_http_is_refused_and_the_connection_ends(client, noise)
 
 
 @virtual
-@pytest.mark.parametrize(("begin", "seconds"), [(b"", IDLE_S), (b"PUT /kv/a HTTP/1.1\r\n", REQUEST_S)])
+@pytest.mark.parametrize(
+    ("begin", "seconds"), [(b"", IDLE_TIMEOUT_S), (b"PUT /kv/a HTTP/1.1\r\n", REQUEST_TIMEOUT_S)]
+)
 async def test_who_sends_nothing_or_too_slowly_is_let_go(client, begin, seconds):
     if begin:
         await client.stream.send_all(begin)
@@ -175,10 +177,10 @@ async def test_of_those_who_wait_only_so_many_are_let_in(world):
 async def test_one_connection_too_many_is_told_so_at_once(world, nursery):
     (ann,) = await services(world)
     async with opened(ann) as at_ann:
-        door = Door(at_ann.site.respond, count_max=1)
+        door = ConnectionLimiter(at_ann.site.respond, count_max=1)
         streams = [memory_stream_pair() for _ in range(2)]
         for _, its in streams:
-            nursery.start_soon(door.enter, its)
+            nursery.start_soon(door.serve, its)
             await wait_all_tasks_blocked()
         assert b"503" in await streams[1][0].receive_some()
         assert (await Client(streams[0][0]).ask("GET", "/live")).status == 200

@@ -6,7 +6,7 @@ import logging
 
 import pytest
 
-from failover.cli.log_options import begin_log
+from failover.cli.log_options import configure_logging
 
 
 @pytest.fixture(autouse=True)
@@ -23,7 +23,7 @@ def library_log():
 
 def test_details_are_buffered_until_a_line_that_matters(tmp_path, library_log):
     file = tmp_path / "office.log"
-    begin_log("debug", file, as_json=False)
+    configure_logging("debug", file, as_json=False)
     library_log.debug("a detail")
     assert file.read_text() == ""
     library_log.error("trouble")

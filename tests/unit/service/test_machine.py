@@ -9,7 +9,7 @@ import failover
 from failover.cli.main import main
 from failover.service.cluster_file import ClusterFile
 from failover.service.command_runner import CommandRunner
-from failover.service.machine import Place, run_machine
+from failover.service.machine import LocalConfig, run_machine
 
 
 class Opened(Exception):
@@ -24,7 +24,7 @@ async def test_a_member_whose_command_outlives_it_never_uses_the_exit_notice(tmp
     CliRunner().invoke(main, ["init", str(tmp_path / "office.toml"), "--members", "127.0.0.1:7700"])
     cluster = ClusterFile.parse((tmp_path / "office.toml").read_bytes(), {})
     cluster = replace(cluster, settings=replace(cluster.settings, exit_notice=True))
-    place = Place(name="a", port=7700, folder=None, http=("127.0.0.1", 0))
+    place = LocalConfig(name="a", port=7700, folder=None, http=("127.0.0.1", 0))
     make_runner = (lambda environment: CommandRunner(["true"], environment)) if has_command else None
     monkeypatch.setattr(failover, "open_member", open_member)
     with pytest.raises(Opened) as opened:

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from failover.service.http.messages import Refusal
+from failover.service.http.messages import HttpError
 from failover.service.http.request_reader import BODY_SIZE_MAX, HEADERS_SIZE_MAX, RequestReader
 
 TWO = (
@@ -27,8 +27,8 @@ def read(*pieces):
             reader.feed_untrusted(piece)
             while request := reader.next():
                 found.append(request)
-    except Refusal as refusal:
-        return found, refusal.answer.status
+    except HttpError as refusal:
+        return found, refusal.response.status
     return found, None
 
 
@@ -84,7 +84,7 @@ def test_what_came_before_a_mistake_is_answered():
 def test_a_client_that_asks_whether_to_send_its_body_is_told_once():
     reader = RequestReader()
     reader.feed_untrusted(b"PUT / HTTP/1.1\r\nhost: a\r\nexpect: 100-continue\r\ncontent-length: 2\r\n\r\n")
-    assert (reader.next(), reader.take_permission(), reader.take_permission()) == (None, True, False)
+    assert (reader.next(), reader.should_send_continue(), reader.should_send_continue()) == (None, True, False)
     reader.feed_untrusted(b"ab")
     assert reader.next().body == b"ab"
 

@@ -14,19 +14,19 @@ from world import in_virtual_time, until
 import failover
 from failover.machines import dictionary_machine as entries
 from failover.machines import queue_machine
-from failover.machines.changes import DONE, MALFORMED, NOT_HELD, NOTHING, UNMET, read_reply
+from failover.machines.changes import DONE, EMPTY, MALFORMED, NOT_HELD, UNMET, read_reply
 from failover.machines.coding import number, sized
 from failover.service import ServiceMachine, dictionary_of, queue_of
-from failover.service.answered_keys import MISUSED, AnsweredKeys
-from failover.service.lending import FINISH, GIVE_BACK, KEEP, lend, let_go, pop
-from failover.service.state import DICTIONARY, ONCE, QUEUE, answers_to_many, many
+from failover.service.idempotency_cache import KEY_REUSED, IdempotencyCache
+from failover.service.receipts import FINISH, GIVE_BACK, KEEP, pop, receive, settle
+from failover.service.state import DICTIONARY, ONCE, QUEUE, many, split_batch_reply
 
 STORED = [json.loads(path.read_text("utf-8")) for path in sorted((Path(__file__).parent / "data").glob("*.json"))]
 """Commands as they were written into logs once, the replies to them, and the snapshot that was taken then."""
 
 
 def write(key, value, expected=None):
-    conditions = () if expected is None else ((key, entries.mark(expected)),)
+    conditions = () if expected is None else ((key, entries.value_hash(expected)),)
     return number(DICTIONARY, 1) + entries.Command(conditions, ((key, value),)).encode()
 
 
@@ -54,7 +54,7 @@ def filled():
     log(write(b"colour", b"blue"))
     log(put(b"mail", b'"to ann"'))
     log(put(b"mail", b'"to ben"'))
-    log(lend(b"mail", 30.0))
+    log(receive(b"mail", 30.0))
     log(once(b"k1", write(b"size", b"7")))
     return machine, log
 
@@ -73,14 +73,14 @@ def test_a_write_with_a_key_happens_once_and_gets_the_same_answer_from_whoever_i
 
 def test_a_key_stands_for_one_write():
     machine, log = filled()
-    assert log(once(b"k1", write(b"size", b"8")))[0] == MISUSED
+    assert log(once(b"k1", write(b"size", b"8")))[0] == KEY_REUSED
     assert machine.view().dictionary["size"] == b"7"
 
 
 def test_the_oldest_keys_are_forgotten_for_new_ones():
-    keys = AnsweredKeys(keys_max=100)
+    keys = IdempotencyCache(keys_max=100)
     for turn in range(101):
-        keys.keep(b"%d" % turn, b"write", b"answer")
+        keys.add(b"%d" % turn, b"write", b"answer")
     assert keys.find(b"0", b"write", 1) is None
     assert keys.find(b"1", b"write", 1) == keys.find(b"100", b"write", 1) == b"answer"
 
@@ -98,42 +98,42 @@ def test_each_of_many_writes_is_judged_by_itself():
             b"",
         ]
     )
-    answers = answers_to_many(log(command))
-    assert [answer[0] for answer in answers] == [DONE, UNMET, DONE, MISUSED, MALFORMED, MALFORMED, MALFORMED]
+    answers = split_batch_reply(log(command))
+    assert [answer[0] for answer in answers] == [DONE, UNMET, DONE, KEY_REUSED, MALFORMED, MALFORMED, MALFORMED]
     assert (machine.view().dictionary["colour"], machine.view().dictionary["size"]) == (b"red", b"8")
     assert log(command[:-1])[0] == MALFORMED, "cut off: nothing of it happens"
 
 
 def test_an_item_is_lent_once_and_comes_back_when_its_time_is_up():
     _, log = filled()
-    loan, item, body = item_of(log(lend(b"mail", 30.0)))
+    loan, item, body = item_of(log(receive(b"mail", 30.0)))
     assert body == b'"to ben"'
-    assert item_of(log(lend(b"mail", 30.0))) == NOTHING
+    assert item_of(log(receive(b"mail", 30.0))) == EMPTY
     log.time = 20.0
-    assert code_of(log(let_go(KEEP, loan, item), BEN)) == DONE, "any member speaks for it"
+    assert code_of(log(settle(KEEP, loan, item), BEN)) == DONE, "any member speaks for it"
     log.time = 45.0
-    assert item_of(log(lend(b"mail", 30.0)))[2] == b'"to ann"', "its time was up at 30"
+    assert item_of(log(receive(b"mail", 30.0)))[2] == b'"to ann"', "its time was up at 30"
     log.time = 50.0
-    assert item_of(log(lend(b"mail", 30.0)))[1:] == (item, body)
-    assert code_of(log(let_go(FINISH, loan, item))) == NOT_HELD, "it is somebody else's by now"
+    assert item_of(log(receive(b"mail", 30.0)))[1:] == (item, body)
+    assert code_of(log(settle(FINISH, loan, item))) == NOT_HELD, "it is somebody else's by now"
 
 
 def test_what_is_given_back_is_lent_again_and_what_is_finished_is_gone():
     machine, log = filled()
-    loan, item, _ = item_of(log(lend(b"mail", 30.0)))
-    assert code_of(log(let_go(GIVE_BACK, loan, item))) == DONE
-    loan, again, _ = item_of(log(lend(b"mail", 30.0)))
+    loan, item, _ = item_of(log(receive(b"mail", 30.0)))
+    assert code_of(log(settle(GIVE_BACK, loan, item))) == DONE
+    loan, again, _ = item_of(log(receive(b"mail", 30.0)))
     assert again == item
-    assert code_of(log(let_go(FINISH, loan, item))) == DONE
-    assert code_of(log(let_go(FINISH, loan, item))) == NOT_HELD
-    assert item_of(log(lend(b"mail", 30.0))) == NOTHING
+    assert code_of(log(settle(FINISH, loan, item))) == DONE
+    assert code_of(log(settle(FINISH, loan, item))) == NOT_HELD
+    assert item_of(log(receive(b"mail", 30.0))) == EMPTY
     assert len(machine.view().queue.takers) == 1, "nobody is left but the first"
 
 
 def test_what_is_popped_is_gone_and_leaves_nobody_behind():
     machine, log = filled()
     assert item_of(log(pop(b"mail")))[2] == b'"to ben"'
-    assert item_of(log(pop(b"mail"))) == NOTHING
+    assert item_of(log(pop(b"mail"))) == EMPTY
     assert len(machine.view().queue.takers) == 1
 
 

@@ -7,17 +7,17 @@ from http_client import TOKEN, WITH_TOKEN, opened, services
 from world import in_virtual_time, until
 
 import failover
-from failover.service.http.guard import Access, Guard
-from failover.service.http.messages import Refusal, Request
+from failover.service.http.auth import Access, Auth
+from failover.service.http.messages import HttpError, Request
 
 
 def status(access=Access.USERS, bind="127.0.0.1", token=TOKEN, **headers):
     """What a request with these headers gets; 200 if it may ask."""
     named = {name.replace("_", "-").encode(): value.encode() for name, value in headers.items()}
     try:
-        Guard(bind, token).check(Request("GET", b"/kv", named), access)
-    except Refusal as refusal:
-        return refusal.answer.status
+        Auth(bind, token).check(Request("GET", b"/kv", named), access)
+    except HttpError as refusal:
+        return refusal.response.status
     return 200
 
 
@@ -67,7 +67,7 @@ def test_a_wrong_token_is_refused_where_none_is_needed():
 @pytest.mark.parametrize(("bind", "token"), [("0.0.0.0", None), ("127.0.0.1", "short"), ("127.0.0.1", "ä" * 20)])
 def test_a_server_does_not_start_without_a_good_token_where_it_needs_one(bind, token):
     with pytest.raises(failover.UsageError):
-        Guard(bind, token)
+        Auth(bind, token)
 
 
 @pytest.mark.trio(run=in_virtual_time)

@@ -13,12 +13,12 @@ from world import World, settled, until, voters
 
 from failover.sidecar.calls import calls_of
 from failover.sidecar.connections import TcpConnection
-from failover.sidecar.follower import Follower
 from failover.sidecar.game import Game
 from failover.sidecar.hosting import Hosting
 from failover.sidecar.machine import SidecarMachine
 from failover.sidecar.messages import Messages
 from failover.sidecar.session import Session, event_message
+from failover.sidecar.state_streamer import StateStreamer
 
 NONCES = itertools.count()
 
@@ -90,17 +90,17 @@ class VirtualSidecar:
         mine, its = memory_stream_pair()
         client, game = GameClient(mine), Game(TcpConnection(its), next(NONCES).to_bytes(8, "big"))
         session = Session(self.player.member, self.machine, self.nursery)
-        follower = Follower(session, game)
+        follower = StateStreamer(session, game)
         game.calls = calls_of(Messages(session, game, follower, self.hosting))
-        self.hosting.game_came(game, decides=decides)
+        self.hosting.on_connect(game, decides=decides)
         for task in (client.listen, game.listen, follower.run, partial(self._tell_events, session)):
             self.nursery.start_soon(task)
-        await self.hosting.ask_again()
+        await self.hosting.resend_pending()
         return client
 
     async def _tell_events(self, session: Session) -> None:
         async for event in session.member.events():
-            session.tell(event_message(event))
+            session.queue_event(event_message(event))
 
 
 async def sidecars(world: World, nursery: trio.Nursery, size: int, **options: Any) -> list[VirtualSidecar]:

@@ -11,7 +11,7 @@ from world import in_virtual_time
 from wsproto import ConnectionType, WSConnection
 from wsproto.events import AcceptConnection, BytesMessage, CloseConnection, Ping, Pong, Request, TextMessage
 
-from failover.sidecar.entrance import HELLO_S, Entrance
+from failover.sidecar.listener import HELLO_TIMEOUT_S, Listener
 
 TOKEN = "0123456789abcdef"
 
@@ -47,7 +47,7 @@ async def socket(nursery):
         await trio.lowlevel.checkpoint()
 
     mine, its = memory_stream_pair()
-    nursery.start_soon(Entrance(TOKEN, came, lambda: None).enter, its)
+    nursery.start_soon(Listener(TOKEN, came, lambda: None).serve, its)
     socket = Socket(mine)
     await socket.begin()
     return socket
@@ -93,10 +93,10 @@ async def test_the_end_is_heard(socket):
 @pytest.mark.parametrize("said", [b"", b"{", b'{"type": "hello", "token": "guessed-guessed"}\n' * 3])
 async def test_who_has_not_the_token_is_shown_out(nursery, said):
     mine, its = memory_stream_pair()
-    nursery.start_soon(Entrance(TOKEN, None, None).enter, its)
+    nursery.start_soon(Listener(TOKEN, None, None).serve, its)
     if said:
         await mine.send_all(said)
-    with trio.fail_after(HELLO_S + 1):
+    with trio.fail_after(HELLO_TIMEOUT_S + 1):
         while await mine.receive_some():
             pass
 
@@ -111,6 +111,6 @@ async def test_who_has_not_the_token_is_shown_out(nursery, said):
 )
 async def test_what_asks_for_something_else_is_told_so(nursery, request_lines):
     mine, its = memory_stream_pair()
-    nursery.start_soon(Entrance(TOKEN, None, None).enter, its)
+    nursery.start_soon(Listener(TOKEN, None, None).serve, its)
     await mine.send_all(f"{request_lines}\r\n\r\n".encode())
     assert (await mine.receive_some()).startswith(b"HTTP/1.1 426 ")

@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 
 import failover
-from failover.sidecar.follower import Follower
+from failover.sidecar.state_streamer import StateStreamer
 
 
 async def test_a_member_that_stops_during_the_first_read_does_not_end_the_sidecar():
@@ -15,6 +15,6 @@ async def test_a_member_that_stops_during_the_first_read_does_not_end_the_sideca
     session = SimpleNamespace(
         member=SimpleNamespace(read_barrier=read_barrier), machine=SimpleNamespace(game=None)
     )
-    follower = Follower(session, game=None)
+    follower = StateStreamer(session, game=None)
     await follower._wait_until_current()
     assert not follower._is_current

@@ -8,7 +8,7 @@ from sidecar_client import VirtualSidecar, sidecars
 from world import in_virtual_time, until
 
 import failover
-from failover.sidecar import follower
+from failover.sidecar import state_streamer
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
@@ -29,7 +29,7 @@ async def test_all_games_get_the_same_commands_and_the_asker_knows_its_own(world
 
 
 async def test_a_game_that_comes_back_gets_its_snapshot_and_the_commands_after_it(world, nursery, monkeypatch):
-    monkeypatch.setattr(follower, "SNAPSHOT_AFTER", 3)
+    monkeypatch.setattr(state_streamer, "SNAPSHOT_AFTER", 3)
     beside, other = await sidecars(world, nursery, 2)
     game = await beside.play()
     for number in range(3):
@@ -47,7 +47,7 @@ async def test_a_game_that_comes_back_gets_its_snapshot_and_the_commands_after_i
 
 
 async def test_a_storage_that_is_opened_again_has_all_that_its_game_needs(world, nursery, monkeypatch):
-    monkeypatch.setattr(follower, "SNAPSHOT_AFTER", 3)
+    monkeypatch.setattr(state_streamer, "SNAPSHOT_AFTER", 3)
     storage = failover.MemoryStorage()
     options = {"settings": failover.Settings(timing=failover.Timing(snapshot_entries=8, kept_entries=0))}
     (beside,) = await sidecars(world, nursery, 1, storage=storage, **options)
@@ -101,7 +101,7 @@ async def test_a_frozen_game_hosts_no_more_and_what_it_says_later_is_refused(wor
 
 
 async def test_the_game_with_another_state_is_named(world, nursery, monkeypatch):
-    monkeypatch.setattr(follower, "COMPARE_EVERY", 2)
+    monkeypatch.setattr(state_streamer, "COMPARE_EVERY", 2)
     sides = await sidecars(world, nursery, 3)
     games = [await each.play() for each in sides]
     for game in games:

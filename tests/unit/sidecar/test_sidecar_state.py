@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from failover import MalformedBytes
 from failover.machines.changes import MALFORMED, read_reply
-from failover.sidecar.json_text import read_untrusted, written
+from failover.sidecar.json_text import encode, read_untrusted
 from failover.sidecar.machine import DIGEST, SidecarMachine, command
 
 STEP = bytes.fromhex("1403616461") + b'{"step":1}'
@@ -87,7 +87,7 @@ def test_a_tag_that_is_cut_off_is_no_command():
     ],
 )
 def test_equal_values_are_written_as_equal_texts_on_one_line(text, again):
-    assert written(read_untrusted(text)) == again
+    assert encode(read_untrusted(text)) == again
 
 
 @pytest.mark.parametrize(

@@ -13,15 +13,15 @@ from tally import founded
 
 from failover.ids import LogIndex, MemberId, Term
 from failover.raft.messages import Entry
-from failover.state.answered_requests import KEPT_BYTES_MAX, KEYS_MAX, AnsweredKeys, Fate, digest_of
-from failover.state.log_records import RECORDS, AppCommand, Caller, KeyedCommand, Mark
+from failover.state.deduplication import KEPT_BYTES_MAX, KEYS_MAX, IdempotencyTable, KeyStatus, digest_of
+from failover.state.log_records import RECORDS, AppCommand, Caller, IdempotencyKey, KeyedCommand
 from failover.state.replica import Replica
 
 A, B, C = (MemberId(letter * 32) for letter in (b"a", b"b", b"c"))
 
 
-def mark(key: bytes, body: bytes = b"body") -> Mark:
-    return Mark(key, digest_of(body))
+def mark(key: bytes, body: bytes = b"body") -> IdempotencyKey:
+    return IdempotencyKey(key, digest_of(body))
 
 
 def number(at: int) -> bytes:
@@ -29,39 +29,39 @@ def number(at: int) -> bytes:
 
 
 def test_a_key_is_new_until_it_was_carried_out():
-    table = AnsweredKeys()
-    assert table.fate(A, mark(b"k")) is Fate.NEW
+    table = IdempotencyTable()
+    assert table.status(A, mark(b"k")) is KeyStatus.NEW
     table.add(A, mark(b"k"), b"reply")
-    assert table.fate(A, mark(b"k")) is Fate.DONE
+    assert table.status(A, mark(b"k")) is KeyStatus.DONE
     assert table.reply(A, b"k") == b"reply"
 
 
 def test_a_key_stands_for_one_body_alone():
-    table = AnsweredKeys()
+    table = IdempotencyTable()
     table.add(A, mark(b"k"), b"reply")
-    assert table.fate(A, mark(b"k", b"another body")) is Fate.MISUSED
+    assert table.status(A, mark(b"k", b"another body")) is KeyStatus.MISUSED
 
 
 def test_a_key_belongs_to_the_member_that_used_it():
-    table = AnsweredKeys()
+    table = IdempotencyTable()
     table.add(A, mark(b"k"), b"reply")
-    assert table.fate(B, mark(b"k")) is Fate.NEW
+    assert table.status(B, mark(b"k")) is KeyStatus.NEW
 
 
 def test_a_key_below_what_was_forgotten_is_never_new_again():
-    table = AnsweredKeys()
+    table = IdempotencyTable()
     for at in range(KEYS_MAX + 10):
         table.add(A, mark(number(2 * at)), b"")
-    assert table.fate(A, mark(number(0))) is Fate.UNKNOWN
-    assert table.fate(A, mark(number(17))) is Fate.UNKNOWN, "it may have been one of those"
-    assert table.fate(A, mark(number(18))) is Fate.UNKNOWN
-    assert table.fate(A, mark(number(19))) is Fate.NEW, "skipped, and above all that was forgotten"
-    assert table.fate(A, mark(number(20))) is Fate.DONE
-    assert table.fate(A, mark(number(10_000))) is Fate.NEW
+    assert table.status(A, mark(number(0))) is KeyStatus.UNKNOWN
+    assert table.status(A, mark(number(17))) is KeyStatus.UNKNOWN, "it may have been one of those"
+    assert table.status(A, mark(number(18))) is KeyStatus.UNKNOWN
+    assert table.status(A, mark(number(19))) is KeyStatus.NEW, "skipped, and above all that was forgotten"
+    assert table.status(A, mark(number(20))) is KeyStatus.DONE
+    assert table.status(A, mark(number(10_000))) is KeyStatus.NEW
 
 
 def test_a_member_that_is_gone_leaves_nothing():
-    table = AnsweredKeys()
+    table = IdempotencyTable()
     table.add(A, mark(b"k"), b"reply")
     table.forget(A)
     table.forget(A)
@@ -70,7 +70,7 @@ def test_a_member_that_is_gone_leaves_nothing():
 
 
 def test_thousands_of_keys_of_many_members_with_the_largest_replies_stay_within_the_bound():
-    table, reply = AnsweredKeys(), bytes(65_536)
+    table, reply = IdempotencyTable(), bytes(65_536)
     for at in range(1, 300):
         for member in (MemberId(bytes([which]) * 32) for which in range(1, 21)):
             table.add(member, mark(number(at)), reply)
@@ -81,22 +81,22 @@ def test_thousands_of_keys_of_many_members_with_the_largest_replies_stay_within_
 
 
 def test_who_fills_the_table_pushes_out_its_own_keys_alone():
-    table = AnsweredKeys()
+    table = IdempotencyTable()
     for at in range(1, 11):
         table.add(A, mark(number(at)), b"small")
     for at in range(1, 1000):
         table.add(B, mark(number(at)), bytes(65_536))
-    assert all(table.fate(A, mark(number(at))) is Fate.DONE for at in range(1, 11))
-    assert table.fate(B, mark(number(1))) is Fate.UNKNOWN
-    assert table.fate(B, mark(number(999))) is Fate.DONE
+    assert all(table.status(A, mark(number(at))) is KeyStatus.DONE for at in range(1, 11))
+    assert table.status(B, mark(number(1))) is KeyStatus.UNKNOWN
+    assert table.status(B, mark(number(999))) is KeyStatus.DONE
 
 
 def test_a_reply_that_finds_no_room_among_larger_keys_is_forgotten_and_known_to_be():
-    table = AnsweredKeys()
+    table = IdempotencyTable()
     for at in range(KEYS_MAX):
         table.add(A, mark(number(100 + at)), b"")
     table.add(A, mark(number(5)), b"late")
-    assert table.fate(A, mark(number(5))) is Fate.UNKNOWN
+    assert table.status(A, mark(number(5))) is KeyStatus.UNKNOWN
 
 
 # Against an oracle that forgets nothing.
@@ -117,7 +117,7 @@ class TableBesideOracle(RuleBasedStateMachine):
 
     def __init__(self) -> None:
         super().__init__()
-        self.table, self.all = AnsweredKeys(), Everything()
+        self.table, self.all = IdempotencyTable(), Everything()
         self.at = 0
 
     @rule(
@@ -134,17 +134,17 @@ class TableBesideOracle(RuleBasedStateMachine):
             self.carry_out(member, number(at), b"x", size)
 
     def carry_out(self, member, key, body, size):
-        fate, known = self.table.fate(member, mark(key, body)), self.all.replies.get((member, key))
-        if fate is Fate.NEW:
+        fate, known = self.table.status(member, mark(key, body)), self.all.replies.get((member, key))
+        if fate is KeyStatus.NEW:
             assert known is None, "a second run"
             self.at += 1
             reply = self.at.to_bytes(8, "big") + bytes(size)
             reply = reply[:65_536]
             self.all.replies[member, key] = (body, reply)
             self.table.add(member, mark(key, body), reply)
-        elif fate is Fate.DONE:
+        elif fate is KeyStatus.DONE:
             assert known == (body, self.table.reply(member, key))
-        elif fate is Fate.MISUSED:
+        elif fate is KeyStatus.MISUSED:
             assert known is not None
             assert known[0] != body
 
@@ -153,7 +153,7 @@ class TableBesideOracle(RuleBasedStateMachine):
         used = [key for who, key in self.all.replies if who == member]
         above = max(used, default=b"")[:63] + b"\xff"
         if above > max(used, default=b""):
-            assert self.table.fate(member, mark(above)) is Fate.NEW
+            assert self.table.status(member, mark(above)) is KeyStatus.NEW
 
     @rule()
     def another_member_takes_it_over(self):
@@ -252,7 +252,7 @@ def test_whatever_stands_in_the_log_a_key_takes_effect_once_and_has_one_reply(ca
 
 @pytest.mark.parametrize("count", [2, 3, 5])
 def test_the_same_keys_in_the_same_order_are_forgotten_by_all(count):
-    tables = [AnsweredKeys() for _ in range(count)]
+    tables = [IdempotencyTable() for _ in range(count)]
     for at in range(2 * KEYS_MAX):
         for member, size in ((A, 9), (B, 30_000)):
             for table in tables:

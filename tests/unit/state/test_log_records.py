@@ -21,7 +21,7 @@ from failover.state.log_records import (
     SystemCommand,
     decode_host_command_untrusted,
     encode_host_command,
-    is_of_application,
+    is_app_command,
 )
 from failover.state.versions import kinds_of
 
@@ -35,19 +35,19 @@ FOUNDING = Founding(
 def test_a_record_of_the_application_is_known_without_reading_it() -> None:
     for caller in (None, CALLER):
         for size in (1, 23, 24, 255, 256, 65_536):
-            assert is_of_application(RECORDS.encode(AppCommand(2, caller, b"\x02" * size)))
+            assert is_app_command(RECORDS.encode(AppCommand(2, caller, b"\x02" * size)))
 
 
 def test_a_record_of_the_library_never_looks_like_one_of_the_application() -> None:
     for record in (FOUNDING, SystemCommand(2, CALLER, b"\x02"), SystemCommand(2, None, b"\x02" * 300)):
-        assert not is_of_application(RECORDS.encode(record))
+        assert not is_app_command(RECORDS.encode(record))
 
 
 @given(st.binary(max_size=80) | st.tuples(st.integers(0x80, 0x9F), st.binary(max_size=60)).map(
     lambda parts: bytes([parts[0]]) + parts[1]
 ))  # fmt: skip
 def test_whatever_is_taken_for_one_is_one_or_is_nothing(data: bytes) -> None:
-    if is_of_application(data):
+    if is_app_command(data):
         try:
             assert isinstance(RECORDS.decode_untrusted(data), AppCommand)
         except MalformedBytes:
@@ -59,7 +59,7 @@ def test_whatever_is_taken_for_one_is_one_or_is_nothing(data: bytes) -> None:
 def test_the_general_codec_reads_the_fixed_layout(size, time_us):
     record = encode_host_command(time_us, b"x" * size)
     assert RECORDS.decode_untrusted(record) == AppCommand(time_us, None, b"x" * size)
-    assert is_of_application(record)
+    assert is_app_command(record)
 
 
 def test_the_fixed_layout_decoder_accepts_only_what_the_general_codec_accepts():

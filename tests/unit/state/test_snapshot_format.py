@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from failover.state.snapshot_format import CODED_AT_ONCE, ITEMS_AT_ONCE, framed, unframed_untrusted
+from failover.state.snapshot_format import BYTES_PER_STEP, ITEMS_PER_STEP, framed, unframed_untrusted
 
 values = st.recursive(
     st.integers(-5, 2**63) | st.binary(max_size=300) | st.text(max_size=30) | st.none() | st.booleans(),
@@ -44,7 +44,7 @@ def test_large_tables_are_coded_a_little_at_a_time():
     """128 replies of 64 KiB of each of ten members: the most that the table of answered requests holds."""
     tables = [[[member, [[number, bytes(65_536)] for number in range(128)]] for member in range(10)]]
     sizes = [len(piece) for piece in framed(tables, b"", iter([]))]
-    assert max(sizes) < CODED_AT_ONCE + 65_536 + 8
-    assert sizes.count(0) > 10 * 128 * 65_536 // CODED_AT_ONCE - 80
+    assert max(sizes) < BYTES_PER_STEP + 65_536 + 8
+    assert sizes.count(0) > 10 * 128 * 65_536 // BYTES_PER_STEP - 80
     many = [[number, b"x"] for number in range(10_000)]
-    assert sum(1 for _ in framed(many, b"", iter([]))) > 30_000 // ITEMS_AT_ONCE
+    assert sum(1 for _ in framed(many, b"", iter([]))) > 30_000 // ITEMS_PER_STEP

@@ -19,20 +19,20 @@ from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import (
     ACTIONS,
     FEATURE_LEVEL,
+    MIN_LEVEL,
     RECORDS,
-    SINCE,
     VERSION_MAX,
     Admit,
     AppCommand,
     CloseInvite,
-    Depart,
     Founding,
     MemberInfo,
-    Moved,
     NewGeneration,
-    Raise,
+    RemoveMember,
     SystemAction,
     SystemCommand,
+    UpdateAddresses,
+    UpgradeVersion,
     Versions,
 )
 from failover.state.replica import Replica
@@ -93,12 +93,12 @@ def version_of(replica: Replica) -> int:
 
 
 def test_every_kind_of_record_and_action_says_which_level_brought_it() -> None:
-    assert {*RECORDS.kinds.values(), *ACTIONS.kinds.values()} == set(SINCE)
-    assert max(SINCE.values()) == FEATURE_LEVEL, "a level that brings nothing, or a kind of a level to come"
+    assert {*RECORDS.kinds.values(), *ACTIONS.kinds.values()} == set(MIN_LEVEL)
+    assert max(MIN_LEVEL.values()) == FEATURE_LEVEL, "a level that brings nothing, or a kind of a level to come"
 
 
 def test_no_kind_ever_comes_with_another_level_than_it_came_with() -> None:
-    assert {kind.__name__ for kind, level in SINCE.items() if level == 1} == {
+    assert {kind.__name__ for kind, level in MIN_LEVEL.items() if level == 1} == {
         "CloseInvite",
         "NewSecrets",
         "KeyedCommand",
@@ -107,8 +107,17 @@ def test_no_kind_ever_comes_with_another_level_than_it_came_with() -> None:
 
 
 def test_what_is_appended_without_asking_is_known_to_all() -> None:
-    for kind in (Founding, AppCommand, SystemCommand, NewGeneration, Admit, Depart, Moved, Raise):
-        assert SINCE[kind] == 0
+    for kind in (
+        Founding,
+        AppCommand,
+        SystemCommand,
+        NewGeneration,
+        Admit,
+        RemoveMember,
+        UpdateAddresses,
+        UpgradeVersion,
+    ):
+        assert MIN_LEVEL[kind] == 0
 
 
 def test_a_newer_kind_waits_for_the_level_and_says_for_whom() -> None:
@@ -116,8 +125,8 @@ def test_a_newer_kind_waits_for_the_level_and_says_for_whom() -> None:
     cluster_info = ClusterInfo(
         ClusterId(b"c" * 16), Generation(b"g" * 16), (SECRETS,), {A: ahead, B: behind}, {}, level=0
     )
-    assert versions.why_not_yet(Admit, cluster_info) is None
-    assert versions.why_not_yet(CloseInvite, cluster_info) == (
+    assert versions.feature_gate_error(Admit, cluster_info) is None
+    assert versions.feature_gate_error(CloseInvite, cluster_info) == (
         "this needs level 1 of the library, and the cluster is at 0; to be updated first: Bob"
     )
 
@@ -159,14 +168,16 @@ def test_the_reason_names_both_versions_and_fits_into_a_refusal() -> None:
         (Versions(3, 2), (1, 1), "plays version 1 of the rules, this program knows versions 2 to 3: use an older"),
         (Versions(1, 1, 0), (1, 1), "at level 1 of the library, this program at 0: update the game"),
     ):
-        reason = versions.why_not(said, *played)
+        reason = versions.incompatibility(said, *played)
         assert reason is not None and words in reason and len(reason) <= 200
-    assert versions.why_not(Versions(3, 1), 2, 1) is None
-    assert versions.why_not(Versions(3, 1, 9), 3, 1) is None, "a newer library plays at any level below its own"
+    assert versions.incompatibility(Versions(3, 1), 2, 1) is None
+    assert versions.incompatibility(Versions(3, 1, 9), 3, 1) is None, (
+        "a newer library plays at any level below its own"
+    )
 
 
 def test_a_library_of_an_older_level_does_not_know_the_newer_kinds() -> None:
-    newer = {kind for kind, level in SINCE.items() if level > 0}
+    newer = {kind for kind, level in MIN_LEVEL.items() if level > 0}
     old = versions.kinds_of(0)
     assert not newer & {*old.records.kinds.values(), *old.actions.kinds.values()}
     with pytest.raises(WrongVersion, match="update the game"):
@@ -199,44 +210,50 @@ def test_a_cluster_begins_with_what_its_founder_knows() -> None:
 
 
 def test_commands_are_applied_by_the_version_of_their_time() -> None:
-    log = Log(Versions(1, 1)).then(b"x", Moved(info(A, 1, 3)), b"y", Raise(3, 1), b"z")
+    log = Log(Versions(1, 1)).then(b"x", UpdateAddresses(info(A, 1, 3)), b"y", UpgradeVersion(3, 1), b"z")
     log.applied_by(Replica(machine := Rules(1, 3)))
     assert machine.items == ["x by 1", "y by 1", "to 2", "to 3", "z by 3"]
 
 
 def test_a_version_is_raised_as_far_as_all_members_know_it() -> None:
-    log = Log(Versions(1, 1)).then(Admit(info(B, 1, 2), b""), Moved(info(A, 1, 4)), Raise(4, 1), b"x")
+    log = Log(Versions(1, 1)).then(
+        Admit(info(B, 1, 2), b""), UpdateAddresses(info(A, 1, 4)), UpgradeVersion(4, 1), b"x"
+    )
     replica = log.applied_by(Replica(machine := Rules(1, 4)))
     assert version_of(replica) == 2 and machine.items == ["to 2", "x by 2"]
 
 
 def test_who_went_back_to_an_older_program_in_time_keeps_the_version() -> None:
-    log = Log(Versions(1, 1)).then(Moved(info(A, 1, 2)), Moved(info(A, 1, 1)), Raise(2, 1), b"x")
+    log = Log(Versions(1, 1)).then(
+        UpdateAddresses(info(A, 1, 2)), UpdateAddresses(info(A, 1, 1)), UpgradeVersion(2, 1), b"x"
+    )
     log.applied_by(Replica(machine := Rules(1, 2)))
     assert machine.items == ["x by 1"]
 
 
 def test_a_version_is_raised_once_though_two_hosts_raised_it_and_never_lowered() -> None:
-    log = Log(Versions(2, 1)).then(Moved(info(A, 1, 3)), Raise(3, 1), Raise(3, 1), Raise(1, 0), b"x")
+    log = Log(Versions(2, 1)).then(
+        UpdateAddresses(info(A, 1, 3)), UpgradeVersion(3, 1), UpgradeVersion(3, 1), UpgradeVersion(1, 0), b"x"
+    )
     replica = log.applied_by(Replica(machine := Rules(1, 3)))
     assert machine.items == ["to 2", "to 3", "x by 3"]
     assert replica.cluster_info is not None and replica.cluster_info.level == FEATURE_LEVEL
 
 
 def test_nobody_is_raised_above_what_somebody_still_plays() -> None:
-    log = Log(Versions(3, 1)).then(Admit(info(B, 3, 5), b""), Moved(info(A, 1, 4)))
-    assert _known(log.applied_by(Replica(Rules(1, 5)))) == Raise(4, 1)
-    log.then(Moved(info(B, 5, 5)))
-    assert _known(log.applied_by(Replica(Rules(1, 5)))) == Raise(3, 1)
+    log = Log(Versions(3, 1)).then(Admit(info(B, 3, 5), b""), UpdateAddresses(info(A, 1, 4)))
+    assert _known(log.applied_by(Replica(Rules(1, 5)))) == UpgradeVersion(4, 1)
+    log.then(UpdateAddresses(info(B, 5, 5)))
+    assert _known(log.applied_by(Replica(Rules(1, 5)))) == UpgradeVersion(3, 1)
 
 
-def _known(replica: Replica) -> Raise:
+def _known(replica: Replica) -> UpgradeVersion:
     assert replica.cluster_info is not None
-    return replica.cluster_info.known_to_all()
+    return replica.cluster_info.supported_by_all()
 
 
 def test_an_old_program_stops_at_the_entry_that_it_cannot_follow_with_its_state_as_it_was() -> None:
-    log = Log(Versions(1, 1)).then(b"x", Moved(info(A, 1, 2)), Raise(2, 1), b"y")
+    log = Log(Versions(1, 1)).then(b"x", UpdateAddresses(info(A, 1, 2)), UpgradeVersion(2, 1), b"y")
     replica = Replica(machine := Rules(1, 1))
     with pytest.raises(WrongVersion, match="plays version 2 of the rules, this program knows version 1"):
         log.applied_by(replica)
@@ -248,7 +265,7 @@ def test_a_migration_that_raises_stops_the_member_with_its_index() -> None:
         def migrate(self, version: int) -> None:
             raise KeyError("seat")
 
-    log = Log(Versions(1, 1)).then(Moved(info(A, 1, 2)), Raise(2, 1))
+    log = Log(Versions(1, 1)).then(UpdateAddresses(info(A, 1, 2)), UpgradeVersion(2, 1))
     with pytest.raises(MachineFailed, match=r"migrate\(2\) raised at log index 3: KeyError") as failed:
         log.applied_by(Replica(Clumsy(1, 2)))
     assert failed.value.index == 3
@@ -256,8 +273,10 @@ def test_a_migration_that_raises_stops_the_member_with_its_index() -> None:
 
 STEPS = st.lists(
     st.one_of(
-        st.builds(lambda who, newest: Moved(info(who, 1, newest)), st.sampled_from([A, B]), st.integers(1, 4)),
-        st.builds(Raise, st.integers(1, 4), st.just(1)),
+        st.builds(
+            lambda who, newest: UpdateAddresses(info(who, 1, newest)), st.sampled_from([A, B]), st.integers(1, 4)
+        ),
+        st.builds(UpgradeVersion, st.integers(1, 4), st.just(1)),
         st.binary(min_size=1, max_size=1).filter(bytes.isalnum),
     ),
     max_size=12,
@@ -287,7 +306,7 @@ def test_every_program_that_can_follow_comes_to_the_same_state_by_entries_and_by
 
 
 def raised() -> tuple[Log, Replica]:
-    log = Log(Versions(1, 1)).then(b"x", Moved(info(A, 1, 2)), Raise(2, 1), b"y")
+    log = Log(Versions(1, 1)).then(b"x", UpdateAddresses(info(A, 1, 2)), UpgradeVersion(2, 1), b"y")
     return log, log.applied_by(Replica(Rules(1, 2)))
 
 

@@ -18,7 +18,7 @@ from failover.messages import WIRE, JoinAccepted
 from failover.net.crypto.noise import public_key
 from failover.net.secrets import Secrets
 from failover.node.bootstrap.startup import NOTE_CLUSTER, NOTE_PORT, NOTE_TICKET
-from failover.node.bootstrap.storage_copies import NOTE_MET
+from failover.node.bootstrap.storage_copies import NOTE_INCARNATIONS
 from failover.raft.effects import HardState, SnapshotMeta, Write
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
@@ -31,19 +31,19 @@ from failover.state.log_records import (
     AppCommand,
     Caller,
     CloseInvite,
-    Depart,
     Founding,
+    IdempotencyKey,
     KeyedCommand,
-    Mark,
     MemberInfo,
-    Moved,
     NewGeneration,
     NewSecrets,
     OpenInvite,
-    Raise,
+    RemoveMember,
     SystemAction,
     SystemCommand,
     TermEnd,
+    UpdateAddresses,
+    UpgradeVersion,
 )
 from failover.state.replica import Replica
 from failover.state.state_machine import Context
@@ -120,7 +120,7 @@ def story() -> Iterator[Entry]:
         return RECORDS.encode(SystemCommand(9, by, ACTIONS.encode(action)))
 
     def by_key(text: str, time_us: int, by: Caller) -> bytes:
-        return RECORDS.encode(KeyedCommand(time_us, by, Mark(b"key 1", b"d" * 32), text.encode()))
+        return RECORDS.encode(KeyedCommand(time_us, by, IdempotencyKey(b"key 1", b"d" * 32), text.encode()))
 
     before = Ancestor(Generation(b"f" * 16), LogIndex(2), (TermEnd(Term(1), LogIndex(2)),))
     told: list[tuple[int, bytes, Membership | None]] = [
@@ -138,15 +138,15 @@ def story() -> Iterator[Entry]:
         (3, of_library(CloseInvite(OTHER_INVITE), next(caller)), None),
         (3, of_library(AdmitWitness(MemberInfo(EVE, "Éve", ("[2001:db8::3]:9",)), INVITE)), with_witness),
         (3, of_application("zwölf" * 60, 3_000_000, next(caller)), None),
-        (3, of_library(Depart(EVE, is_removal=True)), leaving),
+        (3, of_library(RemoveMember(EVE, is_removal=True)), leaving),
         (3, b"", both),
         (3, of_library(NewSecrets(SECRETS[0])), None),
         (7, b"", None),
-        (7, of_library(Moved(MemberInfo(BOB, "Bob", ("192.0.2.22:7777",))), next(caller)), None),
+        (7, of_library(UpdateAddresses(MemberInfo(BOB, "Bob", ("192.0.2.22:7777",))), next(caller)), None),
         (7, of_application("after the snapshot", 4_000_000, next(caller)), None),
         (7, of_application("at the end", 4_000_001), None),
         (7, by_key("once", 4_000_002, next(caller)), None),
-        (7, of_library(Raise(1, 1)), None),
+        (7, of_library(UpgradeVersion(1, 1)), None),
     ]
     for index, (term, command, membership) in enumerate(told, 1):
         yield Entry(LogIndex(index), Term(term), command, membership)
@@ -167,7 +167,7 @@ def write(path: Path) -> None:
     storage.set_note(NOTE_CLUSTER, WIRE.encode(JoinAccepted(SECRETS, GENERATION, (BOBS,), 1, 1)))
     storage.set_note(NOTE_PORT, b"7777")
     storage.set_note(NOTE_TICKET, INVITE)
-    storage.set_note(NOTE_MET, BOB + (1_700_000_000_000).to_bytes(8, "big") + b"nonce..." + b"m" * 16)
+    storage.set_note(NOTE_INCARNATIONS, BOB + (1_700_000_000_000).to_bytes(8, "big") + b"nonce..." + b"m" * 16)
     with storage._transaction():
         storage._put("place", pack_location(PLACE))
     storage.close()
@@ -207,7 +207,7 @@ def picture(storage: SqliteStorage) -> dict[str, Any]:
     for entry in stored.entries:
         if entry.index > stored.snapshot.last_index:
             replica.apply(entry)
-    names = (NOTE_CLUSTER, NOTE_PORT, NOTE_TICKET, NOTE_MET)
+    names = (NOTE_CLUSTER, NOTE_PORT, NOTE_TICKET, NOTE_INCARNATIONS)
     note = storage.get_note(NOTE_CLUSTER)
     assert note is not None
     return {

@@ -16,7 +16,7 @@ import pytest
 from failover.errors import StorageCopied
 from failover.storage import file_location as place
 from failover.storage.file_location import (
-    LASTING,
+    STABLE_INODE_FILE_SYSTEMS,
     file_system_name,
     location_of,
     pack_location,
@@ -163,7 +163,7 @@ def test_nothing_in_the_file_names_the_machine(path):
 
 def test_a_copy_of_a_real_file_by_a_real_program_is_refused(path, samples, require):
     require(machine_id() is not None, "this machine has no id")
-    require(file_system_name(path.parent) in LASTING, "this file system has no lasting numbers")
+    require(file_system_name(path.parent) in STABLE_INODE_FILE_SYSTEMS, "this file system has no lasting numbers")
     storage = SqliteStorage(path)
     storage.found(samples.identity, samples.hard_state)
     storage.close()
@@ -186,7 +186,7 @@ def test_an_inspection_says_whether_it_is_where_it_was(path, samples):
     assert inspect_storage(path).place == "here" and inspect_storage(path).notes == {"met": b""}
     copy = path.with_name("copy.db")
     shutil.copyfile(path, copy)
-    known = machine_id() is not None and file_system_name(path.parent) in LASTING
+    known = machine_id() is not None and file_system_name(path.parent) in STABLE_INODE_FILE_SYSTEMS
     assert inspect_storage(copy).place == ("copied" if known else "elsewhere")
 
 

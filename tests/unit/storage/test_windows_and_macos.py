@@ -20,7 +20,7 @@ REFUSALS = 3
 def test_after_each_commit_apples_sqlite_is_helped_to_empty_the_drives_cache(path, samples, monkeypatch):
     """A piece of a snapshot may wait there for the next commit."""
     asked = []
-    monkeypatch.setattr(sqlite_file, "is_of_apple", lambda connection: True)
+    monkeypatch.setattr(sqlite_file, "is_apple_build", lambda connection: True)
     storage = SqliteStorage(path)
     monkeypatch.setattr(fcntl, "fcntl", lambda descriptor, command: asked.append((os.fstat(descriptor), command)))
     storage.write(samples.append(1, 4))
@@ -40,10 +40,10 @@ def test_any_other_sqlite_needs_no_help(path, samples, monkeypatch):
 
 def test_apples_build_is_known_by_the_id_of_its_source():
     connection = sqlite3.connect(":memory:")
-    assert not drive_cache.is_of_apple(connection)
+    assert not drive_cache.is_apple_build(connection)
     source = "2025-06-12 13:14:41 f0ca7bba1c5e232e5d279fad6338121ab55af0c8c68c84cdfb18ba5114dcaapl"
     connection.create_function("sqlite_source_id", 0, lambda: source)
-    assert drive_cache.is_of_apple(connection)
+    assert drive_cache.is_apple_build(connection)
     connection.close()
 
 
@@ -82,7 +82,7 @@ def test_a_virus_scanner_that_reads_the_new_file_delays_the_first_opening_and_no
 
 def test_a_file_that_stays_locked_is_named_after_a_while(path, monkeypatch):
     Scanner(monkeypatch, refusals=10**9)
-    monkeypatch.setattr(scanned_files, "PATIENCE_S", 0.05)
+    monkeypatch.setattr(scanned_files, "RETRY_TIMEOUT_S", 0.05)
     monkeypatch.setattr(sys, "platform", "win32")
     with pytest.raises(StorageFailed, match="cannot access the file"):
         SqliteStorage(path)

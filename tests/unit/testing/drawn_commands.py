@@ -15,7 +15,7 @@ from failover.machines import queue_machine
 from failover.machines.changes import DONE
 from failover.machines.coding import number, sized
 from failover.machines.dictionary_machine import Command as Change
-from failover.machines.dictionary_machine import mark
+from failover.machines.dictionary_machine import value_hash
 from failover.testing import Command, made_up_member
 
 
@@ -24,7 +24,7 @@ def dictionary_commands(dice: random.Random) -> Iterator[Command]:
     values = [None, b"", b"1", b"2", dice.randbytes(2_000)]
     for _ in range(600):
         conditions = tuple(
-            (key, mark(dice.choice(values))) for key in dice.sample(keys, dice.choice([0, 0, 0, 1]))
+            (key, value_hash(dice.choice(values))) for key in dice.sample(keys, dice.choice([0, 0, 0, 1]))
         )
         writes = tuple((key, dice.choice(values)) for key in dice.sample(keys, dice.randrange(4)))
         body = Change(conditions, writes).encode()

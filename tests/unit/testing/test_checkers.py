@@ -22,12 +22,12 @@ from failover.raft.messages import (
 )
 from failover.raft.timing import Timing
 from failover.testing.checkers import (
-    HeldByQuorum,
+    DurableOnQuorum,
+    MonotonicIndexes,
     OneHistory,
     OneHost,
     OneLeaderPerTerm,
     OneVotePerTerm,
-    OnlyForwards,
     TwoHosts,
     Violation,
     quorum_of,
@@ -100,22 +100,22 @@ def test_a_term_has_one_leader():
 class TestVotes:
     def test_a_member_votes_once_in_a_term(self):
         one = OneVotePerTerm()
-        one.says(A, B, VoteResponse(Term(2), Term(2), granted=True))
-        one.says(A, B, VoteResponse(Term(2), Term(2), granted=True))
-        one.says(A, C, VoteResponse(Term(2), Term(2), granted=False))
-        one.says(A, C, VoteResponse(Term(3), Term(3), granted=True))
+        one.on_send(A, B, VoteResponse(Term(2), Term(2), granted=True))
+        one.on_send(A, B, VoteResponse(Term(2), Term(2), granted=True))
+        one.on_send(A, C, VoteResponse(Term(2), Term(2), granted=False))
+        one.on_send(A, C, VoteResponse(Term(3), Term(3), granted=True))
         with pytest.raises(Violation):
-            one.says(A, C, VoteResponse(Term(2), Term(2), granted=True))
+            one.on_send(A, C, VoteResponse(Term(2), Term(2), granted=True))
 
     def test_who_leads_has_voted_for_itself(self):
         one = OneVotePerTerm()
-        one.says(A, B, VoteResponse(Term(2), Term(2), granted=True))
+        one.on_send(A, B, VoteResponse(Term(2), Term(2), granted=True))
         with pytest.raises(Violation):
             one.leads(A, Term(2))
 
     def test_who_leads_was_elected_by_a_quorum(self):
         one = OneVotePerTerm()
-        one.says(B, A, VoteResponse(Term(2), Term(2), granted=True))
+        one.on_send(B, A, VoteResponse(Term(2), Term(2), granted=True))
         one.leads(A, Term(2))
         one.is_elected(A, Term(2), THREE)
         with pytest.raises(Violation, match="with the votes of"):
@@ -157,17 +157,17 @@ class TestOneHistory:
 
 
 def test_terms_and_indexes_go_forwards_in_one_life():
-    only = OnlyForwards()
-    only.shows(A, 1, Term(2), LogIndex(5), LogIndex(5))
-    only.shows(A, 2, Term(2), LogIndex(1), LogIndex(1))
+    only = MonotonicIndexes()
+    only.observe(A, 1, Term(2), LogIndex(5), LogIndex(5))
+    only.observe(A, 2, Term(2), LogIndex(1), LogIndex(1))
     with pytest.raises(Violation):
-        only.shows(A, 1, Term(2), LogIndex(4), LogIndex(5))
+        only.observe(A, 1, Term(2), LogIndex(4), LogIndex(5))
 
 
 def test_what_counts_as_committed_is_held_by_a_quorum():
-    held = HeldByQuorum()
+    held = DurableOnQuorum()
     held.commits(A, LogIndex(3), [THREE], [A, B])
-    assert not held.is_news(LogIndex(3)) and held.is_news(LogIndex(4))
+    assert not held.is_unchecked(LogIndex(3)) and held.is_unchecked(LogIndex(4))
     with pytest.raises(Violation):
         held.commits(A, LogIndex(4), [JOINT], [A, D, E])
 

@@ -9,7 +9,13 @@ from failover.ids import Epoch, Generation, LogIndex, MemberId, Term
 from failover.raft.messages import HandOver, Heartbeat, HeartbeatResponse, Release, VoteRequest, VoteResponse
 from failover.state.log_records import Caller
 from failover.testing.checkers import Violation
-from failover.testing.simulation.member_checkers import EventsInOrder, Once, OneTenure, PromisesKept, SameStates
+from failover.testing.simulation.member_checkers import (
+    EventsInOrder,
+    ExactlyOnce,
+    OneHostSession,
+    PromisesKept,
+    SameStates,
+)
 
 ADA, BEN, EVE = (MemberId(name) for name in (b"ada", b"ben", b"eve"))
 
@@ -19,7 +25,7 @@ def epoch(term):
 
 
 def test_one_tenure_at_a_time_each_in_a_later_epoch():
-    checker = OneTenure()
+    checker = OneHostSession()
     checker.begins(ADA, epoch(1))
     checker.run([(ADA, epoch(1))])
     checker.begins(BEN, epoch(3))
@@ -48,55 +54,55 @@ def vote(granted=True):
 def promised(seconds=1.0):
     """Ben has promised Ada, counted from 10.0."""
     checker = PromisesKept()
-    checker.says(ADA, BEN, heartbeat(1), 10.0)
-    checker.says(BEN, ADA, promise(1, seconds), 10.2)
+    checker.on_send(ADA, BEN, heartbeat(1), 10.0)
+    checker.on_send(BEN, ADA, promise(1, seconds), 10.2)
     return checker
 
 
 def test_a_vote_waits_for_the_end_of_a_promise():
-    promised().says(BEN, EVE, vote(), 10.91)
+    promised().on_send(BEN, EVE, vote(), 10.91)
     with pytest.raises(Violation, match="helps"):
-        promised().says(BEN, EVE, vote(), 10.89)
+        promised().on_send(BEN, EVE, vote(), 10.89)
 
 
 def test_who_promised_does_not_stand_itself():
     request = VoteRequest(Term(2), LogIndex(0), Term(0))
-    promised().says(BEN, EVE, request, 11.0)
+    promised().on_send(BEN, EVE, request, 11.0)
     with pytest.raises(Violation, match="promised"):
-        promised().says(BEN, EVE, request, 10.5)
+        promised().on_send(BEN, EVE, request, 10.5)
 
 
 def test_what_left_for_the_disk_before_the_leader_won_may_come_late():
     """A vote, or a request for votes, of the leader's own term or of an earlier one elects nobody any more."""
     late = VoteResponse(Term(1), Term(1), granted=True)
-    promised().says(BEN, EVE, late, 10.5)
-    promised().says(BEN, EVE, VoteRequest(Term(1), LogIndex(0), Term(0)), 10.5)
+    promised().on_send(BEN, EVE, late, 10.5)
+    promised().on_send(BEN, EVE, VoteRequest(Term(1), LogIndex(0), Term(0)), 10.5)
 
 
 def test_a_refusal_a_promise_of_nothing_and_a_promise_to_others_hold_nobody_up():
-    promised().says(BEN, EVE, vote(granted=False), 10.5)
-    promised(0.0).says(BEN, EVE, vote(), 10.5)
-    promised().says(EVE, BEN, vote(), 10.5)
+    promised().on_send(BEN, EVE, vote(granted=False), 10.5)
+    promised(0.0).on_send(BEN, EVE, vote(), 10.5)
+    promised().on_send(EVE, BEN, vote(), 10.5)
 
 
 def test_a_release_voids_the_promises_to_its_leader_and_term_alone():
     checker = promised()
-    checker.says(ADA, EVE, HandOver(Term(1), Release(ADA, Term(1))), 10.3)
-    checker.says(BEN, EVE, vote(), 10.5)
+    checker.on_send(ADA, EVE, HandOver(Term(1), Release(ADA, Term(1))), 10.3)
+    checker.on_send(BEN, EVE, vote(), 10.5)
     checker = promised()
-    checker.says(ADA, EVE, HandOver(Term(0), Release(ADA, Term(0))), 10.3)
+    checker.on_send(ADA, EVE, HandOver(Term(0), Release(ADA, Term(0))), 10.3)
     with pytest.raises(Violation):
-        checker.says(BEN, EVE, vote(), 10.5)
+        checker.on_send(BEN, EVE, vote(), 10.5)
 
 
 def test_a_request_is_carried_out_once_and_answered_with_that_reply():
-    checker, caller = Once(), Caller(ADA, 1, 7, 1)
-    checker.carried_out(caller, LogIndex(5))
-    checker.carried_out(caller, LogIndex(5))  # on another member
+    checker, caller = ExactlyOnce(), Caller(ADA, 1, 7, 1)
+    checker.on_apply(caller, LogIndex(5))
+    checker.on_apply(caller, LogIndex(5))  # on another member
     checker.replied(caller, b"yes")
     checker.answers(ADA, 1, 7, b"yes")
     with pytest.raises(Violation, match="again at 6"):
-        checker.carried_out(caller, LogIndex(6))
+        checker.on_apply(caller, LogIndex(6))
     with pytest.raises(Violation, match="had the replies"):
         checker.replied(caller, b"no")
     with pytest.raises(Violation, match="not b'yes'"):
@@ -117,7 +123,7 @@ def test_equal_logs_give_equal_states():
 def hear(*events, epoch_now=None):
     order = EventsInOrder()
     for event in events:
-        order.hears(event, epoch_now)
+        order.on_event(event, epoch_now)
 
 
 def test_the_events_of_tenures_come_in_turn():

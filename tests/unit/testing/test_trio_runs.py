@@ -11,7 +11,7 @@ import pytest
 import trio
 
 from failover.testing.simulation import trio_runs as guest_run
-from failover.testing.simulation.trio_runs import SteppedRun, Stuck, Unsuitable, deterministic_runs
+from failover.testing.simulation.trio_runs import SteppedRun, Stuck, UnsupportedTrio, deterministic_runs
 
 
 def in_steps(main, now, until):
@@ -189,5 +189,5 @@ def test_what_a_run_held_can_be_forgotten():
 
 def test_a_trio_that_lacks_what_is_needed_is_refused_clearly(monkeypatch):
     monkeypatch.delattr(guest_run.trio_run, "_ALLOW_DETERMINISTIC_SCHEDULING")
-    with pytest.raises(Unsuitable, match="has no _ALLOW_DETERMINISTIC_SCHEDULING"):
+    with pytest.raises(UnsupportedTrio, match="has no _ALLOW_DETERMINISTIC_SCHEDULING"):
         guest_run.check_trio()

@@ -112,7 +112,7 @@ async def test_an_update_depends_on_what_was_not_there_too(world):
 
     await board.set("seat", "taken")
     await other.latest()
-    other._looks_at = Stale(other.member, empty)
+    other._source = Stale(other.member, empty)
     assert not await other.update(claim)
     assert len(calls) == 2
     assert other["seat"] == "taken"
@@ -123,7 +123,7 @@ async def test_an_update_does_not_fail_for_what_is_no_longer_so(world):
     empty = other.picture
     await board.set("n", 1)
     await other.latest()
-    other._looks_at = Stale(other.member, empty)
+    other._source = Stale(other.member, empty)
     assert await other.update(lambda draft: draft["n"]) == 1
 
 
@@ -157,7 +157,7 @@ async def test_an_update_that_somebody_came_before_runs_again(world):
 
     await board.set("n", 10)
     await other.latest()
-    other._looks_at = Stale(other.member, stale)  # as if this member had not heard of it yet
+    other._source = Stale(other.member, stale)  # as if this member had not heard of it yet
     await other.update(double)
     assert values == [1, 10]
     assert (await board.latest())["n"] == 20

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 import failover
 from failover.machines import ABSENT, PLAIN, RAW, TEXT, DictionaryMachine
 from failover.machines.changes import DONE, FULL, MALFORMED, UNMET, read_reply
-from failover.machines.dictionary_machine import ENTRY_COST, Command, decode_untrusted, mark
+from failover.machines.dictionary_machine import ENTRY_COST, Command, decode_untrusted, value_hash
 
 keys = st.sampled_from([b"", b"a", b"b", b"bb", b"c" * 1_024])
 values = st.none() | st.sampled_from([b"", b"1", b"2", b"x" * 3_000])
@@ -24,7 +24,7 @@ def raw(**options):
 
 
 def command(conditions, writes):
-    return Command(tuple((key, mark(value)) for key, value in conditions.items()), tuple(writes.items()))
+    return Command(tuple((key, value_hash(value)) for key, value in conditions.items()), tuple(writes.items()))
 
 
 def asked(log, conditions, writes):

@@ -7,19 +7,19 @@ from hypothesis import strategies as st
 
 import failover
 from failover.machines import RAW, QueueMachine
-from failover.machines.changes import DONE, FULL, MALFORMED, NO_TAKER, NOT_HELD, NOTHING, read_reply
+from failover.machines.changes import DONE, EMPTY, FULL, MALFORMED, NO_CONSUMER, NOT_HELD, read_reply
 from failover.machines.coding import number, sized
 from failover.machines.queue_machine import (
     BACK,
     BODY_SIZE_MAX,
     BYE,
+    CONSUMERS_MAX,
     FINISH,
     HELLO,
     ITEM_COST,
     PUT,
     RENEW,
     TAKE,
-    TAKERS_MAX,
     TIDY,
     encode,
 )
@@ -113,9 +113,9 @@ class Both:
 
     def take(self, topic, sender, taker, some):
         first = next((item for item in self.lists.ready if item[0] == topic), None)
-        expected = first[1:] if first else NOTHING
+        expected = first[1:] if first else EMPTY
         if not self.lists.hears(taker, sender, self.asker.log.time):
-            expected = NO_TAKER
+            expected = NO_CONSUMER
         elif first:
             self.lists.ready.remove(first)
             self.lists.held.append((taker, *first))
@@ -140,7 +140,7 @@ class Both:
 
     def renew(self, topic, sender, taker, some):
         hears = self.lists.hears(taker, sender, self.asker.log.time)
-        assert self.asker.ask(sender, RENEW, taker)[0] == (DONE if hears else NO_TAKER)
+        assert self.asker.ask(sender, RENEW, taker)[0] == (DONE if hears else NO_CONSUMER)
 
     def bye(self, topic, sender, taker, some):
         self.asker.ask(sender, BYE, taker)
@@ -246,7 +246,7 @@ def test_nobody_finishes_what_somebody_else_holds():
     item = asker.put(b"t")
     asker.take(ann, b"t")
     assert asker.let_go(FINISH, ann, item, BEN) == NOT_HELD
-    assert asker.take(ann, b"t", BEN) == NO_TAKER
+    assert asker.take(ann, b"t", BEN) == NO_CONSUMER
     assert asker.ask(BEN, BYE, ann)[0] == DONE
     assert asker.let_go(FINISH, ann, item, ANN) == DONE
 
@@ -257,7 +257,7 @@ def test_a_new_process_of_a_member_succeeds_the_old_one():
     item = asker.put(b"t", b"1")
     asker.take(old, b"t")
     new = asker.hello()
-    assert asker.take(old, b"t") == NO_TAKER
+    assert asker.take(old, b"t") == NO_CONSUMER
     assert asker.take(new, b"t") == (item, b"1")
 
 
@@ -275,7 +275,7 @@ def test_what_does_not_fit_is_refused_until_something_is_finished():
 
 def test_takers_are_bounded_and_time_makes_room():
     asker = Asker(raw())
-    for each in range(TAKERS_MAX):
+    for each in range(CONSUMERS_MAX):
         asker.hello(number(each, 32))
     assert asker.ask(ANN, HELLO, number(10**6))[0] == FULL
     asker.log.time = HOLD_S

@@ -263,7 +263,7 @@ async def test_a_taker_that_restarts_has_what_it_held_given_out_again_at_once(wo
         item = await queue.get("jobs")
         world.air.cut.add(third.address)  # it says no goodbye
         await third.close()
-    await until(lambda: one.picture.holds(item._taker, item.number))
+    await until(lambda: one.picture.holds(item._consumer, item.number))
     again = await world.open(machine=QueueMachine(), storage=stored)
     async with use_queue(again.member):
         begun = trio.current_time()

@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from failover.machines.tree import FAN_MAX, Tree, differences
+from failover.machines.tree import FANOUT_MAX, Tree, differences
 
 keys = st.integers(0, 300).map(lambda number: b"%d" % number)
 changes = st.lists(st.tuples(keys, st.none() | st.integers(0, 3)), max_size=400)
@@ -51,7 +51,7 @@ def test_a_difference_is_found_without_a_look_at_what_is_shared():
     before = Tree.from_sorted((b"%06d" % number, Value()) for number in range(20_000))
     after = before.put(b"010000", Value()).without(b"000007").put(b"0100001", Value())
     assert [key for key, _, _ in differences(before, after)] == [b"000007", b"010000", b"0100001"]
-    assert len(looked) < 10 * FAN_MAX
+    assert len(looked) < 10 * FANOUT_MAX
 
 
 def test_nodes_are_joined_when_most_of_their_keys_are_gone():
@@ -61,7 +61,7 @@ def test_nodes_are_joined_when_most_of_their_keys_are_gone():
             tree = tree.without(b"%06d" % number)
 
     def leaves(node):
-        return [node] if not node.height else [leaf for child in node.below for leaf in leaves(child)]
+        return [node] if not node.height else [leaf for child in node.children for leaf in leaves(child)]
 
     assert len(tree) == 100
     assert len(leaves(tree._root)) <= 100 / 4

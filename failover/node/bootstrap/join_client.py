@@ -17,10 +17,10 @@ from failover.net.peers import Peers
 from failover.net.secrets import SECRETS_MAX, Secrets
 from failover.net.sockets import Transport
 from failover.net.tickets import Contact, Ticket
-from failover.node.bootstrap.storage_copies import found_out
+from failover.node.bootstrap.storage_copies import storage_copied_error
 from failover.node.runtime.opened_transport import OpenedTransport
 from failover.node.runtime.surroundings import Clock
-from failover.node.runtime.trio_tools import unbroken
+from failover.node.runtime.trio_tools import ki_protected
 from failover.storage.contract import Storage
 
 log = logging.getLogger("failover")
@@ -29,7 +29,7 @@ UNREACHABLE_AFTER_S = 5.0
 ADMITTED_WITHIN_S = 30.0
 CONFIRMED_WITHIN_S = 900.0
 """The total time that a joiner waits for manual approval, even if the host changes meanwhile."""
-ASK_AGAIN_S = 0.25
+RETRY_DELAY_S = 0.25
 """The interval between retransmissions of the join request. Duplicate requests are harmless."""
 WAIT_S_MIN = 0.001
 """The minimum wait, so that a rounding difference between two clocks cannot cause a busy loop."""
@@ -44,7 +44,7 @@ again.
 
 
 @mutable
-class _Heard:
+class _JoinProgress:
     """The responses that a joiner has received so far."""
 
     connected_at: float
@@ -55,8 +55,8 @@ class _Heard:
     answer: JoinAccepted | JoinRefused | None = None
 
 
-@unbroken
-class Newcomer:
+@ki_protected
+class JoinClient:
     """Sends a join request to members of a cluster and waits for the decision.
 
     Args:
@@ -82,7 +82,7 @@ class Newcomer:
             NotAdmitted, StorageCopied: see `ask`.
             Unreachable: no decision arrived in time, and `known` is None.
         """
-        self.peers.set_secrets((guest_secrets(ticket),))
+        self.peers.set_secrets((joiner_secrets(ticket),))
         self.request = replace(self.request, invite=ticket.invite_id)
         try:
             told = await self.ask(ticket.contacts, (ticket.invite_id, ticket.invite_secret))
@@ -111,39 +111,39 @@ class Newcomer:
         for contact in contacts:
             self.peers.connect_as_guest(contact.member, contact.addresses, invite, self._clock())
         try:
-            answer = await self._answer(contacts)
+            answer = await self._wait_for_decision(contacts)
         finally:
             self.peers.disconnect_as_guest()
         if isinstance(answer, JoinRefused):
             raise NotAdmitted(f"the cluster did not admit this member: {displayed_reason(answer.reason)}")
         return answer
 
-    async def _answer(self, contacts: Sequence[Contact]) -> JoinAccepted | JoinRefused:
+    async def _wait_for_decision(self, contacts: Sequence[Contact]) -> JoinAccepted | JoinRefused:
         peers, clock, transport = self.peers, self._clock, self.transport.transport
         began = ask_at = clock()
-        heard = _Heard(began, began)
+        heard = _JoinProgress(began, began)
         asked: list[Contact] = []
         while heard.answer is None:
             connected = [contact for contact in contacts if peers.is_connected(contact.member)]
             if clock() >= ask_at or any(contact not in asked for contact in connected):
                 for contact in connected:
                     peers.send_as_guest(contact.member, self.request, clock())
-                asked, ask_at = connected, clock() + ASK_AGAIN_S
+                asked, ask_at = connected, clock() + RETRY_DELAY_S
             if connected:
                 heard.connected_at = clock()
             if peers.copy_detector.later is not None:
-                raise found_out()
-            _check_patience(heard, contacts, self.transport.real, began, clock())
+                raise storage_copied_error()
+            _check_timeouts(heard, contacts, self.transport.real, began, clock())
             with trio.move_on_after(max(WAIT_S_MIN, min(ask_at, peers.deadline) - clock())):
                 await transport.wait_readable()
             while (datagram := transport.receive_nowait()) is not None:
                 peers.datagram_received(datagram[0], datagram[1], clock())
             if clock() >= peers.deadline:
                 peers.tick(clock())
-            self._take_in(heard)
+            self._handle_responses(heard)
         return heard.answer
 
-    def _take_in(self, heard: _Heard) -> None:
+    def _handle_responses(self, heard: _JoinProgress) -> None:
         for _, message in self.peers.guest_inbox:
             if isinstance(message, JoinRefused) or (isinstance(message, JoinAccepted) and message.secrets):
                 heard.answer = message
@@ -158,8 +158,8 @@ class Newcomer:
         self.peers.guest_inbox.clear()
 
 
-def _check_patience(
-    heard: _Heard, contacts: Sequence[Contact], transport: Transport, began: float, now: float
+def _check_timeouts(
+    heard: _JoinProgress, contacts: Sequence[Contact], transport: Transport, began: float, now: float
 ) -> None:
     """Raise Unreachable if the timeout for connecting, for admission or for manual approval has expired."""
     if now - heard.connected_at > UNREACHABLE_AFTER_S:
@@ -173,7 +173,7 @@ def _check_patience(
         raise Unreachable(f"the request to join was not approved within {CONFIRMED_WITHIN_S:g} s; try again")
 
 
-_NEWEST = "a ticket stops working once a member is removed or more than three have left"
+_STALE_TICKET_HINT = "a ticket stops working once a member is removed or more than three have left"
 """Explains why tickets go stale: members ignore joiners whose secrets are too old (`net.secrets.SECRETS_MAX`)."""
 
 
@@ -184,12 +184,14 @@ def _raise_unreachable(contacts: Sequence[Contact], transport: Transport) -> Non
         names = ", ".join(repr(name_of(address)) for address in addresses)
         raise Unreachable(
             f"no response from {names} within {UNREACHABLE_AFTER_S:g} s; check that the game is still "
-            f"running, that the ticket is current ({_NEWEST}) and that its members use the same kind of "
+            f"running, that the ticket is current ({_STALE_TICKET_HINT}) and that its members use the same "
+            "kind of "
             "transport"
         )
     raise Unreachable(
         f"no response from {', '.join(map(str, addresses))} within {UNREACHABLE_AFTER_S:g} s; check that "
-        f"the game is still running, that the ticket is current ({_NEWEST}) and that no firewall blocks UDP"
+        f"the game is still running, that the ticket is current ({_STALE_TICKET_HINT}) and that no firewall "
+        "blocks UDP"
     )
 
 
@@ -209,12 +211,12 @@ def known_cluster(storage: Storage) -> JoinAccepted | None:
     return known
 
 
-def guest_secrets(ticket: Ticket) -> Secrets:
+def joiner_secrets(ticket: Ticket) -> Secrets:
     """Return the secrets that a joiner has before admission, which contain only the ticket's entry key."""
     return Secrets(0, SecretKey(bytes(32)), SecretKey(ticket.entry_key))
 
 
-def with_news(ticket: Ticket, known: JoinAccepted, storage: Storage) -> Ticket | None:
+def ticket_for_refresh(ticket: Ticket, known: JoinAccepted, storage: Storage) -> Ticket | None:
     """Return the ticket reduced to contacts that are known members, or None if it offers no new secrets.
 
     Secrets are rotated when members leave. A member that was offline for too many rotations gets no response from

@@ -10,24 +10,24 @@ import hashlib
 from collections.abc import Iterable, Iterator
 
 from failover.machines.changes import reply
-from failover.machines.chunks import Chunks, in_pieces
-from failover.machines.coding import Reader, Sum, number, sized
+from failover.machines.chunks import ChunkReader, in_chunks
+from failover.machines.coding import MultisetHash, Reader, number, sized
 from failover.machines.tree import Tree
 
 KEYS_MAX = 65_536
 """Default number of keys to remember. At 100 keyed writes per second, this covers about 11 minutes."""
 KEY_SIZE_MAX = 128
 REPLY_SIZE_MAX = 64
-MISUSED = 7
+KEY_REUSED = 7
 """Reply code for an idempotency key that was already used for a different write. Codes 0 to 6 belong to the
 built-in state machines.
 """
 
 _FORMAT = b"answered keys 1\n"
-_MARK_SIZE = 16
+_HASH_SIZE = 16
 
 
-class AnsweredKeys:
+class IdempotencyCache:
     """A bounded map from each idempotency key to the reply of the write that first used it."""
 
     def __init__(self, keys_max: int = KEYS_MAX) -> None:
@@ -40,7 +40,7 @@ class AnsweredKeys:
         self._by_age: Tree[bytes] = Tree()
         """Maps each sequence number to its idempotency key, so that the oldest key can be evicted."""
         self._last = 0
-        self._sum = Sum()
+        self._sum = MultisetHash()
 
     def find(self, key: bytes, command: bytes, index: int) -> bytes | None:
         """Return the cached reply for `key`, or None if the key is new.
@@ -50,28 +50,32 @@ class AnsweredKeys:
         known = self._by_key.get(key)
         if known is None:
             return None
-        return known[8 + _MARK_SIZE :] if known[8 : 8 + _MARK_SIZE] == _mark(command) else reply(MISUSED, index)
+        return (
+            known[8 + _HASH_SIZE :]
+            if known[8 : 8 + _HASH_SIZE] == _command_hash(command)
+            else reply(KEY_REUSED, index)
+        )
 
-    def keep(self, key: bytes, command: bytes, answer: bytes) -> None:
+    def add(self, key: bytes, command: bytes, answer: bytes) -> None:
         """Cache the reply for a new key, evicting the oldest key if the cache is full."""
         assert len(answer) <= REPLY_SIZE_MAX
         self._last += 1
-        self._put(key, number(self._last) + _mark(command) + answer)
+        self._put(key, number(self._last) + _command_hash(command) + answer)
         if len(self._by_key) > self._keys_max:
             age, oldest = next(self._by_age.items())
             known = self._by_key.get(oldest)
             assert known is not None
             self._by_key, self._by_age = self._by_key.without(oldest), self._by_age.without(age)
-            self._sum.take_away(oldest, known)
+            self._sum.remove(oldest, known)
 
     def snapshot(self) -> Iterator[bytes]:
         """Serialize the cache as a sequence of chunks, oldest key first."""
-        return in_pieces(_parts(self._by_age, self._by_key))
+        return in_chunks(_parts(self._by_age, self._by_key))
 
     def restore(self, chunks: Iterable[bytes]) -> None:
         """Replace the cache with the output of `snapshot`. Raises MalformedBytes if the data is invalid."""
-        source = Chunks(chunks, _FORMAT)
-        self._by_key, self._by_age, self._last, self._sum = Tree(), Tree(), 0, Sum()
+        source = ChunkReader(chunks, _FORMAT)
+        self._by_key, self._by_age, self._last, self._sum = Tree(), Tree(), 0, MultisetHash()
         for _ in range(source.number()):
             key, value = source.take(source.number(1)), source.take(source.number(1))
             age = int.from_bytes(value[:8], "big")
@@ -93,8 +97,8 @@ class AnsweredKeys:
         self._sum.add(key, value)
 
 
-def _mark(command: bytes) -> bytes:
-    return hashlib.blake2b(command, digest_size=_MARK_SIZE).digest()
+def _command_hash(command: bytes) -> bytes:
+    return hashlib.blake2b(command, digest_size=_HASH_SIZE).digest()
 
 
 def _parts(by_age: Tree[bytes], by_key: Tree[bytes]) -> Iterator[bytes]:

@@ -38,7 +38,7 @@ from failover.net.lan.short_code_exchange import (
 )
 from failover.net.rate_limit import TokenBucket
 
-TRY_EVERY_S = 5.0
+GUESS_INTERVAL_S = 5.0
 """The pause after a wrong guess. It allows 120 guesses in ten minutes, out of 2^40 possible codes."""
 EXCHANGES_MAX = 8
 EXCHANGES_PER_SOURCE_MAX = 2
@@ -68,7 +68,7 @@ class _Exchange:
     """The TICKET datagram, set once the code is verified. It is retransmitted for each duplicate CONFIRM."""
 
 
-class CodeGiver:
+class CodeServer:
     """Serves one short code. The owner should discard the server once `is_over` returns True.
 
     Args:
@@ -107,10 +107,10 @@ class CodeGiver:
         self._exchanges: dict[bytes, _Exchange] = {}
         self._failures: Counter[str] = Counter()
         """The number of wrong guesses and abandoned exchanges, by source IP address."""
-        self._heres: TokenBucket | None = None
-        self._opens: TokenBucket | None = None
-        self._lists: TokenBucket | None = None
-        self._judges_at = -INFINITE
+        self._seek_limit: TokenBucket | None = None
+        self._open_limit: TokenBucket | None = None
+        self._list_limit: TokenBucket | None = None
+        self._verify_at = -INFINITE
 
     def __repr__(self) -> str:
         return f"Giver(uses={self.uses})"
@@ -137,21 +137,21 @@ class CodeGiver:
             self._drop("not for a giver")
 
     def _seek(self, nonce: bytes, source: Address, now: float) -> None:
-        self._heres = self._heres or TokenBucket(HERE_RATE, HERE_BURST, now)
+        self._seek_limit = self._seek_limit or TokenBucket(HERE_RATE, HERE_BURST, now)
         if not self._is_open(now):
             self._drop("code is used up")
-        elif not self._heres.take(now):
+        elif not self._seek_limit.take(now):
             self._drop("seek: too many")
         else:
             self._transmit(datagram(HERE, nonce, self._cookie(source, now)), source)
 
     def _list(self, nonce: bytes, source: Address, now: float) -> None:
-        self._lists = self._lists or TokenBucket(LISTED_RATE, LISTED_BURST, now)
+        self._list_limit = self._list_limit or TokenBucket(LISTED_RATE, LISTED_BURST, now)
         if not self.title:
             self._drop("list: not listed")
         elif not self._is_open(now):
             self._drop("code is used up")
-        elif not self._lists.take(now):
+        elif not self._list_limit.take(now):
             self._drop("list: too many")
         else:
             self._transmit(datagram(LISTED, nonce, listing(self._code.decode(), self.title)), source)
@@ -177,11 +177,11 @@ class CodeGiver:
 
     def _has_room(self, source: Address, now: float) -> bool:
         under_way = [each.source.ip for each in self._exchanges.values() if each.sealed is None]
-        self._opens = self._opens or TokenBucket(OPEN_RATE, OPEN_BURST, now)
+        self._open_limit = self._open_limit or TokenBucket(OPEN_RATE, OPEN_BURST, now)
         if len(under_way) >= EXCHANGES_MAX or under_way.count(source.ip) >= EXCHANGES_PER_SOURCE_MAX:
             self._drop("open: too many exchanges")
             return False
-        if not self._opens.take(now):
+        if not self._open_limit.take(now):
             self._drop("open: too many")
             return False
         return True
@@ -203,7 +203,7 @@ class CodeGiver:
     def tick(self, now: float) -> None:
         """Verify pending confirmations, unless the pause after a wrong guess is still running."""
         self._forget_old(now)
-        if now < self._judges_at or not self._is_open(now):
+        if now < self._verify_at or not self._is_open(now):
             return
         # Sources with fewer failures go first, so that repeated guessing cannot lock out an honest client.
         waiting = [
@@ -212,13 +212,13 @@ class CodeGiver:
             if each.confirmation is not None and each.sealed is None
         ]
         for _, _, nonce in sorted(waiting):
-            if not self._judge(nonce):
-                self._judges_at = now + TRY_EVERY_S
+            if not self._verify(nonce):
+                self._verify_at = now + GUESS_INTERVAL_S
                 return
             if not self.uses:
                 return
 
-    def _judge(self, nonce: bytes) -> bool:
+    def _verify(self, nonce: bytes) -> bool:
         """Verify an exchange's confirmation. If the code is correct, send the ticket and return True."""
         exchange = self._exchanges[nonce]
         assert exchange.confirmation is not None
@@ -246,7 +246,7 @@ class CodeGiver:
     def deadline(self) -> float:
         """When `tick` is due."""
         waits = any(each.confirmation is not None and each.sealed is None for each in self._exchanges.values())
-        return min(self._judges_at if waits and self.uses else INFINITE, self.over_at)
+        return min(self._verify_at if waits and self.uses else INFINITE, self.over_at)
 
     @property
     def over_at(self) -> float:

@@ -12,13 +12,13 @@ from failover.ids import MemberId, short
 
 log = logging.getLogger("failover")
 
-EVERY_S = 60.0
+LOG_INTERVAL_S = 60.0
 PEERS_MAX = 64
 """The most peers logged per minute. The limit is needed because joiners can generate any number of keys."""
 TEXT_SIZE_MAX = 120
 
 
-class ComplaintLog:
+class RateLimitedLog:
     """Limits warnings about unreadable data to one per minute per peer, and counts the suppressed ones."""
 
     __slots__ = ("_noted",)
@@ -27,7 +27,7 @@ class ComplaintLog:
         self._noted: dict[MemberId, tuple[float, int]] = {}
         """For each peer, when its next warning may be logged, and how many were suppressed since the last one."""
 
-    def note(self, peer: MemberId, now: float, what: str) -> None:
+    def warn(self, peer: MemberId, now: float, what: str) -> None:
         """Warn that `peer` sent unreadable data, unless a warning about it was logged within the last minute."""
         due_at, left_out = self._noted.pop(peer, (now, 0))
         if now < due_at:
@@ -37,7 +37,7 @@ class ComplaintLog:
             self._noted = {each: noted for each, noted in self._noted.items() if now < noted[0]}
             if len(self._noted) >= PEERS_MAX:
                 return
-        self._noted[peer] = now + EVERY_S, 0
+        self._noted[peer] = now + LOG_INTERVAL_S, 0
         since = f" ({left_out} similar warnings suppressed)" if left_out else ""
         # `what` may contain text from the peer, so truncate it and restrict it to printable ASCII.
         shown = what.encode("ascii", "backslashreplace").decode()[:TEXT_SIZE_MAX]

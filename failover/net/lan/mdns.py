@@ -26,42 +26,42 @@ from failover.net.sockets import interface_ips
 log = logging.getLogger("failover")
 
 SERVICE = "_failover._udp.local."
-HEARD_MAX = 64
+DISCOVERED_MAX = 64
 """The most discovered records that may wait to be polled. The oldest are dropped first."""
 VALUE_SIZE_MAX = 200
 """The size limit of one value in a TXT record, in bytes. DNS allows 255 for the key and the value together."""
 KEYS_MAX = 8
 CLOSE_S = 3.0
 """How long `aclose` waits for the thread. Sending the mDNS goodbye packets takes about a quarter of a second."""
-LOOK_S = 2.0
+POLL_INTERVAL_S = 2.0
 """The interval between checks for changes to this computer's network interfaces."""
-LOOK_UP_MS = 300
+QUERY_TIMEOUT_MS = 300
 """The timeout for querying the TXT record of a service that was announced without one."""
 
-Note = Mapping[str, bytes]
+TxtRecord = Mapping[str, bytes]
 """The keys and values in the TXT record of one service instance."""
 Networks = frozenset[str]
 """The IPv4 addresses of the interfaces that are up."""
 
 
-class Board(Protocol):
+class Mdns(Protocol):
     """Publishes one TXT record on the LAN, and collects the records that are published there."""
 
-    def post(self, note: Note) -> None:
+    def post(self, note: TxtRecord) -> None:
         """Publish a record in place of the previous one. An empty record withdraws it."""
 
     @property
     def counters(self) -> Counter[str]:
         """The number of discarded records, by reason."""
 
-    def take(self) -> list[Note]:
+    def take(self) -> list[TxtRecord]:
         """Return the records discovered since the last call, including this member's own. This never blocks."""
 
     async def aclose(self) -> None:
         """Withdraw the published record and shut down."""
 
 
-class ZeroconfBoard:
+class ZeroconfMdns:
     """Implements `Mdns` with the zeroconf library.
 
     Args:
@@ -73,29 +73,29 @@ class ZeroconfBoard:
         self.counters: Counter[str] = Counter()
         self._bind = bind
         self._entropy = entropy
-        self._has_complained = False
-        self._heard: deque[Note] = deque(maxlen=HEARD_MAX)
-        self._orders: queue.SimpleQueue[Note | None] = queue.SimpleQueue()
+        self._has_warned = False
+        self._discovered: deque[TxtRecord] = deque(maxlen=DISCOVERED_MAX)
+        self._to_publish: queue.SimpleQueue[TxtRecord | None] = queue.SimpleQueue()
         self._thread = threading.Thread(target=self._run, name="failover LAN", daemon=True)
         self._thread.start()
 
     # Called from the member's main loop.
 
-    def post(self, note: Note) -> None:
+    def post(self, note: TxtRecord) -> None:
         """Queue a record for the mDNS thread to publish in place of the previous one."""
         assert len(note) <= KEYS_MAX and all(len(value) <= VALUE_SIZE_MAX for value in note.values())
-        self._orders.put(dict(note))
+        self._to_publish.put(dict(note))
 
-    def take(self) -> list[Note]:
+    def take(self) -> list[TxtRecord]:
         """Return the records discovered since the last call."""
-        taken: list[Note] = []
-        while self._heard:
-            taken.append(self._heard.popleft())
+        taken: list[TxtRecord] = []
+        while self._discovered:
+            taken.append(self._discovered.popleft())
         return taken
 
     async def aclose(self) -> None:
         """Stop the mDNS thread, waiting at most `CLOSE_S`."""
-        self._orders.put(None)
+        self._to_publish.put(None)
         with trio.CancelScope(shield=True), trio.move_on_after(CLOSE_S):
             await trio.to_thread.run_sync(self._thread.join, abandon_on_cancel=True)
 
@@ -108,11 +108,11 @@ class ZeroconfBoard:
         except ImportError as error:
             log.warning("LAN discovery is disabled because zeroconf is not installed (%s)", error)
             return
-        note: Note | None = {}
+        note: TxtRecord | None = {}
         while note is not None:
-            note = self._stay(zeroconf, note)
+            note = self._serve(zeroconf, note)
 
-    def _stay(self, library: Any, note: Note) -> Note | None:
+    def _serve(self, library: Any, note: TxtRecord) -> TxtRecord | None:
         """Run zeroconf until the record or the network interfaces change, and return the next record to publish.
 
         zeroconf joins only the networks that exist when it starts, so it is restarted when they change. It is also
@@ -124,66 +124,66 @@ class ZeroconfBoard:
             choice = library.InterfaceChoice.All if self._bind == "0.0.0.0" else [self._bind]  # noqa: S104
             engine = library.Zeroconf(interfaces=choice, ip_version=library.IPVersion.V4Only)
         except (OSError, RuntimeError) as error:  # zeroconf raises RuntimeError if no interface has an address
-            self._complain("LAN discovery is temporarily unavailable: %s", error)
+            self._warn_once("LAN discovery is temporarily unavailable: %s", error)
             return self._next(note, networks)
         try:
-            browser = library.ServiceBrowser(engine, SERVICE, handlers=[self._changed])
+            browser = library.ServiceBrowser(engine, SERVICE, handlers=[self._on_service_change])
             if note:
                 # Skip probing for name conflicts, which takes a second. The name is random.
                 engine.register_service(self._service(library, note), cooperating_responders=True)
             following = self._next(note, networks)
             browser.cancel()
         except Exception as error:  # a failure in zeroconf must not stop the game
-            self._complain("LAN discovery was interrupted: %r", error)
+            self._warn_once("LAN discovery was interrupted: %r", error)
             return self._next(note, networks)
         finally:
             with suppress(Exception):
                 engine.close()  # this sends the mDNS goodbye packets
         return following
 
-    def _next(self, note: Note, networks: Networks) -> Note | None:
+    def _next(self, note: TxtRecord, networks: Networks) -> TxtRecord | None:
         """Wait for a new record or a change of interfaces. Return the record to publish, or None to shut down."""
         while True:
             try:
-                return self._orders.get(timeout=LOOK_S)
+                return self._to_publish.get(timeout=POLL_INTERVAL_S)
             except queue.Empty:
                 if _networks() != networks:
                     return note
 
-    def _service(self, library: Any, note: Note) -> Any:
+    def _service(self, library: Any, note: TxtRecord) -> Any:
         name = self._entropy(8).hex()
         return library.ServiceInfo(
             SERVICE, f"{name}.{SERVICE}", port=9, server=f"{name}.local.", properties=dict(note)
         )
 
-    def _complain(self, text: str, error: Exception) -> None:
+    def _warn_once(self, text: str, error: Exception) -> None:
         """Log a warning only once, so that an intermittent network does not flood the log."""
-        if not self._has_complained:
+        if not self._has_warned:
             log.warning(text, error)
-        self._has_complained = True
+        self._has_warned = True
 
-    def _changed(self, zeroconf: Any, service_type: str, name: str, state_change: Any) -> None:
+    def _on_service_change(self, zeroconf: Any, service_type: str, name: str, state_change: Any) -> None:
         """Queue the TXT record of an added or updated service. This runs in one of zeroconf's threads."""
         if state_change.name == "Removed":
             return
         try:
-            note = read_untrusted(self._looked_up(zeroconf, service_type, name).properties)
+            note = read_untrusted(self._resolve(zeroconf, service_type, name).properties)
         except Exception:  # a malicious record must not stop the service browser
             note = None
         if note is None:
             self.counters["announcement: not readable"] += 1
         else:
-            self._heard.append(note)
+            self._discovered.append(note)
 
     @staticmethod
-    def _looked_up(engine: Any, service_type: str, name: str) -> Any:
+    def _resolve(engine: Any, service_type: str, name: str) -> Any:
         import zeroconf  # noqa: PLC0415
 
         info = zeroconf.ServiceInfo(service_type, name)
         # Ignore the result: without address records, it always reports incomplete data.
         info.load_from_cache(engine)
         if not info.text:
-            info.request(engine, LOOK_UP_MS)
+            info.request(engine, QUERY_TIMEOUT_MS)
         return info
 
 
@@ -195,7 +195,7 @@ def _networks() -> Networks:
         return frozenset()
 
 
-def read_untrusted(properties: Mapping[bytes, bytes | None]) -> Note | None:
+def read_untrusted(properties: Mapping[bytes, bytes | None]) -> TxtRecord | None:
     """Validate the properties of a TXT record and return them, or None if they are too large or malformed."""
     if not 0 < len(properties) <= KEYS_MAX:
         return None

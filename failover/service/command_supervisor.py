@@ -27,15 +27,15 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-LOOK_S = 0.02
+POLL_INTERVAL_S = 0.02
 """Seconds between clock checks. One long timeout would fire late if the computer were suspended meanwhile."""
 KILL_BEFORE_S = 0.04
 """SIGKILL is sent this many seconds before the lease expires."""
-ASK_BEFORE_S = 0.1
+TERMINATE_BEFORE_S = 0.1
 """SIGTERM is sent at least this many seconds before the lease expires."""
 GRACE_S = 5.0
 """Seconds that the command gets to exit after the supervisor's parent has died, if the lease lasts that long."""
-ENDING = [getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)]
+SHUTDOWN_SIGNALS = [getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)]
 MARK = "FAILOVER_MARK"
 """Name of the environment variable that tags a command and its descendants, so that orphans can be found."""
 _PR_SET_PDEATHSIG, _PR_SET_CHILD_SUBREAPER = 1, 36
@@ -89,19 +89,19 @@ def kill(processes: list[int]) -> None:
             os.kill(process, signal.SIGKILL)
 
 
-class Guard:
+class Supervisor:
     """Runs one command and stops it on request, or when the lease is about to expire."""
 
     def __init__(self, line: socket.socket, until: float, command: list[str]) -> None:
-        self._line, self._heard = line, b""
+        self._socket, self._buffer = line, b""
         self._until = until
         self._kill_at = math.inf
-        self._was_asked = False
+        self._has_sent_sigterm = False
         self._status: int | None = None
         prctl(_PR_SET_CHILD_SUBREAPER, 1)  # orphaned descendants become children of this process
-        self._process = subprocess.Popen(command, start_new_session=True, preexec_fn=_begin)  # noqa: PLW1509, S603
+        self._process = subprocess.Popen(command, start_new_session=True, preexec_fn=_prepare_child)  # noqa: PLW1509, S603
         self._pid = self._process.pid
-        self._say(f"started {self._pid}")
+        self._send(f"started {self._pid}")
 
     def run(self) -> None:
         """Supervise the command until it exits or must be killed, then kill all of its remaining processes."""
@@ -114,37 +114,37 @@ class Guard:
                     os.killpg(self._pid, signal.SIGKILL)
                 kill(descendants())
                 time.sleep(0.002)
-            self._say(f"ended {self._status}")
+            self._send(f"ended {self._status}")
 
     def _wait(self) -> None:
         while self._reap() and self._status is None and now() < min(self._kill_at, self._until - KILL_BEFORE_S):
-            if now() >= self._until - ASK_BEFORE_S:
-                self._ask_to_end()
-            if select.select([self._line] if self._line.fileno() >= 0 else [], [], [], LOOK_S)[0]:
-                self._listen()
+            if now() >= self._until - TERMINATE_BEFORE_S:
+                self._terminate()
+            if select.select([self._socket] if self._socket.fileno() >= 0 else [], [], [], POLL_INTERVAL_S)[0]:
+                self._receive()
 
-    def _listen(self) -> None:
+    def _receive(self) -> None:
         data = b""
         with suppress(OSError):  # the parent was killed with unread data in its socket
-            data = self._line.recv(4096)
+            data = self._socket.recv(4096)
         if not data:
-            self._line.close()
-            self._end_within(GRACE_S)
-        *lines, self._heard = (self._heard + data).split(b"\n")
+            self._socket.close()
+            self._stop_within(GRACE_S)
+        *lines, self._buffer = (self._buffer + data).split(b"\n")
         for line in lines:
             word, _, number = line.partition(b" ")
             if word == b"until":
                 self._until = float(number)
             elif word == b"stop":
-                self._end_within(float(number))
+                self._stop_within(float(number))
 
-    def _end_within(self, seconds: float) -> None:
+    def _stop_within(self, seconds: float) -> None:
         self._kill_at = min(self._kill_at, now() + seconds)
-        self._ask_to_end()
+        self._terminate()
 
-    def _ask_to_end(self) -> None:
-        if not self._was_asked:
-            self._was_asked = True
+    def _terminate(self) -> None:
+        if not self._has_sent_sigterm:
+            self._has_sent_sigterm = True
             with suppress(ProcessLookupError, PermissionError):
                 os.killpg(self._pid, signal.SIGTERM)
 
@@ -160,25 +160,25 @@ class Guard:
             if pid == self._pid:
                 self._status = os.waitstatus_to_exitcode(status)
 
-    def _say(self, words: str) -> None:
+    def _send(self, message: str) -> None:
         with suppress(OSError):  # the parent may have exited
-            self._line.sendall(words.encode() + b"\n")
+            self._socket.sendall(message.encode() + b"\n")
 
 
-def _begin() -> None:
+def _prepare_child() -> None:
     """Restore default signal handling and arrange to die with the supervisor. Runs in the child before exec."""
-    for number in ENDING:
+    for number in SHUTDOWN_SIGNALS:
         signal.signal(number, signal.SIG_DFL)
     prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
 if __name__ == "__main__":
-    for each in ENDING:
+    for each in SHUTDOWN_SIGNALS:
         # A service manager signals every process, but the supervisor must exit last.
         signal.signal(each, signal.SIG_IGN)
     line = socket.socket(fileno=int(sys.argv[1]))
     try:
-        guard = Guard(line, float(sys.argv[2]), sys.argv[3:])
+        guard = Supervisor(line, float(sys.argv[2]), sys.argv[3:])
     except OSError as error:
         sys.stderr.write(f"{sys.argv[3]}: {error.strerror}\n")
         line.sendall(b"ended 127\n")  # the shell's status for "command not found"

@@ -8,18 +8,18 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing, suppress
 
 import failover
-from failover.service.http.guard import Guard
-from failover.service.http.messages import Answer, Refusal, Request, Stream
+from failover.service.http.app_state import AppState, to_http_error
+from failover.service.http.auth import Auth
+from failover.service.http.messages import HttpError, Request, Response, Stream
 from failover.service.http.pages import load_pages
 from failover.service.http.routes import ROUTES, Route
-from failover.service.http.served import Served, refusal_of
 
 log = logging.getLogger("failover")
 
 METHODS = ("GET", "HEAD", "PUT", "POST", "DELETE")
 
 
-class _Table:
+class _RouteTable:
     """Indexes routes by the fixed parts of their paths, before and after the path parameter."""
 
     def __init__(self, routes: tuple[Route, ...]) -> None:
@@ -39,47 +39,47 @@ class _Table:
                 return route, path[len(before) : len(path) - len(behind)]
             allowed.append(route.method)
         if allowed:
-            raise Refusal(405, f"method {method} is not allowed for this path", ("allow", ", ".join(allowed)))
-        raise Refusal(404, "not found; see /docs for the list of endpoints")
+            raise HttpError(405, f"method {method} is not allowed for this path", ("allow", ", ".join(allowed)))
+        raise HttpError(404, "not found; see /docs for the list of endpoints")
 
 
-class Site:
+class Router:
     """Dispatches the requests of all HTTP connections to one member's handlers."""
 
-    def __init__(self, served: Served, guard: Guard) -> None:
-        self._served = served
-        self._guard = guard
-        self._table = _Table(ROUTES)
+    def __init__(self, app: AppState, auth: Auth) -> None:
+        self._app = app
+        self._auth = auth
+        self._table = _RouteTable(ROUTES)
         self._pages = load_pages()
 
-    async def respond(self, request: Request) -> Answer | Stream:
+    async def respond(self, request: Request) -> Response | Stream:
         """Return the response to a request. Exceptions from handlers become error responses."""
         try:
-            answer = await self._answer(request)
-        except Refusal as refusal:
-            answer = refusal.answer
+            answer = await self._dispatch(request)
+        except HttpError as refusal:
+            answer = refusal.response
         except failover.FailoverError as error:
-            answer = refusal_of(error).answer
+            answer = to_http_error(error).response
         except Exception:  # a failure in one request must not stop the member
             log.exception("unexpected error while handling HTTP %s %s", request.method, request.path[:100])
-            answer = Refusal(500, "internal server error; see the server log").answer
+            answer = HttpError(500, "internal server error; see the server log").response
         method = request.method if request.method in METHODS else "other"
-        self._served.answers[method, answer.status if isinstance(answer, Answer) else 200] += 1
+        self._app.response_counts[method, answer.status if isinstance(answer, Response) else 200] += 1
         return answer
 
-    async def _answer(self, request: Request) -> Answer | Stream:
+    async def _dispatch(self, request: Request) -> Response | Stream:
         if request.method in ("GET", "HEAD") and (page := self._pages.get(request.path)):
             return page
         route, part = self._table.find(request.method, request.path)
-        self._guard.check(request, route.access)
-        answer = await route.call(self._served, request, part)
+        self._auth.check(request, route.access)
+        answer = await route.handler(self._app, request, part)
         if not isinstance(answer, Stream):
             return answer
-        self._served.check_room()
+        self._app.check_capacity()
         return Stream(self._counted(answer))
 
     async def _counted(self, stream: Stream) -> AsyncGenerator[bytes]:
-        with self._served.counted(), suppress(failover.Closed):  # end the stream cleanly when the member stops
-            async with aclosing(stream.pieces) as pieces:
+        with self._app.counted(), suppress(failover.Closed):  # end the stream cleanly when the member stops
+            async with aclosing(stream.chunks) as pieces:
                 async for piece in pieces:
                     yield piece

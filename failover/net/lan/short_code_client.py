@@ -31,9 +31,9 @@ from failover.net.lan.short_code_exchange import (
 
 SEEK_S = 12.0
 """The client's timeout. It allows for the server's pauses after one or two wrong guesses by other clients."""
-CALLS_S = (0.0, 0.2, 0.5, 1.0, 2.0, 4.0, 7.0)
+QUERY_SCHEDULE_S = (0.0, 0.2, 0.5, 1.0, 2.0, 4.0, 7.0)
 """When discovery queries are sent. They are repeated because broadcasts are often lost, especially on Wi-Fi."""
-AGAIN_S = 0.3
+RETRANSMIT_INTERVAL_S = 0.3
 TRIALS_MAX = 8
 
 
@@ -43,13 +43,13 @@ class _Trial:
 
     nonce: bytes
     side: SPAKE2_A
-    question: bytes
+    request: bytes
     """The datagram that is retransmitted until the server replies: first OPEN, then CONFIRM."""
-    again_at: float
+    retransmit_at: float
     key: bytes | None = None
 
 
-class CodeSeeker:
+class CodeClient:
     """Exchanges a short code for a ticket. `ticket` is set once a server with the same code has sent it.
 
     Args:
@@ -71,14 +71,14 @@ class CodeSeeker:
         self._call = call
         self._began = now
         self._nonce = entropy(NONCE_SIZE)
-        self._calls = [now + after for after in CALLS_S]
+        self._calls = [now + after for after in QUERY_SCHEDULE_S]
         self._trials: dict[Address, _Trial] = {}
 
     def __repr__(self) -> str:
         return f"Seeker(has_ticket={self.ticket is not None})"
 
     @property
-    def met(self) -> int:
+    def server_count(self) -> int:
         """The number of servers that have reported an open code."""
         return len(self._trials)
 
@@ -90,7 +90,7 @@ class CodeSeeker:
     @property
     def deadline(self) -> float:
         """When `tick` is due."""
-        again = min((trial.again_at for trial in self._trials.values()), default=INFINITE)
+        again = min((trial.retransmit_at for trial in self._trials.values()), default=INFINITE)
         return min(again, self._calls[0] if self._calls else INFINITE, self.over_at)
 
     def tick(self, now: float) -> None:
@@ -99,9 +99,9 @@ class CodeSeeker:
             self._calls = [at for at in self._calls if at > now]
             self._call(datagram(SEEK, self._nonce, b""))
         for giver, trial in self._trials.items():
-            if now >= trial.again_at:
-                trial.again_at = now + AGAIN_S
-                self._transmit(trial.question, giver)
+            if now >= trial.retransmit_at:
+                trial.retransmit_at = now + RETRANSMIT_INTERVAL_S
+                self._transmit(trial.request, giver)
 
     def datagram_received(self, data: bytes, source: Address, now: float) -> None:
         """Handle an untrusted datagram. An invalid one is counted and gets no reply."""
@@ -110,11 +110,11 @@ class CodeSeeker:
             trial = self._trials.get(source)
             if kind == HERE and nonce == self._nonce:
                 if trial is None:  # a server may answer several queries
-                    self._here(body, source, now)
+                    self._on_here(body, source, now)
             elif trial is None or nonce != trial.nonce:
                 raise MalformedBytes("not for this seeker")
             elif kind == ANSWER and trial.key is None:
-                self._answered(trial, body, source, now)
+                self._on_answer(trial, body, source, now)
             elif kind == TICKET and trial.key is not None:
                 self.ticket = open_untrusted(trial.key, nonce, body)
             else:
@@ -122,16 +122,16 @@ class CodeSeeker:
         except MalformedBytes as error:
             self.counters[f"code: {error}"] += 1
 
-    def _here(self, cookie: bytes, source: Address, now: float) -> None:
+    def _on_here(self, cookie: bytes, source: Address, now: float) -> None:
         if len(self._trials) >= TRIALS_MAX:
             raise MalformedBytes("too many givers")
         side, nonce = SPAKE2_A(self._code, entropy_f=self._entropy, **IDS), self._entropy(NONCE_SIZE)
         question = datagram(OPEN, nonce, cookie + side.start()[1:])
-        self._trials[source] = _Trial(nonce, side, question, now + AGAIN_S)
+        self._trials[source] = _Trial(nonce, side, question, now + RETRANSMIT_INTERVAL_S)
         self._transmit(question, source)
 
-    def _answered(self, trial: _Trial, element: bytes, source: Address, now: float) -> None:
+    def _on_answer(self, trial: _Trial, element: bytes, source: Address, now: float) -> None:
         trial.key = finish_untrusted(trial.side, b"B", element)
-        trial.question = datagram(CONFIRM, trial.nonce, confirmation(trial.key, trial.nonce))
-        trial.again_at = now + AGAIN_S
-        self._transmit(trial.question, source)
+        trial.request = datagram(CONFIRM, trial.nonce, confirmation(trial.key, trial.nonce))
+        trial.retransmit_at = now + RETRANSMIT_INTERVAL_S
+        self._transmit(trial.request, source)

@@ -12,12 +12,12 @@ import dataclasses
 
 import failover
 from failover.machines import QueueMachine, queue_machine
-from failover.machines.changes import DONE, NO_TAKER, NOT_HELD, read_reply, reply
+from failover.machines.changes import DONE, NO_CONSUMER, NOT_HELD, read_reply, reply
 from failover.machines.coding import Reader, number, sized
 
-POP, LEND, FINISH, GIVE_BACK, KEEP = range(4, 9)
+POP, RECEIVE, FINISH, GIVE_BACK, KEEP = range(4, 9)
 """Command kinds. They are stored in logs, so a number must never change its meaning."""
-_BORROWER = b"http"
+_CONSUMER_PREFIX = b"http"
 """Prefix of the 12-byte sender ID of an HTTP consumer. Member IDs have 32 bytes, so the two cannot collide."""
 
 
@@ -26,17 +26,17 @@ def pop(topic: bytes) -> bytes:
     return number(POP, 1) + sized(topic, 1)
 
 
-def lend(topic: bytes, hold_s: float) -> bytes:
+def receive(topic: bytes, hold_s: float) -> bytes:
     """Encode a command that receives the oldest item of a topic and hides it from others for `hold_s` seconds."""
-    return number(LEND, 1) + number(round(hold_s * 1_000_000)) + sized(topic, 1)
+    return number(RECEIVE, 1) + number(round(hold_s * 1_000_000)) + sized(topic, 1)
 
 
-def let_go(kind: int, loan: int, item: int) -> bytes:
+def settle(kind: int, receipt: int, item: int) -> bytes:
     """Encode a command for a received item: `FINISH` (ack), `GIVE_BACK` (nack) or `KEEP` (restart its timeout)."""
-    return number(kind, 1) + number(loan) + number(item)
+    return number(kind, 1) + number(receipt) + number(item)
 
 
-class Lending:
+class Receipts:
     """Applies the receipt-based commands of HTTP clients to a queue."""
 
     def __init__(self, queue: QueueMachine) -> None:
@@ -48,39 +48,39 @@ class Lending:
         """
         reader = Reader(command)
         kind = reader.number_untrusted(1)
-        if kind in (POP, LEND):
-            hold = reader.take_untrusted(8) if kind == LEND else number(0)
+        if kind in (POP, RECEIVE):
+            hold = reader.take_untrusted(8) if kind == RECEIVE else number(0)
             topic = reader.sized_untrusted(queue_machine.TOPIC_SIZE_MAX, 1)
             reader.end_untrusted()
-            return self._lend(hold, topic, context, for_good=kind == POP)
+            return self._receive(hold, topic, context, remove=kind == POP)
         if kind not in (FINISH, GIVE_BACK, KEEP):
             raise failover.MalformedBytes(f"unknown queue command kind {kind}")
         loan, item = reader.take_untrusted(8), reader.take_untrusted(8)
         reader.end_untrusted()
-        return self._let_go(kind, loan, item, context)
+        return self._settle(kind, loan, item, context)
 
-    def _lend(self, hold: bytes, topic: bytes, context: failover.Context, *, for_good: bool) -> bytes:
-        loan = number(context.index)  # the queue identifies a consumer by the log index of its registration
-        answer = self._ask(context, loan, queue_machine.HELLO, hold)
+    def _receive(self, hold: bytes, topic: bytes, context: failover.Context, *, remove: bool) -> bytes:
+        receipt = number(context.index)  # the queue identifies a consumer by the log index of its registration
+        answer = self._apply_as_consumer(context, receipt, queue_machine.HELLO, hold)
         if read_reply(answer)[0] != DONE:
             return answer
-        answer = self._ask(context, loan, queue_machine.TAKE, loan, sized(topic, 1))
+        answer = self._apply_as_consumer(context, receipt, queue_machine.TAKE, receipt, sized(topic, 1))
         code, _, rest = read_reply(answer)
-        if code == DONE and for_good:
-            self._ask(context, loan, queue_machine.FINISH, loan, rest.take_untrusted(8))
-        if code != DONE or for_good:
-            self._ask(context, loan, queue_machine.BYE, loan)
+        if code == DONE and remove:
+            self._apply_as_consumer(context, receipt, queue_machine.FINISH, receipt, rest.take_untrusted(8))
+        if code != DONE or remove:
+            self._apply_as_consumer(context, receipt, queue_machine.BYE, receipt)
         return answer
 
-    def _let_go(self, kind: int, loan: bytes, item: bytes, context: failover.Context) -> bytes:
+    def _settle(self, kind: int, receipt: bytes, item: bytes, context: failover.Context) -> bytes:
         if kind == KEEP:
-            answer = self._ask(context, loan, queue_machine.RENEW, loan)
+            answer = self._apply_as_consumer(context, receipt, queue_machine.RENEW, receipt)
         else:
             end = queue_machine.FINISH if kind == FINISH else queue_machine.BACK
-            answer = self._ask(context, loan, end, loan, item)
-            self._ask(context, loan, queue_machine.BYE, loan)
-        return reply(NOT_HELD, context.index) if read_reply(answer)[0] == NO_TAKER else answer
+            answer = self._apply_as_consumer(context, receipt, end, receipt, item)
+            self._apply_as_consumer(context, receipt, queue_machine.BYE, receipt)
+        return reply(NOT_HELD, context.index) if read_reply(answer)[0] == NO_CONSUMER else answer
 
-    def _ask(self, context: failover.Context, loan: bytes, kind: int, *parts: bytes) -> bytes:
-        sender = failover.MemberId(_BORROWER + loan)
+    def _apply_as_consumer(self, context: failover.Context, receipt: bytes, kind: int, *parts: bytes) -> bytes:
+        sender = failover.MemberId(_CONSUMER_PREFIX + receipt)
         return self._queue.apply(queue_machine.encode(kind, *parts), dataclasses.replace(context, sender=sender))

@@ -16,7 +16,7 @@ from dataclasses import field
 from enum import Enum
 
 from failover.ids import MemberId, immutable, mutable
-from failover.state.log_records import Caller, Mark
+from failover.state.log_records import Caller, IdempotencyKey
 
 OUTSTANDING_MAX = 64
 """The most requests that one member may have in flight."""
@@ -34,7 +34,7 @@ class _Session:
     replies: dict[int, bytes] = field(default_factory=dict)
 
 
-class AnsweredRequests:
+class ClientSessions:
     """The latest session of each member, with the cached replies that the member has not acknowledged."""
 
     def __init__(self) -> None:
@@ -101,11 +101,11 @@ keys.
 """
 KEPT_BYTES_MAX = 4 * 1024 * 1024
 """The size limit of the idempotency table for all members together, including keys, replies and overhead."""
-_AROUND = 200
+_ENTRY_OVERHEAD = 200
 """The approximate memory overhead of one table entry, in bytes."""
 
 
-class Fate(Enum):
+class KeyStatus(Enum):
     """The result of looking up an idempotency key."""
 
     NEW = "new"
@@ -119,8 +119,8 @@ class Fate(Enum):
 
 
 @immutable
-class _Kept:
-    asked: bytes
+class _CachedReply:
+    body_digest: bytes
     """The digest of the request's body."""
     reply: bytes
 
@@ -129,21 +129,21 @@ class _Kept:
 class _Keys:
     """One member's idempotency keys and cached replies."""
 
-    forgotten: bytes = b""
+    max_evicted: bytes = b""
     """The greatest key that has been evicted. Every key in `kept` is greater."""
-    kept: dict[bytes, _Kept] = field(default_factory=dict)
+    kept: dict[bytes, _CachedReply] = field(default_factory=dict)
     size: int = 0
 
-    def add(self, key: bytes, kept: _Kept) -> int:
+    def add(self, key: bytes, kept: _CachedReply) -> int:
         """Cache a reply and return its size in bytes, including overhead."""
         self.kept[key] = kept
         self.size += (size := _size(key, kept))
         return size
 
-    def drop(self) -> int:
+    def evict(self) -> int:
         """Evict the smallest key and return the number of bytes freed."""
-        self.forgotten = min(self.kept)
-        size = _size(self.forgotten, self.kept.pop(self.forgotten))
+        self.max_evicted = min(self.kept)
+        size = _size(self.max_evicted, self.kept.pop(self.max_evicted))
         self.size -= size
         return size
 
@@ -153,7 +153,7 @@ def digest_of(body: bytes) -> bytes:
     return hashlib.blake2s(body, digest_size=16).digest()
 
 
-class AnsweredKeys:
+class IdempotencyTable:
     """A bounded cache of the replies to requests with idempotency keys. It outlives restarts of the requester.
 
     Each member's keys increase (see `Member.new_key`). The table keeps the greatest keys with their replies, and
@@ -172,33 +172,33 @@ class AnsweredKeys:
         """The approximate size of the table, in bytes."""
         return self._size
 
-    def fate(self, member: MemberId, mark: Mark) -> Fate:
+    def status(self, member: MemberId, mark: IdempotencyKey) -> KeyStatus:
         """Look up an idempotency key of `member`, and check that the request body matches."""
         keys = self._members.get(member)
         if keys is None:
-            return Fate.NEW
+            return KeyStatus.NEW
         kept = keys.kept.get(mark.key)
         if kept is not None:
-            return Fate.DONE if kept.asked == mark.asked else Fate.MISUSED
-        return Fate.NEW if mark.key > keys.forgotten else Fate.UNKNOWN
+            return KeyStatus.DONE if kept.body_digest == mark.asked else KeyStatus.MISUSED
+        return KeyStatus.NEW if mark.key > keys.max_evicted else KeyStatus.UNKNOWN
 
     def reply(self, member: MemberId, key: bytes) -> bytes:
         """Return the cached reply for a key whose status is `DONE`."""
         return self._members[member].kept[key].reply
 
-    def add(self, member: MemberId, mark: Mark, reply: bytes) -> None:
+    def add(self, member: MemberId, mark: IdempotencyKey, reply: bytes) -> None:
         """Cache the reply to a newly applied request, and evict old keys if a limit is exceeded.
 
         When the table as a whole is too large, the member that uses the most space loses its smallest key. A
         member that floods the table therefore evicts only its own keys.
         """
         keys = self._members.setdefault(member, _Keys())
-        self._size += keys.add(mark.key, _Kept(mark.asked, reply))
+        self._size += keys.add(mark.key, _CachedReply(mark.asked, reply))
         if len(keys.kept) > KEYS_MAX:
-            self._size -= keys.drop()
+            self._size -= keys.evict()
         while self._size > KEPT_BYTES_MAX:
             _, largest = max(self._members.items(), key=lambda item: (item[1].size, item[0]))
-            self._size -= largest.drop()
+            self._size -= largest.evict()
 
     def forget(self, member: MemberId) -> None:
         """Discard the keys of a member that has left. This is safe because member ids are never reused."""
@@ -209,7 +209,11 @@ class AnsweredKeys:
     def dump(self) -> list[object]:
         """Return the table as plain values in a deterministic order, for a snapshot."""
         return [
-            [member, keys.forgotten, [[key, kept.asked, kept.reply] for key, kept in sorted(keys.kept.items())]]
+            [
+                member,
+                keys.max_evicted,
+                [[key, kept.body_digest, kept.reply] for key, kept in sorted(keys.kept.items())],
+            ]
             for member, keys in sorted(self._members.items())
         ]
 
@@ -219,8 +223,8 @@ class AnsweredKeys:
         for member, forgotten, entries in rows:
             keys = self._members[member] = _Keys(forgotten)
             for key, asked, reply in entries:
-                self._size += keys.add(key, _Kept(asked, reply))
+                self._size += keys.add(key, _CachedReply(asked, reply))
 
 
-def _size(key: bytes, kept: _Kept) -> int:
-    return _AROUND + len(key) + len(kept.asked) + len(kept.reply)
+def _size(key: bytes, kept: _CachedReply) -> int:
+    return _ENTRY_OVERHEAD + len(key) + len(kept.body_digest) + len(kept.reply)

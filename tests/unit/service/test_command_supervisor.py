@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from failover.service import command_guard
+from failover.service import command_supervisor
 from tests.waiting import DEADLINE_S, wait_for
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="elsewhere it ends the command's own group alone")
@@ -39,9 +39,9 @@ class Guarded:
         self.file, self.line = folder / "daemon", ours.makefile("rw")
         self._socket = ours
         command = [sys.executable, "-c", LEAVES_A_DAEMON, str(self.file), str(lives_s)]
-        path = command_guard.__file__
+        path = command_supervisor.__file__
         with its:
-            guard = [sys.executable, "-I", "-S", path, str(its.fileno()), str(command_guard.now() + 600)]
+            guard = [sys.executable, "-I", "-S", path, str(its.fileno()), str(command_supervisor.now() + 600)]
             self.process = subprocess.Popen([*guard, *command], pass_fds=[its.fileno()])
         self.daemon = int(wait_for(lambda: self.file.exists() and self.file.read_text(), "the daemon to start"))
 
@@ -77,7 +77,7 @@ def test_it_ends_all_when_it_is_asked(guarded):
 
 
 def test_it_ends_all_when_the_lease_is_not_renewed(guarded):
-    until = command_guard.now() + 0.6
+    until = command_supervisor.now() + 0.6
     guarded.say(f"until {until}")
     assert guarded.has_left_nothing()
 
@@ -85,7 +85,7 @@ def test_it_ends_all_when_the_lease_is_not_renewed(guarded):
 ON_A_SIMULATED_CLOCK = """
 import os, select, signal, socket, sys
 sys.path.append(sys.argv[1])
-import command_guard
+import command_supervisor
 
 clock, first_sent, killpg = [0.0], {}, os.killpg
 
@@ -98,15 +98,15 @@ def record(group, number):
     if number == signal.SIGKILL:  # as if the command ignored SIGTERM
         killpg(group, number)
 
-command_guard.now, select.select, os.killpg = lambda: clock[0], wait, record
+command_supervisor.now, select.select, os.killpg = lambda: clock[0], wait, record
 ours, theirs = socket.socketpair()
-command_guard.Guard(ours, 5.0, ["sleep", "600"]).run()
+command_supervisor.Supervisor(ours, 5.0, ["sleep", "600"]).run()
 print(first_sent[signal.SIGTERM], first_sent[signal.SIGKILL])
 """
 
 
 def test_it_asks_and_then_kills_just_before_the_lease_ends():
-    folder = Path(command_guard.__file__).parent
+    folder = Path(command_supervisor.__file__).parent
     printed = subprocess.check_output([sys.executable, "-c", ON_A_SIMULATED_CLOCK, folder], timeout=DEADLINE_S)
     asked_at, killed_at = map(float, printed.split())
     assert 4.8 < asked_at < killed_at < 5.0

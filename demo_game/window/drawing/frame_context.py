@@ -12,7 +12,7 @@ WIDTH_MIN, HEIGHT_MIN = 1280.0, 720.0
 
 
 @dataclass(frozen=True, slots=True)
-class Look:
+class FrameContext:
     """The inputs that a screen needs to lay out one frame."""
 
     width: float

@@ -16,71 +16,71 @@ import trio
 
 from failover.machines.changes import UNMET
 from failover.machines.coding import number
-from failover.machines.dictionary_machine import KEY_SIZE_MAX, MARK_SIZE, VALUE_SIZE_MAX, Command, mark
+from failover.machines.dictionary_machine import KEY_SIZE_MAX, VALUE_HASH_SIZE, VALUE_SIZE_MAX, Command, value_hash
 from failover.machines.tree import Tree, differences
-from failover.service.http.messages import BYTES, Answer, Refusal, Request, Stream, from_path, json_answer
-from failover.service.http.served import Served
+from failover.service.http.app_state import AppState
+from failover.service.http.messages import BYTES, HttpError, Request, Response, Stream, from_path, json_response
 from failover.service.state import DICTIONARY
 
 LIMIT_MAX = 1_000
 LIST_SIZE_MAX = 256 * 1024
 """Approximate limit in bytes for the values in one listing. Encoding this much JSON blocks the member for 2 ms."""
-QUIET_S = 15.0
+KEEPALIVE_INTERVAL_S = 15.0
 """Seconds between keepalive comments on an idle event stream, so that proxies do not close it."""
-PIECE = 64
+ENTRIES_PER_CHUNK = 64
 """Number of entries sent per chunk of an event stream. The member's other tasks run between chunks."""
 
 
-async def get_value(served: Served, request: Request, path: str) -> Answer:
+async def get_value(app: AppState, request: Request, path: str) -> Response:
     """Handle `GET /kv/{key}`: return the value and its ETag."""
     key = _key(path)
-    value = (await served.newest(request)).dictionary.tree.get(key)
+    value = (await app.read(request)).dictionary.tree.get(key)
     if value is None:
-        raise Refusal(404, "key not found")
-    tag = _tag(value)
+        raise HttpError(404, "key not found")
+    tag = _etag(value)
     is_known = request.headers.get(b"if-none-match") == tag.encode()
-    return Answer(304 if is_known else 200, b"" if is_known else value, BYTES, (("etag", tag),))
+    return Response(304 if is_known else 200, b"" if is_known else value, BYTES, (("etag", tag),))
 
 
-async def put_value(served: Served, request: Request, path: str) -> Answer:
+async def put_value(app: AppState, request: Request, path: str) -> Response:
     """Handle `PUT /kv/{key}`: set the value and return its ETag."""
     if len(request.body) > VALUE_SIZE_MAX:
-        raise Refusal(413, f"the value must be at most {VALUE_SIZE_MAX} bytes, got {len(request.body)}")
-    await _write(served, request, _key(path), request.body)
-    return Answer(204, headers=(("etag", _tag(request.body)),))
+        raise HttpError(413, f"the value must be at most {VALUE_SIZE_MAX} bytes, got {len(request.body)}")
+    await _write(app, request, _key(path), request.body)
+    return Response(204, headers=(("etag", _etag(request.body)),))
 
 
-async def delete_value(served: Served, request: Request, path: str) -> Answer:
+async def delete_value(app: AppState, request: Request, path: str) -> Response:
     """Handle `DELETE /kv/{key}`: delete the key if it exists."""
-    await _write(served, request, _key(path), None)
-    return Answer(204)
+    await _write(app, request, _key(path), None)
+    return Response(204)
 
 
-async def list_values(served: Served, request: Request, _: str) -> Answer | Stream:
+async def list_values(app: AppState, request: Request, _: str) -> Response | Stream:
     """Handle `GET /kv`: return one page of entries, or stream changes if the query contains `watch`."""
     prefix = request.query.get("prefix", "").encode()
     if "watch" in request.query:
-        return Stream(_watch(served, prefix, with_present=request.query["watch"] != "changes"))
+        return Stream(_watch(app, prefix, with_present=request.query["watch"] != "changes"))
     limit = int(request.number("limit", 100, 1, LIMIT_MAX))
     after = request.query.get("after", "").encode()
-    tree = (await served.newest(request)).dictionary.tree
+    tree = (await app.read(request)).dictionary.tree
     entries: list[dict[str, Any]] = []
     size = 0
-    for key, value in _from(tree, prefix, after):
+    for key, value in _scan(tree, prefix, after):
         if len(entries) == limit or size > LIST_SIZE_MAX:
-            return json_answer({"entries": entries, "next": entries[-1]["key"]})
+            return json_response({"entries": entries, "next": entries[-1]["key"]})
         entries.append(_entry(key, value))
         size += len(value)
-    return json_answer({"entries": entries, "next": None})
+    return json_response({"entries": entries, "next": None})
 
 
-async def _write(served: Served, request: Request, key: bytes, value: bytes | None) -> None:
+async def _write(app: AppState, request: Request, key: bytes, value: bytes | None) -> None:
     expected = _expected(request)
     conditions = () if expected is None else ((key, expected),)
     command = number(DICTIONARY, 1) + Command(conditions, ((key, value),)).encode()
-    _, code, _ = await served.write(command, request)
+    _, code, _ = await app.write(command, request)
     if code == UNMET:
-        raise Refusal(
+        raise HttpError(
             412, "the key's current value does not match the condition, so nothing was written; read it and retry"
         )
 
@@ -90,32 +90,32 @@ def _expected(request: Request) -> bytes | None:
     match, none_match = request.header(b"if-match"), request.header(b"if-none-match")
     if none_match:
         if none_match != "*" or match:
-            raise Refusal(
+            raise HttpError(
                 400,
                 "a conditional write needs either `If-None-Match: *` (the key must not exist) or "
                 "`If-Match` with one ETag",
             )
-        return mark(None)
+        return value_hash(None)
     if not match:
         return None
     try:
         expected = bytes.fromhex(match.strip('"'))
     except ValueError:
         expected = b""
-    if len(expected) != MARK_SIZE:
-        raise Refusal(400, "`If-Match` must be a single ETag from a GET or PUT of the key")
+    if len(expected) != VALUE_HASH_SIZE:
+        raise HttpError(400, "`If-Match` must be a single ETag from a GET or PUT of the key")
     return expected
 
 
 def _key(path: str) -> bytes:
     key = from_path(path, "the key").encode()
     if len(key) > KEY_SIZE_MAX:
-        raise Refusal(400, f"the key must be at most {KEY_SIZE_MAX} bytes, got {len(key)}")
+        raise HttpError(400, f"the key must be at most {KEY_SIZE_MAX} bytes, got {len(key)}")
     return key
 
 
-def _tag(value: bytes) -> str:
-    return f'"{mark(value).hex()}"'
+def _etag(value: bytes) -> str:
+    return f'"{value_hash(value).hex()}"'
 
 
 def _entry(key: bytes, value: bytes | None) -> dict[str, Any]:
@@ -127,10 +127,10 @@ def _entry(key: bytes, value: bytes | None) -> dict[str, Any]:
         entry["value"] = value.decode()
     except UnicodeDecodeError:
         entry["base64"] = base64.b64encode(value).decode()
-    return entry | {"etag": _tag(value)}
+    return entry | {"etag": _etag(value)}
 
 
-def _from(tree: Tree[bytes], prefix: bytes, after: bytes = b"") -> Iterable[tuple[bytes, bytes]]:
+def _scan(tree: Tree[bytes], prefix: bytes, after: bytes = b"") -> Iterable[tuple[bytes, bytes]]:
     """Yield the entries whose keys start with `prefix` and sort after `after`."""
     for key, value in tree.items(max(prefix, after)):
         if not key.startswith(prefix):
@@ -139,23 +139,23 @@ def _from(tree: Tree[bytes], prefix: bytes, after: bytes = b"") -> Iterable[tupl
             yield key, value
 
 
-async def _watch(served: Served, prefix: bytes, *, with_present: bool) -> AsyncGenerator[bytes]:
+async def _watch(app: AppState, prefix: bytes, *, with_present: bool) -> AsyncGenerator[bytes]:
     """Yield server-sent events: the current entries if `with_present`, then a `present` event, then each change.
 
     Changes to a key in quick succession are coalesced into one event with the latest value.
     """
-    seen = served.picture.dictionary
-    entries = iter(_from(seen.tree, prefix)) if with_present else iter(())
-    while present := list(islice(entries, PIECE)):
+    seen = app.view.dictionary
+    entries = iter(_scan(seen.tree, prefix)) if with_present else iter(())
+    while present := list(islice(entries, ENTRIES_PER_CHUNK)):
         yield _events(present)
     yield b"event: present\ndata: {}\n\n"
     while True:
-        with trio.move_on_after(QUIET_S):
-            await served.until(seen.hub, lambda: served.picture.dictionary.tree is not seen.tree)  # noqa: B023
-        now = served.picture.dictionary
+        with trio.move_on_after(KEEPALIVE_INTERVAL_S):
+            await app.wait_for(seen.hub, lambda: app.view.dictionary.tree is not seen.tree)  # noqa: B023
+        now = app.view.dictionary
         changes = ((key, new) for key, _, new in differences(seen.tree, now.tree) if key.startswith(prefix))
         seen, has_sent = now, False
-        while some := list(islice(changes, PIECE)):
+        while some := list(islice(changes, ENTRIES_PER_CHUNK)):
             yield _events(some)
             has_sent = True
         if not has_sent:

@@ -12,39 +12,39 @@ import trio
 
 import failover
 from failover.machines.tree import Tree, differences
-from failover.node.runtime.trio_tools import open_hidden_nursery
-from failover.service.http.member_calls import plain
+from failover.node.runtime.trio_tools import open_unwrapping_nursery
+from failover.service.http.member_handlers import to_json_value
 from failover.sidecar import json_text
 from failover.sidecar.calls import Object
 from failover.sidecar.game import Game
 from failover.sidecar.machine import GameCommand
 from failover.sidecar.session import Session, epoch_text
 
-TOGETHER_MAX = 64
+COMMAND_BATCH_MAX = 64
 """Maximum number of commands sent to the game in one batch. The member's other tasks run between batches."""
-TOGETHER_SIZE = 64 * 1024
+KEYS_BATCH_SIZE = 64 * 1024
 """Target size in bytes of the keys and values in one `keys` message. The last entry may exceed it."""
 SNAPSHOT_AFTER, SNAPSHOT_AFTER_SIZE = 4_096, 1024 * 1024
 """The game is asked for a new snapshot once this many commands, or bytes of commands, follow its last one."""
 COMPARE_EVERY = 256
 """Number of commands between two comparisons of the games' state digests."""
 STATE_SIZE_MAX = 64 * 1024 * 1024
-GATHER_S = 0.005
+BATCH_INTERVAL_S = 0.005
 """Seconds between batches of unreliable messages, so that messages from many players share one write."""
-LOOK_S = 0.5
+POLL_INTERVAL_S = 0.5
 """Seconds between polls of the member list and its connection states."""
 
 
-class Follower:
+class StateStreamer:
     """Keeps one connected game up to date, until the game disconnects or the member stops."""
 
     def __init__(self, session: Session, game: Game) -> None:
         self._session = session
         self._game = game
         self._log = session.machine.game
-        self._news = trio.Event()
+        self._wakeup = trio.Event()
         self._restores = -1
-        self._told = 0
+        self._sent_count = 0
         """Number of commands that the game has, counted from the start of the history."""
         self._index = 0
         """Log index of the last command that the game has."""
@@ -55,18 +55,18 @@ class Follower:
         self._is_current = False
         """Whether this member has applied everything that was committed before the game connected."""
         self._is_ready = False
-        self._asked: tuple[int, int] | None = None
+        self._pending_snapshot: tuple[int, int] | None = None
         """The command count and log index of the snapshot requested from the game, or None if none is pending."""
         self._parts: list[bytes] = []
 
     def wake(self) -> None:
         """Wake the streaming task to check for new data to send."""
-        self._news.set()
+        self._wakeup.set()
 
-    async def greet(self) -> None:
+    async def send_opened(self) -> None:
         """Send the `opened` message, with this member's ID and name."""
         member = self._session.member
-        await self._game.tell({"type": "opened", "member": member.id.hex(), "name": member.status().name})
+        await self._game.send({"type": "opened", "member": member.id.hex(), "name": member.status().name})
 
     async def run(self) -> None:
         """Stream state and events to the game until cancelled."""
@@ -74,24 +74,24 @@ class Follower:
         session.events.clear()
         session.wake = self.wake
         if (epoch := session.member.epoch) is not None:
-            session.tell({"type": "become_host", "epoch": epoch_text(epoch)})
+            session.queue_event({"type": "become_host", "epoch": epoch_text(epoch)})
         with session.dictionary.picture.hub.listening(self.wake):
-            async with open_hidden_nursery() as nursery:
-                for task in (self._look_at_members, self._tell_unreliable, self._wait_until_current):
+            async with open_unwrapping_nursery() as nursery:
+                for task in (self._poll_members, self._forward_unreliable, self._wait_until_current):
                     nursery.start_soon(task)
-                await self._tell_state()
+                await self._stream_state()
 
-    async def _tell_state(self) -> None:
+    async def _stream_state(self) -> None:
         while True:
-            self._news = trio.Event()
+            self._wakeup = trio.Event()
             messages = [*self._events(), *self._restored(), *self._commands()] or list(self._keys())
             if messages:
-                await self._game.tell(*messages)
+                await self._game.send(*messages)
             elif self._is_current and not self._is_ready:
                 self._is_ready = True
-                await self._game.tell({"type": "ready"})
+                await self._game.send({"type": "ready"})
             else:
-                await self._news.wait()
+                await self._wakeup.wait()
 
     def _events(self) -> Iterator[Object]:
         while self._session.events:
@@ -100,24 +100,29 @@ class Follower:
             self._differing = differing
             if differing and self._is_ready:
                 index = self._session.machine.comparison.index
-                yield {"type": "diverged", "index": index, "members": plain(differing)}
+                yield {"type": "diverged", "index": index, "members": to_json_value(differing)}
 
     def _restored(self) -> Iterator[Object]:
         """Yield `restore` messages with the last snapshot, if the game is new or the state has been replaced."""
         log = self._log
         if self._restores == log.restores:
             return
-        self._restores, self._told, self._index, self._asked = log.restores, log.first, log.state_index, None
+        self._restores, self._sent_count, self._index, self._pending_snapshot = (
+            log.restores,
+            log.first,
+            log.state_index,
+            None,
+        )
         parts = [part.decode() for part in log.state] or [""]
         for number, part in enumerate(parts, 1):
             yield {"type": "restore", "index": self._index, "part": part, "more": number < len(parts)}
 
     def _commands(self) -> Iterator[Object]:
         log = self._log
-        begin = self._told - log.first
-        for record in log.records[begin : begin + TOGETHER_MAX]:
+        begin = self._sent_count - log.first
+        for record in log.records[begin : begin + COMMAND_BATCH_MAX]:
             command = GameCommand.decode(record)
-            self._told, self._index = self._told + 1, command.index
+            self._sent_count, self._index = self._sent_count + 1, command.index
             message: dict[str, Any] = {
                 "type": "command",
                 "index": command.index,
@@ -128,18 +133,18 @@ class Follower:
             if (number := self._game.id_of(command.tag)) is not None:
                 message["id"] = number
             yield message
-            if self._is_ready and self._told % COMPARE_EVERY == 0:
+            if self._is_ready and self._sent_count % COMPARE_EVERY == 0:
                 yield {"type": "digest", "index": command.index}
         is_long = len(log.records) >= SNAPSHOT_AFTER or log.size >= SNAPSHOT_AFTER_SIZE
-        if is_long and self._asked is None and self._told > log.first:
-            self._asked, self._parts = (self._told, self._index), []
+        if is_long and self._pending_snapshot is None and self._sent_count > log.first:
+            self._pending_snapshot, self._parts = (self._sent_count, self._index), []
             yield {"type": "snapshot", "index": self._index}
 
     def _keys(self) -> Iterator[Object]:
         """Yield one `keys` message with the next batch of changed keys, if there are any."""
         found: dict[str, Any] = {}
         size = 0
-        while size < TOGETHER_SIZE:
+        while size < KEYS_BATCH_SIZE:
             change = next(self._changes, None)
             if change is not None:
                 key, _, value = change
@@ -155,15 +160,15 @@ class Follower:
 
     def snapshot_part(self, index: int, part: str, *, more: bool) -> None:
         """Accept one part of the requested snapshot, and compact the game's log after the last part."""
-        if self._asked is None or self._asked[1] != index:
+        if self._pending_snapshot is None or self._pending_snapshot[1] != index:
             raise failover.UsageError(f"no snapshot was requested at index {index}")
         self._parts.append(part.encode())
         if sum(map(len, self._parts)) > STATE_SIZE_MAX:
-            self._asked = None
+            self._pending_snapshot = None
             raise failover.UsageError(f"a snapshot must be at most {STATE_SIZE_MAX} bytes")
         if not more:
-            self._log.compact(*self._asked, tuple(self._parts))
-            self._asked = None
+            self._log.compact(*self._pending_snapshot, tuple(self._parts))
+            self._pending_snapshot = None
 
     async def _wait_until_current(self) -> None:
         # If the member stops meanwhile, its `Stopped` event decides what happens next, such as a rejoin.
@@ -172,10 +177,10 @@ class Follower:
             self._is_current = True
             self.wake()
 
-    async def _look_at_members(self) -> None:
+    async def _poll_members(self) -> None:
         member, before = self._session.member, None
         while True:
-            told = [
+            members = [
                 {
                     "member": each.member.hex(),
                     "name": each.name,
@@ -185,16 +190,16 @@ class Follower:
                 }
                 for each in member.status().members
             ]
-            if told != before:
-                before = told
-                await self._game.tell({"type": "members", "members": told})
-            await trio.sleep(LOOK_S)
+            if members != before:
+                before = members
+                await self._game.send({"type": "members", "members": members})
+            await trio.sleep(POLL_INTERVAL_S)
 
-    async def _tell_unreliable(self) -> None:
+    async def _forward_unreliable(self) -> None:
         member = self._session.member
         async for first in member.unreliable():
-            await self._game.tell(*map(unreliable_message, (first, *member.poll_unreliable())))
-            await trio.sleep(GATHER_S)
+            await self._game.send(*map(unreliable_message, (first, *member.poll_unreliable())))
+            await trio.sleep(BATCH_INTERVAL_S)
 
 
 def unreliable_message(item: failover.Unreliable) -> Object:

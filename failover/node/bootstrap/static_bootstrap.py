@@ -16,19 +16,19 @@ from failover.ids import ClusterId, Generation, LogIndex, MemberId, Term
 from failover.messages import WIRE, JoinAccepted
 from failover.net.crypto.noise import public_key
 from failover.net.secrets import Secrets
-from failover.node.bootstrap.newcomer import NOTE_CLUSTER
+from failover.node.bootstrap.join_client import NOTE_CLUSTER
 from failover.raft.effects import HardState, Write
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
 from failover.state.log_records import ACTIONS, RECORDS, Admit, Founding, MemberInfo, SystemCommand
 from failover.storage.contract import Identity, Storage
 
-FOUNDERS_MAX = 7
+INITIAL_MEMBERS_MAX = 7
 """The maximum number of initial members, limited by what fits into one datagram."""
 
 
 @dataclass(frozen=True, slots=True)
-class JointFounding:
+class StaticBootstrap:
     """The parameters of a new cluster, which are identical on all of its initial members."""
 
     cluster: ClusterId
@@ -38,7 +38,7 @@ class JointFounding:
     """The term of the first entries. It exceeds the terms of any cluster that these computers created earlier, so
     that epochs never decrease.
     """
-    members: Annotated[tuple[MemberInfo, ...], MaxSize(FOUNDERS_MAX)]
+    members: Annotated[tuple[MemberInfo, ...], MaxSize(INITIAL_MEMBERS_MAX)]
     """The initial voters, including placeholders for computers that have not started yet."""
 
     def write_to(self, storage: Storage, private_key: bytes, promise_ceiling_s: float) -> None:
@@ -69,8 +69,8 @@ class JointFounding:
         founding = Founding(self.cluster, self.generation, first, self.secrets)
         records = [RECORDS.encode(founding)]
         records += [RECORDS.encode(SystemCommand(0, None, ACTIONS.encode(Admit(info, b"")))) for info in others]
-        everybody = Membership(voters=frozenset(info.member for info in self.members))
+        membership = Membership(voters=frozenset(info.member for info in self.members))
         return tuple(
-            Entry(LogIndex(number), self.first_term, record, everybody if number == 1 else None)
+            Entry(LogIndex(number), self.first_term, record, membership if number == 1 else None)
             for number, record in enumerate(records, 1)
         )

@@ -11,28 +11,28 @@ import trio
 
 import failover
 from failover.machines import Full, Picture, QueuePicture
-from failover.machines.changes import FULL, Hub, read_reply, wait_for_index, wait_until
+from failover.machines.changes import FULL, Listeners, read_reply, wait_for_index, wait_until
 from failover.machines.coding import Reader
-from failover.service.answered_keys import KEY_SIZE_MAX, MISUSED
-from failover.service.http.messages import Refusal, Request
+from failover.service.http.messages import HttpError, Request
 from failover.service.http.shared_barrier import SharedBarrier
 from failover.service.http.shared_writes import SharedWrites
+from failover.service.idempotency_cache import KEY_REUSED, KEY_SIZE_MAX
 from failover.service.log_stream import LogStream
 from failover.service.state import DICTIONARY, TOPICS, ServicePicture, once
 
-PATIENCE_S = 10.0
+CLUSTER_TIMEOUT_S = 10.0
 """Seconds to wait for the cluster before failing a request. Long enough for a failover, which takes a few
 seconds.
 """
 WAITING_MAX = 64
 """Maximum number of concurrent event streams and long polls. Each of them is woken by every state change."""
-GATHER_S = 0.02
+COALESCE_DELAY_S = 0.02
 """Seconds that a waiting request sleeps after a state change, so that a burst of changes is handled once."""
-AGAIN = ("retry-after", "1")
+RETRY_AFTER = ("retry-after", "1")
 
 
 @dataclass
-class Served:
+class AppState:
     """The member that an HTTP server exposes, and the state that the server's handlers share."""
 
     member: failover.Member
@@ -43,7 +43,7 @@ class Served:
     """The clock that the member uses for the timestamps in its status."""
     barrier: SharedBarrier = field(init=False)
     writes: SharedWrites = field(init=False)
-    answers: Counter[tuple[str, int]] = field(default_factory=Counter)
+    response_counts: Counter[tuple[str, int]] = field(default_factory=Counter)
     """Number of responses sent, by method and status code."""
     waiting: int = 0
     """Number of open event streams and long polls."""
@@ -51,20 +51,20 @@ class Served:
     def __post_init__(self) -> None:
         """Create the helpers that batch the reads and the writes of all connections."""
         self.barrier = SharedBarrier(self.member)
-        self.writes = SharedWrites(self.member, PATIENCE_S)
+        self.writes = SharedWrites(self.member, CLUSTER_TIMEOUT_S)
 
     @property
-    def picture(self) -> ServicePicture:
+    def view(self) -> ServicePicture:
         """This member's local view of the state, which may be stale."""
         picture = self.member.state
         assert isinstance(picture, ServicePicture)
         return picture
 
-    def check_room(self) -> None:
+    def check_capacity(self) -> None:
         """Raise HttpError (503) if the limit on event streams and long polls has been reached."""
         if self.waiting >= WAITING_MAX:
             words = f"the limit of {WAITING_MAX} concurrent event streams and long polls has been reached"
-            raise Refusal(503, words, AGAIN)
+            raise HttpError(503, words, RETRY_AFTER)
 
     @contextmanager
     def counted(self) -> Iterator[None]:
@@ -75,25 +75,27 @@ class Served:
         finally:
             self.waiting -= 1
 
-    async def until(self, hub: Hub, condition: Callable[[], object]) -> None:
+    async def wait_for(self, hub: Listeners, condition: Callable[[], object]) -> None:
         """Wait until `condition` is true, checking after state changes. Raises Closed if the member stops
         first.
         """
         while not condition():
             seen = self.member.state
             await wait_until(self.member, hub, lambda: self.member.state is not seen)  # noqa: B023
-            await trio.sleep(GATHER_S)
+            await trio.sleep(COALESCE_DELAY_S)
 
-    async def newest(self, request: Request) -> ServicePicture:
+    async def read(self, request: Request) -> ServicePicture:
         """Return a view that includes every write committed before the request, or the local view with
         `?stale`.
         """
         if "stale" not in request.query:
-            with trio.CancelScope(deadline=trio.current_time() + PATIENCE_S) as scope:
+            with trio.CancelScope(deadline=trio.current_time() + CLUSTER_TIMEOUT_S) as scope:
                 await self.barrier.wait()
             if scope.cancelled_caught:
-                raise Refusal(503, "no host is available; add ?stale to read this member's local state", AGAIN)
-        return self.picture
+                raise HttpError(
+                    503, "no host is available; add ?stale to read this member's local state", RETRY_AFTER
+                )
+        return self.view
 
     async def write(self, command: bytes, request: Request | None = None) -> tuple[int, int, Reader]:
         """Submit a command, and wait until this member's local view includes its effect.
@@ -103,14 +105,14 @@ class Served:
         """
         key = request.headers.get(b"idempotency-key", b"") if request else b""
         if len(key) > KEY_SIZE_MAX:
-            raise Refusal(400, f"Idempotency-Key must be at most {KEY_SIZE_MAX} bytes, got {len(key)}")
+            raise HttpError(400, f"Idempotency-Key must be at most {KEY_SIZE_MAX} bytes, got {len(key)}")
         asked, kind = once(key, command) if key else command, command[0]
         if kind == DICTIONARY:
             answer = await self.writes.request(asked)
         else:
-            answer = await self.member.request(asked, PATIENCE_S)
-        if answer[0] == MISUSED:
-            raise Refusal(422, "this Idempotency-Key was already used for a different write")
+            answer = await self.member.request(asked, CLUSTER_TIMEOUT_S)
+        if answer[0] == KEY_REUSED:
+            raise HttpError(422, "this Idempotency-Key was already used for a different write")
         code, index, rest = read_reply(answer)
         if code == FULL:
             raise Full("the size limit of the replicated state has been reached")
@@ -118,22 +120,22 @@ class Served:
         return index, code, rest
 
     def _part(self, kind: int) -> Picture[str, bytes] | QueuePicture:
-        picture = self.picture
+        picture = self.view
         return picture.dictionary if kind == DICTIONARY else picture.topics if kind == TOPICS else picture.queue
 
 
-def refusal_of(error: failover.FailoverError) -> Refusal:
+def to_http_error(error: failover.FailoverError) -> HttpError:
     """Map a library exception to an HTTP error response."""
     match error:
         case failover.UsageError():
-            return Refusal(400, str(error))
+            return HttpError(400, str(error))
         case Full():
-            return Refusal(507, f"{error}; nothing was written; delete keys or consume messages to free space")
+            return HttpError(507, f"{error}; nothing was written; delete keys or consume messages to free space")
         case failover.OutcomeUnknown():
-            return Refusal(504, f"{error}; a write with an Idempotency-Key can be retried safely")
+            return HttpError(504, f"{error}; a write with an Idempotency-Key can be retried safely")
         case failover.NotHost() | failover.Closed():
-            return Refusal(503, str(error), AGAIN)
+            return HttpError(503, str(error), RETRY_AFTER)
         case failover.Refused():
-            return Refusal(409, str(error))
+            return HttpError(409, str(error))
         case _:
-            return Refusal(500, str(error))
+            return HttpError(500, str(error))

@@ -11,12 +11,12 @@ from typing import Any
 import trio
 
 import failover
+from failover.service.http.app_state import RETRY_AFTER
 from failover.service.http.connection import Connection as HttpConnection
-from failover.service.http.messages import Answer, Refusal, Request, Stream, Takeover
-from failover.service.http.served import AGAIN
-from failover.service.http.site import Site
+from failover.service.http.messages import HttpError, ProtocolSwitch, Request, Response, Stream
+from failover.service.http.router import Router
 from failover.sidecar.calls import calls_of
-from failover.sidecar.connections import Connection, TcpConnection, WebSocketConnection, upgraded
+from failover.sidecar.connections import Connection, TcpConnection, WebSocketConnection, accept_websocket
 from failover.sidecar.game import NONCE_SIZE, Game
 
 log = logging.getLogger("failover")
@@ -25,20 +25,20 @@ PROTOCOL = 1
 PATH = "/game"
 CONNECTIONS_MAX = 64
 """Maximum number of concurrent connections. The status page needs several."""
-HELLO_S = 10.0
+HELLO_TIMEOUT_S = 10.0
 """Seconds that a new connection has to present the token."""
-ANSWER_S = 1.5
+PING_TIMEOUT_S = 1.5
 """A connected game that does not respond to a ping within this many seconds is replaced by a new connection."""
 LINGER_S = 1.0
 """Seconds to keep reading from a connection after a fatal error, so that the game receives the error message."""
 RECEIVE_SIZE = 65_536
 
 
-class Entrance:
+class Listener:
     """Serves JSON lines, WebSocket and HTTP on one port, detecting the protocol from the first bytes."""
 
     def __init__(
-        self, token: str, came: Callable[[Game, bool], Awaitable[None]], went: Callable[[], None]
+        self, token: str, on_connect: Callable[[Game, bool], Awaitable[None]], on_disconnect: Callable[[], None]
     ) -> None:
         """Create a listener that admits games that present `token`.
 
@@ -46,72 +46,74 @@ class Entrance:
         game's connection ends.
         """
         self._token = token
-        self._came, self._went = came, went
+        self._on_connect, self._on_disconnect = on_connect, on_disconnect
         self._entropy = failover.Surroundings().entropy
         self.game: Game | None = None
         """The connected game, or None."""
         self._count = 0
-        self._leave = trio.CancelScope()
+        self._game_scope = trio.CancelScope()
         """Cancel this scope to close the connected game's connection."""
-        self.site: Site | None = None
+        self.router: Router | None = None
         """Handles HTTP requests. None while no member is open."""
 
-    async def enter(self, stream: trio.abc.HalfCloseableStream) -> None:
+    async def serve(self, stream: trio.abc.HalfCloseableStream) -> None:
         """Serve one connection until it closes, or drop it if there are too many."""
         self._count += 1
         try:
             if self._count <= CONNECTIONS_MAX:
-                await self._serve(stream)
+                await self._detect_and_serve(stream)
             else:
                 await trio.aclose_forcefully(stream)
         finally:
             self._count -= 1
 
-    async def _serve(self, stream: trio.abc.HalfCloseableStream) -> None:
-        begun = b""
+    async def _detect_and_serve(self, stream: trio.abc.HalfCloseableStream) -> None:
+        received = b""
         try:
             async with stream:
-                with trio.move_on_after(HELLO_S):
-                    begun = bytes(await stream.receive_some(RECEIVE_SIZE))
-                if begun.startswith(b"{"):
-                    await self._meet(stream, TcpConnection(stream, begun))
-                elif begun:
-                    await HttpConnection(stream, self._respond, begun).run()
+                with trio.move_on_after(HELLO_TIMEOUT_S):
+                    received = bytes(await stream.receive_some(RECEIVE_SIZE))
+                if received.startswith(b"{"):
+                    await self._serve_game(stream, TcpConnection(stream, received))
+                elif received:
+                    await HttpConnection(stream, self._respond, received).run()
         except (trio.BrokenResourceError, trio.ClosedResourceError):
             pass  # the client disconnected
         except Exception:  # a failure on one connection must not stop the member
             log.exception("unexpected error on a sidecar connection")
 
-    async def _respond(self, request: Request) -> Answer | Stream | Takeover:
+    async def _respond(self, request: Request) -> Response | Stream | ProtocolSwitch:
         if request.path == PATH:
             try:
-                socket, answer = upgraded(request)
-            except Refusal as refusal:
-                return refusal.answer
-            return Takeover(answer, lambda stream: self._meet(stream, WebSocketConnection(stream, socket)))
-        if self.site is None:
-            return Refusal(503, "the sidecar has not opened a member yet", AGAIN).answer
-        return await self.site.respond(request)
+                socket, answer = accept_websocket(request)
+            except HttpError as refusal:
+                return refusal.response
+            return ProtocolSwitch(
+                answer, lambda stream: self._serve_game(stream, WebSocketConnection(stream, socket))
+            )
+        if self.router is None:
+            return HttpError(503, "the sidecar has not opened a member yet", RETRY_AFTER).response
+        return await self.router.respond(request)
 
-    async def _meet(self, stream: trio.abc.Stream, connection: Connection) -> None:
+    async def _serve_game(self, stream: trio.abc.Stream, connection: Connection) -> None:
         """Handle a game's messages, from `hello` until it disconnects."""
         game = Game(connection, self._entropy(NONCE_SIZE))
-        with trio.move_on_after(HELLO_S) as patience:
-            game.calls = calls_of(_Greeting(self, game, patience))
+        with trio.move_on_after(HELLO_TIMEOUT_S) as hello_scope:
+            game.calls = calls_of(_Handshake(self, game, hello_scope))
             try:
                 await game.listen()
             except failover.MalformedBytes as error:
-                await game.refuse(None, error)
+                await game.send_error(None, error)
                 with trio.move_on_after(LINGER_S):
                     while await stream.receive_some(RECEIVE_SIZE):
                         pass  # closing with unread data could reset the connection and discard the error
             finally:
                 if self.game is game:
                     self.game = None
-                    self._went()
-                game.said.set()
+                    self._on_disconnect()
+                game.received.set()
 
-    async def greet(self, game: Game, token: str, connected: trio.CancelScope, *, decides: bool) -> None:
+    async def authenticate(self, game: Game, token: str, connected: trio.CancelScope, *, decides: bool) -> None:
         """Authenticate a game and make it the connected game. Returns once the game may send other messages.
 
         Raises Refused if the token is wrong or another game is still connected.
@@ -120,31 +122,31 @@ class Entrance:
             raise failover.Refused("invalid token")
         connected.deadline = math.inf
         while self.game is not None:
-            if await self._is_there(self.game):
+            if await self._is_alive(self.game):
                 raise failover.Refused("another game is already connected; a sidecar serves one at a time")
-        self.game, self._leave = game, connected
-        await self._came(game, decides)
+        self.game, self._game_scope = game, connected
+        await self._on_connect(game, decides)
 
-    async def _is_there(self, game: Game) -> bool:
+    async def _is_alive(self, game: Game) -> bool:
         """Ping the connected game and return whether it is still alive.
 
         An unresponsive game is disconnected, which lets a reloaded browser page replace its old connection.
         """
-        said = game.said
-        with trio.move_on_after(ANSWER_S):
-            await game.tell({"type": "ping"})
-            await said.wait()
+        received = game.received
+        with trio.move_on_after(PING_TIMEOUT_S):
+            await game.send({"type": "ping"})
+            await received.wait()
             return self.game is game
-        self._leave.cancel()
-        await game.said.wait()
+        self._game_scope.cancel()
+        await game.received.wait()
         return False
 
 
-class _Greeting:
+class _Handshake:
     """The handler for `hello`, the only message that a game may send before it is authenticated."""
 
-    def __init__(self, entrance: Entrance, game: Game, patience: trio.CancelScope) -> None:
-        self._entrance, self._game, self._patience = entrance, game, patience
+    def __init__(self, listener: Listener, game: Game, hello_scope: trio.CancelScope) -> None:
+        self._listener, self._game, self._hello_scope = listener, game, hello_scope
 
     async def hello(self, token: str, protocol: int = PROTOCOL, decides: bool = False) -> Any:
         """Authenticate the game. If the command line specifies a cluster, respond only once the member is open."""
@@ -153,5 +155,5 @@ class _Greeting:
                 f"this sidecar uses protocol version {PROTOCOL}, but the client uses {protocol}; update "
                 "the older one"
             )
-        await self._entrance.greet(self._game, token, self._patience, decides=decides)
+        await self._listener.authenticate(self._game, token, self._hello_scope, decides=decides)
         return {"protocol": PROTOCOL}

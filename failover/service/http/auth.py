@@ -14,7 +14,7 @@ from functools import lru_cache
 from ipaddress import ip_address
 
 import failover
-from failover.service.http.messages import Refusal, Request
+from failover.service.http.messages import HttpError, Request
 
 TOKEN_SIZE_MIN, TOKEN_SIZE_MAX = 16, 256
 CHALLENGE = ("www-authenticate", "Bearer")
@@ -39,7 +39,7 @@ def is_loopback(address: str) -> bool:
         return False
 
 
-class Guard:
+class Auth:
     """Rejects HTTP requests that lack the required authorization."""
 
     def __init__(self, bind: str, token: str | None) -> None:
@@ -61,10 +61,10 @@ class Guard:
         if access is Access.ANYBODY or self._has_token(request):
             return
         if access is Access.PROVEN and self._token is None:
-            raise Refusal(403, "this endpoint requires a token, but the member was started without one")
+            raise HttpError(403, "this endpoint requires a token, but the member was started without one")
         if access is Access.PROVEN or not self._is_local:
-            raise Refusal(401, "missing token; send the header `Authorization: Bearer TOKEN`", CHALLENGE)
-        _check_page(request)
+            raise HttpError(401, "missing token; send the header `Authorization: Bearer TOKEN`", CHALLENGE)
+        _check_origin(request)
 
     def _has_token(self, request: Request) -> bool:
         """Return whether the request carries the token, comparing in constant time.
@@ -76,11 +76,11 @@ class Guard:
             return False
         scheme, _, token = given.partition(b" ")
         if scheme.lower() != b"bearer" or not hmac.compare_digest(token, self._token.encode()):
-            raise Refusal(401, "invalid token", CHALLENGE)
+            raise HttpError(401, "invalid token", CHALLENGE)
         return True
 
 
-def _check_page(request: Request) -> None:
+def _check_origin(request: Request) -> None:
     """Reject cross-site requests from browsers, and requests whose Host header does not name this computer.
 
     The Host check prevents DNS rebinding, in which a site points its own name at 127.0.0.1 so that its pages can
@@ -89,17 +89,17 @@ def _check_page(request: Request) -> None:
     """
     headers = request.headers
     host = headers.get(b"host", b"localhost").lower()
-    if not _is_this_machine(host):
-        raise Refusal(
+    if not _is_local_host(host):
+        raise HttpError(
             403, "this server accepts only local requests; address it as localhost, or start it with a token"
         )
     origin = headers.get(b"origin")
     site = headers.get(b"sec-fetch-site", b"none")
     if site not in (b"none", b"same-origin") or (origin is not None and origin.lower() != b"http://" + host):
-        raise Refusal(403, "cross-site requests are not allowed")
+        raise HttpError(403, "cross-site requests are not allowed")
 
 
 @lru_cache(maxsize=16)
-def _is_this_machine(host: bytes) -> bool:
+def _is_local_host(host: bytes) -> bool:
     name, colon, port = host.decode("latin-1").rpartition(":")
     return is_loopback((name if colon and port.isdigit() else host.decode("latin-1")).strip("[]"))
