@@ -204,7 +204,7 @@ class _Size(click.ParamType):  # type: ignore[type-arg]
 
 window_options = _combine(
     click.option("--size", "window", type=_Size(), default="1280x720", help="Window size, at least 960x540."),
-    click.option("Turn off sound.", is_flag=True, help="No sounds."),
+    click.option("--no-sound", is_flag=True, help="Turn off sound."),
     click.option("--anim", type=click.Choice(["slow", "fast", "off"]), help="Speed of attack animations."),
     click.option("--low-motion", is_flag=True, help="Reduce motion: no rolling dice or pulsing highlights."),
     click.option("--terminal", is_flag=True, help="Play in the terminal with typed moves instead of in a window."),

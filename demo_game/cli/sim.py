@@ -15,7 +15,7 @@ from demo_game.rules.land import SIZES
 
 
 @click.command(short_help="Simulate games between bots and report the win rates.")
-@click.option("Number of players.", type=click.IntRange(2, 8), default=2, help="Seats.")
+@click.option("--players", type=click.IntRange(2, 8), default=2, help="Number of players.")
 @click.option("--games", type=click.IntRange(1, 1_000_000), default=1000, help="Number of games to simulate.")
 @click.option("--map", "size", type=cli_options.MAPS, default="standard", help="Map to play on.")
 @click.option(

@@ -54,7 +54,7 @@ class _Reader:
         """Consume and return the next `size` bytes."""
         taken = self.data[self.offset : self.offset + size]
         if len(taken) < size:
-            raise Malformed("cut off")
+            raise Malformed("the data is truncated")
         self.offset += size
         return taken
 
@@ -75,7 +75,7 @@ def decode_untrusted(kind: type[T], data: bytes) -> T:
     source = _Reader(data)
     value: T = _coder_of(kind)[1](source)
     if source.offset != len(data):
-        raise Malformed("too long")
+        raise Malformed("the data has trailing bytes")
     return value
 
 
@@ -180,13 +180,13 @@ def _read_text(source: _Reader) -> str:
     try:
         return _read_bytes(source).decode()
     except UnicodeDecodeError:
-        raise Malformed("no UTF-8") from None
+        raise Malformed("a string is not valid UTF-8") from None
 
 
 def _choice(source: _Reader, choices: int) -> int:
     chosen = source.take(1)[0]
     if chosen >= choices:
-        raise Malformed("a choice out of range")
+        raise Malformed("an enum or boolean value is out of range")
     return chosen
 
 
@@ -194,4 +194,4 @@ def _member(kind: type[IntEnum], source: _Reader) -> IntEnum:
     try:
         return kind(source.take(1)[0])
     except ValueError:
-        raise Malformed("a choice out of range") from None
+        raise Malformed("an enum or boolean value is out of range") from None

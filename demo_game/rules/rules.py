@@ -179,10 +179,7 @@ def deal(
 
 
 def why_illegal(position: Position, move: Move) -> str | None:
-    """Return the reason why a move is illegal, worded for the player, or None if the move is legal.
-
-    These strings become replies of the state machine, so they must be identical in every version.
-    """
+    """Return the reason why a move is illegal, worded for the player, or None if the move is legal."""
     if position.outcome is not None:
         return "the game is over"
     if isinstance(move, EndTurn):
@@ -191,13 +188,13 @@ def why_illegal(position: Position, move: Move) -> str | None:
     if not (0 <= move.source < count and 0 <= move.target < count):
         return "there is no such territory"
     if position.owners[move.source] != position.seat:
-        return "attack from a territory of your own"
+        return "attack from one of your own territories"
     if position.owners[move.target] == position.seat:
-        return "that territory is yours already"
+        return "you already own that territory"
     if position.dice[move.source] < 2:
         return "an attack needs at least two dice"
     if move.target not in position.land.neighbours[move.source]:
-        return "those two territories do not touch"
+        return "those territories are not adjacent"
     return None
 
 

@@ -243,7 +243,7 @@ def decode_order_untrusted(data: bytes) -> Order:
     """Decode an order. Raises Malformed if the bytes are not a valid order."""
     head = decode_untrusted(_Head, data[:_HEAD_SIZE])
     if head.kind >= len(_KINDS):
-        raise Malformed("no such command")
+        raise Malformed("unknown command type")
     return Order(decode_untrusted(_KINDS[head.kind], data[_HEAD_SIZE:]), head.number, head.serial)
 
 

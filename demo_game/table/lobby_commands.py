@@ -50,7 +50,7 @@ def require_seat(table: Table, sender: bytes, number: int) -> int:
 def require_lobby(table: Table) -> None:
     """Raise `Refusal` unless the table is in the lobby phase."""
     if table.phase is not Phase.LOBBY:
-        raise Refusal("that can only be done in the lobby")
+        raise Refusal("that is only possible in the lobby")
 
 
 def join(table: Table, command: Join, sender: bytes, number: int, now_ms: int) -> Table:
@@ -61,7 +61,7 @@ def join(table: Table, command: Join, sender: bytes, number: int, now_ms: int) -
         standing = Standing.PLAYING if seat.standing is Standing.LEFT else seat.standing
         return with_input(with_seat(table, place, replace(seat, standing=standing)), place)
     if table.phase is not Phase.LOBBY:
-        raise Refusal("a game is going on: watch it, and join the next one")
+        raise Refusal("a game is in progress; you can join the next one")
     colour = _free_colour(table)
     name = _unique_name(table, clean(command.name, NAME_LENGTH_MAX) or f"Player {colour + 1}")
     table = replace(table, seats=(*table.seats, Seat(sender, number, name, colour)))
@@ -94,7 +94,7 @@ def kick(table: Table, command: Kick, now_ms: int) -> Table:
     """Remove a human player from their seat."""
     place = table.seat_of_colour(command.colour)
     if place < 0 or not table.seats[place].is_person:
-        raise Refusal("nobody sits there")
+        raise Refusal("that seat is empty")
     text = f"{table.seats[place].name} was asked to leave."
     return _vacated(table, place, Standing.SURRENDERED, text, now_ms)
 
@@ -112,7 +112,7 @@ def _vacated(table: Table, place: int, standing: Standing, text: str, now_ms: in
     if table.phase is Phase.LOBBY:
         return with_line(_without(table, place), now_ms, text)
     if seat.standing is not Standing.PLAYING:
-        raise Refusal("a bot plays this seat already")
+        raise Refusal("a bot already controls this seat")
     table = with_line(with_seat(table, place, replace(seat, standing=standing)), now_ms, text)
     return _deal_if_revealed(table, now_ms)
 
@@ -158,7 +158,7 @@ def remove_bot(table: Table, command: RemoveBot) -> Table:
     require_lobby(table)
     place = table.seat_of_colour(command.colour)
     if place < 0 or table.seats[place].is_person:
-        raise Refusal("no bot sits there")
+        raise Refusal("there is no bot in that seat")
     return _without(table, place)
 
 
@@ -166,7 +166,7 @@ def ready(table: Table, command: Ready, place: int) -> Table:
     """Mark a seat as ready by storing its nonce hash, or as not ready if the hash is empty."""
     require_lobby(table)
     if len(command.nonce_hash) not in (0, luck.NONCE_HASH_SIZE):
-        raise Refusal("that is no hash of a nonce")
+        raise Refusal("the nonce commitment is not a valid hash")
     return with_seat(table, place, replace(table.seats[place], nonce_hash=command.nonce_hash, nonce=b""))
 
 
@@ -177,25 +177,25 @@ def start(table: Table, now_ms: int) -> Table:
     """
     require_lobby(table)
     if len(table.seats) < PLAYERS_MIN:
-        raise Refusal("a game needs two seats taken: wait for a player, or add a bot")
+        raise Refusal("a game needs at least two players; wait for another player or add a bot")
     late = [seat.name for seat in table.seats if seat.is_person and not seat.nonce_hash and not seat.away_ms]
     if late:
         raise Refusal(f"not ready yet: {', '.join(late)}")
     if not any(seat.nonce_hash for seat in table.seats):
-        raise Refusal("somebody has to be ready")
+        raise Refusal("at least one player must be ready")
     return replace(table, phase=Phase.REVEAL, clock=Clock(table.clock.epoch, 0, now_ms, now_ms, now_ms))
 
 
 def reveal(table: Table, command: Reveal, place: int, now_ms: int) -> Table:
     """Record a revealed nonce, and deal the game if it was the last one outstanding."""
     if table.phase is not Phase.REVEAL:
-        raise Refusal("no nonces are asked for now")
+        raise Refusal("nonces can only be revealed while a game is starting")
     seat = table.seats[place]
     if seat.nonce:
-        raise Refusal("this seat has shown its nonce")
+        raise Refusal("this player has already revealed a nonce")
     fits = len(command.nonce) == luck.NONCE_SIZE
     if not fits or luck.nonce_hash(command.nonce, seat.member, seat.number) != seat.nonce_hash:
-        raise Refusal("this nonce is not the one committed to")
+        raise Refusal("the nonce does not match the player's commitment")
     return _deal_if_revealed(with_seat(table, place, replace(seat, nonce=command.nonce)), now_ms)
 
 
@@ -254,10 +254,10 @@ def chat(table: Table, command: Chat, place: int, now_ms: int) -> Table:
     """Post a chat message. Each seat is limited to a burst of five messages and then one every 2 seconds."""
     text = clean(command.text, CHAT_LENGTH_MAX)
     if not text:
-        raise Refusal("there is nothing to say in that")
+        raise Refusal("the chat message is empty")
     seat = table.seats[place]
     paid_ms = max(seat.chat_ms, now_ms) + CHAT_LINE_MS
     if paid_ms - now_ms > CHAT_BURST_MS + CHAT_LINE_MS:
-        raise Refusal("not so fast: wait a moment before the next line")
+        raise Refusal("wait a moment before sending another message")
     table = with_seat(table, place, replace(seat, chat_ms=paid_ms))
     return with_line(table, now_ms, text, LineKind.CHAT, seat.colour)

@@ -167,9 +167,9 @@ def apply_order_untrusted(
     try:
         order = decode_order_untrusted(body)
     except Malformed as error:
-        return table, Refused(f"this is no command of Hexhold: {error}")
+        return table, Refused(f"invalid Hexhold command: {error}")
     if min_version(order.command) > version:
-        return table, Refused("somebody here has an older Hexhold, which does not know that yet")
+        return table, Refused("another player has an older version of Hexhold that does not support this")
     return apply_order(table, order, sender, now_ms)
 
 
@@ -189,7 +189,7 @@ def apply_order(table: Table, order: Order, sender: bytes | None, now_ms: int) -
             return table, Accepted(battle)
         if isinstance(order.command, HostCommand) or (isinstance(order.command, Back) and sender is None):
             if sender is not None:
-                raise Refusal("only the host may say that")
+                raise Refusal("only the host may send that command")
             return _apply_host_command(table, order.command, now_ms), Accepted()
         if sender is None:
             raise Refusal("only a player may do that")
@@ -262,4 +262,4 @@ def _apply_table_command(table: Table, command: object, now_ms: int) -> Table:
             return lobby_commands.start(table, now_ms)
         case Rematch():
             return lobby_commands.rematch(table, now_ms)
-    raise Refusal("only the host may say that")
+    raise Refusal("only the host may send that command")

@@ -51,13 +51,13 @@ def move(table: Table, command: Attack | EndTurn, place: int | None, now_ms: int
     if place is None:
         bot = substitute_bot(table)
         if bot is None or now_ms < bot[1]:
-            raise Refusal("a person plays this seat")
+            raise Refusal("a human player controls this seat")
     elif place != table.position.seat:
         raise Refusal("it is not your turn")
     elif table.seats[place].standing is not Standing.PLAYING:
-        raise Refusal("a bot plays this seat to the end")
+        raise Refusal("a bot controls this seat for the rest of the game")
     if (command.turn, command.step) != (table.turn, table.step):
-        raise Refusal("this move comes too late")
+        raise Refusal("the move arrived too late")
     if isinstance(command, EndTurn):
         return _end_turn(table, place, now_ms), None
     after, battle = _apply_move(table, rules.Attack(command.source, command.target), now_ms)
@@ -120,10 +120,10 @@ def _finish_if_over(table: Table, now_ms: int) -> Table:
 def give_up(table: Table, command: GiveUp, now_ms: int) -> Table:
     """End the game by surrender when only bots remain against a player who is certain to win."""
     if (command.turn, command.step) != (table.turn, table.step):
-        raise Refusal("this move comes too late")
+        raise Refusal("the move arrived too late")
     bot = substitute_bot(table)
     if table.position is None or bot is None or now_ms < bot[1] or not bots_give_up(table):
-        raise Refusal("there is somebody who plays on")
+        raise Refusal("a human player is still in the game")
     outcome = rules.Outcome(prospects.certain_winner(table.position), "surrender")
     return _finish_if_over(replace(table, position=replace(table.position, outcome=outcome)), now_ms)
 
@@ -146,9 +146,9 @@ def check_time_out(table: Table, command: Timeout, now_ms: int) -> None:
     """Raise `Refusal` unless the timeout matches the current turn and host, and the time has really run out."""
     limit_ms = table.limit_ms
     if limit_ms is None or (command.turn, command.epoch) != (table.turn, table.clock.epoch):
-        raise Refusal("another turn, or another host's clock")
+        raise Refusal("the timer command is for a different turn or host")
     if table.used_ms(now_ms) < limit_ms:
-        raise Refusal("there is time left")
+        raise Refusal("the turn timer has not expired")
 
 
 def time_out(table: Table, now_ms: int) -> Table:
@@ -159,7 +159,7 @@ def time_out(table: Table, now_ms: int) -> Table:
 def tick(table: Table, command: Tick, now_ms: int) -> Table:
     """Commit the time used so far in the current turn."""
     if table.phase is not Phase.PLAY or (command.turn, command.epoch) != (table.turn, table.clock.epoch):
-        raise Refusal("another turn, or another host's clock")
+        raise Refusal("the timer command is for a different turn or host")
     used_ms = max(table.clock.used_ms, min(command.used_ms, _used(table, now_ms)))
     return replace(table, clock=replace(table.clock, used_ms=used_ms, mark_ms=now_ms))
 
@@ -173,7 +173,7 @@ def away(table: Table, command: Away, now_ms: int) -> Table:
     """Mark all seats of a member as disconnected."""
     places = [p for p, s in enumerate(table.seats) if s.is_person and s.member == command.member and not s.away_ms]
     if not places:
-        raise Refusal("nobody here is played from that machine, or it is away already")
+        raise Refusal("that member has no seat or is already disconnected")
     for place in places:
         table = with_seat(table, place, replace(table.seats[place], away_ms=max(1, now_ms)))
     return table
@@ -189,7 +189,7 @@ def back(table: Table, command: Back, sender: bytes | None) -> Table:
     if sender is None:
         places = [p for p in places if table.seats[p].away_ms]
     if not places:
-        raise Refusal("nobody here is played from that machine, or it never was away")
+        raise Refusal("that member has no seat or is already connected")
     for place in places:
         seat = replace(table.seats[place], away_ms=0)
         table = with_seat(table, place, seat) if sender is None else with_input(table, place)
@@ -200,7 +200,7 @@ def host_changed(table: Table, command: HostChanged, now_ms: int) -> Table:
     """Record a new host, start a new timer epoch and give the current player extra time if needed."""
     old, new = table.host, command.member
     if len(new) > MEMBER_SIZE_MAX:
-        raise Refusal("that is no member")  # keeps the state bounded even if the host misbehaves
+        raise Refusal("the member ID is invalid")  # keeps the state bounded even if the host misbehaves
     clock = replace(table.clock, epoch=table.clock.epoch + 1, mark_ms=now_ms, moved_ms=now_ms)
     limit_ms = table.limit_ms
     if table.phase is Phase.REVEAL:

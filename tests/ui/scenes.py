@@ -459,7 +459,7 @@ def _by_mistake(table: Table) -> Callable[[Game], None]:
 
 def _joined_in_vain(game: Game) -> None:
     game.link, game.typed = None, "K7QF-3MDA"
-    error = opening_error(failover.Unreachable("nobody on this network has this short code open; and more"))
+    error = opening_error(failover.Unreachable("no game on this network has this short code; and more"))
     game.show(Menu(game, error))
     game.typed = "K7QF-3MDA"
 

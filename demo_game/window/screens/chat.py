@@ -35,7 +35,7 @@ class ChatBox:
         rows = int((field.y - 6 - box.y) // LINE)
         lines: list[tuple[str, Colour]] = []
         for line in link.table.lines[-rows:]:
-            told = self._format_line(link.table, line.kind, line.colour, line.text) or (
+            told = self._format_line(link.table, line.kind, line.colour, line.shown) or (
                 link.host_changes.format_line(line),
                 AMBER,
             )
