@@ -94,6 +94,7 @@ from failover.node.requests.unreliable import Unreliable
 from failover.node.runtime.surroundings import Surroundings
 from failover.raft.timing import Timing
 from failover.settings import Settings
+from failover.state.chance import Chance
 from failover.state.cluster_info import Invite
 from failover.state.state_machine import Context, StateMachine
 from failover.storage.contract import Storage
@@ -140,6 +141,7 @@ __all__ = [
     "BadSettings",
     "BadTicket",
     "BecomeHost",
+    "Chance",
     "Closed",
     "ClusterId",
     "Context",

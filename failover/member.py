@@ -424,7 +424,7 @@ async def open_member(
     *,
     storage: Storage | str | os.PathLike[str] | None = None,
     ticket: str | None = None,
-    found: bool = False,
+    create: bool = False,
     serve: Callable[[Host[View]], Awaitable[None]] | None = None,
     name: str = "member",
     bind: str = "::",
@@ -436,6 +436,7 @@ async def open_member(
     wake: Callable[[], None] | None = None,
     fitness: Fitness | None = None,
     surroundings: Surroundings | None = None,
+    found: bool = False,  # the name of `create` in earlier releases
 ) -> AsyncIterator[Member[View]]:
     """Open a member, as an async context manager.
 
@@ -507,7 +508,7 @@ async def open_member(
         with wrap_transport(socket, settings.net, surroundings) as opened_transport:
             start = StartOptions(
                 ticket=await read_ticket(ticket, store, bind, surroundings),
-                found=found,
+                create=create or found,
                 name=name,
                 addresses=own_addresses,
                 versions=versions,

@@ -409,7 +409,7 @@ def start_member(
     *,
     storage: Storage | str | os.PathLike[str] | None = None,
     ticket: str | None = None,
-    found: bool = False,
+    create: bool = False,
     serve: Callable[[Host[View]], Awaitable[None]] | None = None,
     name: str = "member",
     bind: str = "::",
@@ -421,6 +421,7 @@ def start_member(
     wake: Callable[[], None] | None = None,
     fitness: Fitness | None = None,
     surroundings: Surroundings | None = None,
+    found: bool = False,  # the name of `create` in earlier releases
 ) -> MemberThread[View]:
     """Open a member in a background thread, and block until it is open.
 

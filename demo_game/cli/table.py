@@ -34,7 +34,7 @@ def host(**options: Any) -> None:
     The window shows a short code for players on your network and a ticket for players elsewhere. Share either one
     to invite them. With --terminal or --headless, both are printed.
     """
-    run_session(options, found=True)
+    run_session(options, create=True)
 
 
 @click.command(cls=cli_options.Sectioned, short_help="Join a friend's game with a code or ticket.")
@@ -66,11 +66,11 @@ def bot(ticket: str | None, **options: Any) -> None:
 def solo(**options: Any) -> None:
     """Play solo against bots. You move first, and there is no turn timer by default."""
     options |= {"bots": options["players"] - 1}
-    run_session(options, found=True, alone=True)
+    run_session(options, create=True, alone=True)
 
 
 def run_session(
-    options: dict[str, Any], *, found: bool = False, ticket: str | None = None, alone: bool = False
+    options: dict[str, Any], *, create: bool = False, ticket: str | None = None, alone: bool = False
 ) -> None:
     """Run a game session from the command-line options: headless, in a window or in the terminal."""
     cli_options.log_to(options["log_file"])
@@ -79,17 +79,17 @@ def run_session(
         raise click.UsageError(
             f"cannot save the replay: the folder {replay.parent} does not exist; create it first"
         )
-    wishes = _lobby_setup(options) if found else ()
+    wishes = _lobby_setup(options) if create else ()
 
     with open_journal(options["report"]) as journal:
-        opening = session_config(options, journal, ticket=ticket, found=found)
+        opening = session_config(options, journal, ticket=ticket, create=create)
         if options["headless"]:
             # With `--report -`, standard output carries the journal.
             speaks = not alone and str(options["report"]) != "-"
             trio.run(session.headless, opening, partial(_player, options), wishes, _print_line if speaks else None)
         elif not options["terminal"] and start.has_display():
             auto = opening.data if opening.plays is not None else None
-            first = start.LaunchOptions(found and not alone, alone, ticket, data=options["data"], auto=auto)
+            first = start.LaunchOptions(create and not alone, alone, ticket, data=options["data"], auto=auto)
             start.show(
                 cli_options.window_settings(options), first, lambda: (opening, wishes), cli_options.given_name()
             )
@@ -98,14 +98,14 @@ def run_session(
 
 
 def session_config(
-    options: dict[str, Any], journal: Journal, *, ticket: str | None = None, found: bool = False
+    options: dict[str, Any], journal: Journal, *, ticket: str | None = None, create: bool = False
 ) -> session.SessionConfig:
     """Build the session settings from the command-line options."""
     return session.SessionConfig(
         name=options["name"],
         data=latest_game(options["data"]) if options["data"] else new_data_folder(),
         ticket=ticket,
-        found=found,
+        create=create,
         port=options["port"],
         bind=options["bind"],
         addresses=options["addresses"],

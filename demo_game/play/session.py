@@ -46,7 +46,7 @@ class SessionConfig:
     name: str
     data: Path
     ticket: str | None = None
-    found: bool = False
+    create: bool = False
     port: int = 0
     bind: str = "::"
     addresses: tuple[str, ...] = ()
@@ -86,7 +86,7 @@ async def open_session(
             machine,
             storage=opening.data / STORAGE,
             ticket=opening.ticket,
-            found=opening.found,
+            create=opening.create,
             serve=server(opening.pace, present),
             name=opening.name,
             port=opening.port,
@@ -196,7 +196,7 @@ async def headless(
         async with open_session(opening) as member, trio.open_nursery() as nursery:
             nursery.start_soon(report_events, member, opening.journal)
             await member.read_barrier()  # so that a returning player sees the current table, not an empty one
-            if opening.found:
+            if opening.create:
                 ticket = await member.invite(uses=INVITE_USES)
                 opening.journal.write("ticket", ticket=ticket)
                 if say is not None:

@@ -100,7 +100,7 @@ def clock() -> str:
             took.append(now() - began)
         return took
 
-    with failover.start_member(Hexhold(), found=True, bind="127.0.0.1") as member:
+    with failover.start_member(Hexhold(), create=True, bind="127.0.0.1") as member:
         return (
             f"resolution {min(steps) * 1_000:.4f} ms; a 1 ms sleep takes {_summary(member.run(sleep).result(30))}"
         )
@@ -127,7 +127,7 @@ def ipv6() -> str:
 
 
 def _measure_connection(address: str) -> str:
-    with failover.start_member(Hexhold(), found=True, bind=address) as host:
+    with failover.start_member(Hexhold(), create=True, bind=address) as host:
         ticket, began = host.invite().result(10), time.perf_counter()
         with failover.start_member(Hexhold(), ticket=ticket, bind=address) as guest:
             joined_s = time.perf_counter() - began

@@ -110,12 +110,12 @@ async def play_in_terminal(opening: SessionConfig, wishes: tuple[Command, ...], 
         async with open_session(opening, agreement) as member, trio.open_nursery() as nursery:
             await member.read_barrier()  # so that a returning player sees the current table, not an empty one
             seat = _TerminalPlayer(member, Player(member.id, opening.name), Console(highlight=False), agreement)
-            if opening.found and not solo:
+            if opening.create and not solo:
                 ticket = await member.invite(uses=INVITE_USES)
                 seat.invitation = invitation_with(ticket)
                 seat.notify(seat.invitation)
                 await seat.give_code()
-            if opening.found:
+            if opening.create:
                 nursery.start_soon(set_up_lobby, member, wishes, opening.journal)
             nursery.start_soon(seat.poll_table, solo)
             nursery.start_soon(seat.watch_events)

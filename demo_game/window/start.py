@@ -149,7 +149,7 @@ class _Opener:
         first = self._template.data
         data = folder or (new_data_folder(self._named) if has_game(first) else first)
         founds = ticket is None and folder is None
-        opening = replace(self._template, data=data, ticket=ticket, found=founds)
+        opening = replace(self._template, data=data, ticket=ticket, create=founds)
         return opening, (wishes or self._from_menu(solo)) if founds else ()
 
     def _from_menu(self, solo: bool) -> tuple[Command, ...]:

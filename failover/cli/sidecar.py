@@ -61,7 +61,8 @@ def _write_client(language: str, output: Path | None) -> None:
 
 
 @click.command()
-@click.option("--found", is_flag=True, help="Create a new game unless the storage file already has one.")
+@click.option("--create", is_flag=True, help="Create a new game unless the storage file already has one.")
+@click.option("--found", is_flag=True, hidden=True)  # the name of --create in earlier releases
 @click.option(
     "--ticket",
     envvar="FAILOVER_TICKET",
@@ -127,6 +128,8 @@ def sidecar(
     log_level: str,
     log_file: Path | None,
     log_json: bool,
+    create: bool,
+    found: bool,
     **options: Any,
 ) -> None:
     """Run a member for a game that is not written in Python.
@@ -142,8 +145,9 @@ def sidecar(
         raise click.UsageError("--output requires --client")
     configure_logging(log_level, log_file, as_json=log_json)
     token = secrets.token_hex(16)
+    process = Sidecar(SidecarOptions(token=token, create=create or found, **options))
     try:
-        trio.run(Sidecar(SidecarOptions(token=token, **options)).run, partial(_announce_ready, token, ready_file))
+        trio.run(process.run, partial(_announce_ready, token, ready_file))
     except failover.FailoverError as error:
         raise click.ClickException(str(error)) from None
     finally:

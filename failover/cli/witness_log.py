@@ -72,7 +72,7 @@ class GameLog:
     async def _watch_storage(self, witness: failover.Witness) -> None:
         trouble = ""
         while True:
-            before, trouble = trouble, witness.status().trouble
+            before, trouble = trouble, witness.status().storage_error
             if trouble != before:
                 self.write(f"storage error: {trouble}" if trouble else "storage recovered")
             await trio.sleep(POLL_INTERVAL_S)

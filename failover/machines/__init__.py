@@ -22,13 +22,17 @@ from __future__ import annotations
 from failover.machines.changes import Full, NotHeld
 from failover.machines.coding import PLAIN, RAW, TEXT, Codec
 from failover.machines.dictionary import Dictionary, Draft, Watch, open_dictionary
-from failover.machines.dictionary_machine import ABSENT, Absent, Change, DictionaryMachine, Picture
+from failover.machines.dictionary_machine import ABSENT, Absent, Change, DictionaryMachine, DictionaryView
 from failover.machines.dictionary_thread import DictionaryThread, start_dictionary
 from failover.machines.queue import Item, Queue, open_queue, use_queue
 from failover.machines.queue_machine import QueueMachine
-from failover.machines.queue_state import QueuePicture
+from failover.machines.queue_state import QueueView
 from failover.machines.queue_thread import QueueThread, start_queue
 from failover.machines.rules import Rules
+
+# The names in earlier releases.
+Picture = DictionaryView
+QueuePicture = QueueView
 
 __all__ = [
     "ABSENT",
@@ -41,6 +45,7 @@ __all__ = [
     "Dictionary",
     "DictionaryMachine",
     "DictionaryThread",
+    "DictionaryView",
     "Draft",
     "Full",
     "Item",
@@ -50,6 +55,7 @@ __all__ = [
     "QueueMachine",
     "QueuePicture",
     "QueueThread",
+    "QueueView",
     "Rules",
     "Watch",
     "open_dictionary",

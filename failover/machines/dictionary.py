@@ -28,7 +28,7 @@ from failover.machines.dictionary_machine import (
     Change,
     Command,
     DictionaryMachine,
-    Picture,
+    DictionaryView,
     value_hash,
 )
 
@@ -47,30 +47,32 @@ class Reads(Generic[K, V]):
     """
 
     def __init__(self, member: failover.Member | failover.MemberThread) -> None:
-        if not isinstance(member.state, Picture):
+        if not isinstance(member.state, DictionaryView):
             raise failover.UsageError("this member must be opened with a DictionaryMachine")
         self._source = member
 
     @property
-    def picture(self) -> Picture[K, V]:
+    def view(self) -> DictionaryView[K, V]:
         """An immutable view of the whole dictionary, as currently applied on this member."""
-        return cast("Picture[K, V]", self._source.state)
+        return cast("DictionaryView[K, V]", self._source.state)
+
+    picture = view  # the name in earlier releases
 
     def get(self, key: K, default: V | None = None) -> V | None:
         """Return the value for `key`, or `default` if the key is absent."""
-        return self.picture.get(key, default)
+        return self.view.get(key, default)
 
     def __getitem__(self, key: K) -> V:
-        return self.picture[key]
+        return self.view[key]
 
     def __contains__(self, key: object) -> bool:
-        return key in self.picture
+        return key in self.view
 
     def __iter__(self) -> Iterator[K]:
-        return iter(self.picture)
+        return iter(self.view)
 
     def __len__(self) -> int:
-        return len(self.picture)
+        return len(self.view)
 
 
 class Dictionary(Reads[K, V]):
@@ -91,13 +93,13 @@ class Dictionary(Reads[K, V]):
         super().__init__(member)
         self.member = member
 
-    async def latest(self) -> Picture[K, V]:
+    async def latest(self) -> DictionaryView[K, V]:
         """Return a view that includes every write committed before this call (a linearizable read).
 
         Waits indefinitely while the cluster has no host. Canceling the call has no side effects.
         """
         await self.member.read_barrier()
-        return self.picture
+        return self.view
 
     async def set(self, key: K, value: V, *, timeout: float | None = None) -> None:  # noqa: ASYNC109  # has its own exceptions
         """Set `key` to `value`, replacing any existing value."""
@@ -158,7 +160,7 @@ class Dictionary(Reads[K, V]):
             >>> await board.update(pay)  # doctest: +SKIP
         """
         while True:
-            draft, failure = Draft(self.picture), None
+            draft, failure = Draft(self.view), None
             try:
                 result = function(draft)
             except Exception as error:  # may be caused by a stale read, since this member can lag the host
@@ -168,7 +170,7 @@ class Dictionary(Reads[K, V]):
                     raise failure
                 return result
 
-    def watch(self, *keys: K, since: Picture[K, V] | None = None) -> Watch[K, V]:
+    def watch(self, *keys: K, since: DictionaryView[K, V] | None = None) -> Watch[K, V]:
         """Watch keys for changes. Iterate with `async for change in board.watch()`, or call `Watch.poll`.
 
         Args:
@@ -180,11 +182,9 @@ class Dictionary(Reads[K, V]):
     async def _change(
         self, expect: Mapping[K, V | Absent], write: Mapping[K, V | Absent], timeout_s: float | None
     ) -> bool:
-        picture = self.picture
-        conditions = tuple(
-            (picture.encode_key(key), value_hash(picture.encode_value(v))) for key, v in expect.items()
-        )
-        writes = tuple((picture.encode_key(key), picture.encode_value(value)) for key, value in write.items())
+        view = self.view
+        conditions = tuple((view.encode_key(key), value_hash(view.encode_value(v))) for key, v in expect.items())
+        writes = tuple((view.encode_key(key), view.encode_value(value)) for key, value in write.items())
         return await self._send(Command(conditions, writes), timeout_s)
 
     async def _send(self, command: Command, timeout_s: float | None) -> bool:
@@ -199,7 +199,7 @@ class Dictionary(Reads[K, V]):
         if code == FULL:
             raise Full("the dictionary is full; delete some keys, or create the cluster with a larger size_max")
         assert code in (DONE, UNMET)
-        await wait_for_index(self.member, self.picture.hub, lambda: self.picture.index, index)
+        await wait_for_index(self.member, self.view.hub, lambda: self.view.index, index)
         return code == DONE
 
 
@@ -210,8 +210,8 @@ class Draft(Generic[K, V]):
     support iteration.
     """
 
-    def __init__(self, picture: Picture[K, V]) -> None:
-        self._picture = picture
+    def __init__(self, picture: DictionaryView[K, V]) -> None:
+        self._view = picture
         self._read: dict[bytes, bytes | None] = {}
         self._written: dict[bytes, bytes | None] = {}
 
@@ -230,19 +230,19 @@ class Draft(Generic[K, V]):
         return self._lookup(key) is not ABSENT
 
     def __setitem__(self, key: K, value: V) -> None:
-        self._written[self._picture.encode_key(key)] = self._picture.encode_value(value)
+        self._written[self._view.encode_key(key)] = self._view.encode_value(value)
 
     def __delitem__(self, key: K) -> None:
         if key not in self:
             raise KeyError(key)
-        self._written[self._picture.encode_key(key)] = None
+        self._written[self._view.encode_key(key)] = None
 
     def _lookup(self, key: K) -> V | Absent:
-        coded = self._picture.encode_key(key)
+        coded = self._view.encode_key(key)
         if coded in self._written:
-            return self._picture.decode_value(self._written[coded])
-        value = self._read[coded] = self._picture.tree.get(coded)
-        return self._picture.decode_value(value)
+            return self._view.decode_value(self._written[coded])
+        value = self._read[coded] = self._view.tree.get(coded)
+        return self._view.decode_value(value)
 
     def command(self, *, with_writes: bool) -> Command:
         """Build the transaction's command. Without writes, the command only checks that the reads are current."""
@@ -258,10 +258,10 @@ class Watch(Generic[K, V]):
     are equal. A watch keeps working across host migrations and snapshot restores.
     """
 
-    def __init__(self, reads: Reads[K, V], keys: tuple[K, ...], since: Picture[K, V] | None) -> None:
+    def __init__(self, reads: Reads[K, V], keys: tuple[K, ...], since: DictionaryView[K, V] | None) -> None:
         self._reads = reads
-        self._keys = {reads.picture.encode_key(key): key for key in keys}
-        self._seen = reads.picture if since is None else since
+        self._keys = {reads.view.encode_key(key): key for key in keys}
+        self._seen = reads.view if since is None else since
         self._pending: Iterator[Change[K, V]] = iter(())
 
     def poll(self) -> list[Change[K, V]]:
@@ -285,14 +285,14 @@ class Watch(Generic[K, V]):
         return change
 
     def _has_changes(self) -> bool:
-        return self._reads.picture.tree is not self._seen.tree
+        return self._reads.view.tree is not self._seen.tree
 
     def _refresh(self) -> None:
-        before, now = self._seen, self._reads.picture
+        before, now = self._seen, self._reads.view
         self._seen = now
         self._pending = self._changes_for_keys(before, now) if self._keys else now.changes_since(before)
 
-    def _changes_for_keys(self, before: Picture[K, V], now: Picture[K, V]) -> Iterator[Change[K, V]]:
+    def _changes_for_keys(self, before: DictionaryView[K, V], now: DictionaryView[K, V]) -> Iterator[Change[K, V]]:
         for coded, key in sorted(self._keys.items(), key=lambda item: item[0]):
             old, new = before.tree.get(coded), now.tree.get(coded)
             if old != new:

@@ -101,7 +101,7 @@ def value_hash(value: bytes | None) -> bytes:
     )
 
 
-class Picture(Mapping[K, V], Generic[K, V]):
+class DictionaryView(Mapping[K, V], Generic[K, V]):
     """An immutable, thread-safe mapping with the dictionary's contents at one point in the log.
 
     Keys are ordered by their encoded bytes. Values are decoded on every access, so modifying a returned list does
@@ -135,9 +135,9 @@ class Picture(Mapping[K, V], Generic[K, V]):
         return self.tree.get(self.encode_key(cast(K, key))) is not None
 
     def __repr__(self) -> str:
-        return f"<Picture of {len(self)} keys at index {self.index}>"
+        return f"<DictionaryView of {len(self)} keys at index {self.index}>"
 
-    def changes_since(self, before: Picture[K, V]) -> Iterator[Change[K, V]]:
+    def changes_since(self, before: DictionaryView[K, V]) -> Iterator[Change[K, V]]:
         """Yield the changes since the view `before`, in key order. The cost scales with the number of changes."""
         for key, old, new in differences(before.tree, self.tree):
             yield Change(self._keys.decode(key), self.decode_value(old), self.decode_value(new))
@@ -206,10 +206,10 @@ class DictionaryMachine(Generic[K, V]):
         self._size += growth
         return reply(DONE, self._index)
 
-    def view(self) -> Picture[K, V]:
+    def view(self) -> DictionaryView[K, V]:
         """Notify the listeners and return the current view. The tree is immutable, so no data is copied."""
         self._listeners.notify()
-        return Picture(self._tree, self._index, self._keys, self._values, self._listeners)
+        return DictionaryView(self._tree, self._index, self._keys, self._values, self._listeners)
 
     def snapshot(self) -> Iterator[bytes]:
         """Yield a snapshot of all keys and values in chunks of about 64 KiB."""

@@ -17,7 +17,7 @@ from typing import Any, TypeVar
 import failover
 from failover.machines.coding import DEFAULT_KEYS, DEFAULT_VALUES, Codec
 from failover.machines.dictionary import Dictionary, Draft, Reads, Watch
-from failover.machines.dictionary_machine import SIZE_MAX, Absent, DictionaryMachine, Picture
+from failover.machines.dictionary_machine import SIZE_MAX, Absent, DictionaryMachine, DictionaryView
 
 K = TypeVar("K")
 V = TypeVar("V")
@@ -35,7 +35,7 @@ class DictionaryThread(Reads[K, V]):
         super().__init__(member)
         self.member = member
 
-    def latest(self) -> Future[Picture[K, V]]:
+    def latest(self) -> Future[DictionaryView[K, V]]:
         """Return a future for a view that includes all previously committed writes. See `Dictionary.latest`."""
         return self.member.run(lambda member: Dictionary[K, V](member).latest())
 
@@ -65,7 +65,7 @@ class DictionaryThread(Reads[K, V]):
         """Run `function` as a transaction in the member's thread. See `Dictionary.update`."""
         return self.member.run(lambda member: Dictionary[K, V](member).update(function, timeout=timeout))
 
-    def watch(self, *keys: K, since: Picture[K, V] | None = None) -> Watch[K, V]:
+    def watch(self, *keys: K, since: DictionaryView[K, V] | None = None) -> Watch[K, V]:
         """Watch the given keys, or all keys if none are given. Fetch the changes with `Watch.poll`."""
         return Watch(self, keys, since)
 
@@ -76,7 +76,7 @@ class DictionaryThread(Reads[K, V]):
         `wake` must return immediately. Use it to post an event to the program's own main loop, which then reads
         the dictionary or polls a watch.
         """
-        with self.picture.hub.listening(wake):
+        with self.view.hub.listening(wake):
             yield
 
 

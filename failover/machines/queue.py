@@ -37,7 +37,7 @@ from failover.machines.changes import (
 )
 from failover.machines.coding import DEFAULT_VALUES, Codec, Reader, number, sized
 from failover.machines.queue_machine import BODY_SIZE_MAX, SIZE_MAX, TOPIC_SIZE_MAX, QueueMachine, encode
-from failover.machines.queue_state import QueuePicture
+from failover.machines.queue_state import QueueView
 from failover.node.runtime.trio_tools import open_unwrapping_nursery
 
 T = TypeVar("T")
@@ -73,12 +73,12 @@ class Item:
     @property
     def value(self) -> Any:
         """The decoded value. Raises MalformedBytes if the producer wrote data that this codec cannot decode."""
-        return self._queue.picture.values.decode(self.body)
+        return self._queue.view.values.decode(self.body)
 
     @property
     def is_held(self) -> bool:
         """True if this process still holds the item, according to the local view."""
-        return not self._is_settled and self._queue.picture.holds(self._consumer, self.number)
+        return not self._is_settled and self._queue.view.holds(self._consumer, self.number)
 
     async def done(self) -> None:
         """Acknowledge the item, removing it from the queue permanently. Waits indefinitely for a host.
@@ -94,7 +94,7 @@ class Item:
         await self._queue.finish(self._consumer, self.number)
         self._is_settled = True
 
-    async def give_back(self) -> None:
+    async def nack(self) -> None:
         """Return the item to its original position in the queue for redelivery.
 
         Raises the same errors as `done`. The item is returned even if the call is canceled.
@@ -102,6 +102,8 @@ class Item:
         self._check()
         self._is_settled = True  # a redelivery to this process creates a new `Item`
         await self._queue.give_back(self._consumer, self.number)
+
+    give_back = nack  # the name in earlier releases
 
     def _check(self) -> None:
         if self._is_settled:
@@ -121,7 +123,7 @@ class Item:
             trio.move_on_after(RELEASE_TIMEOUT_S),
             suppress(failover.FailoverError),
         ):
-            await self.give_back()
+            await self.nack()
 
     def __repr__(self) -> str:
         return f"<Item {self.number} of {self.topic!r}>"
@@ -172,9 +174,11 @@ class Queue:
         self._is_closed = False
 
     @property
-    def picture(self) -> QueuePicture:
+    def view(self) -> QueueView:
         """An immutable view of the queue, as currently applied on this member, with item counts per topic."""
-        return cast(QueuePicture, self.member.state)
+        return cast(QueueView, self.member.state)
+
+    picture = view  # the name in earlier releases
 
     # --- producing and consuming ---
 
@@ -195,7 +199,7 @@ class Queue:
             OutcomeUnknown: If no reply arrived in time. The item may have been added or may still be, at most
                 once.
         """
-        body = self.picture.values.encode(value)
+        body = self.view.values.encode(value)
         if len(body) > BODY_SIZE_MAX:
             raise failover.UsageError(f"an encoded item must be at most {BODY_SIZE_MAX} bytes, got {len(body)}")
         command = encode(queue_machine.PUT, _topic(topic), sized(body))
@@ -218,7 +222,7 @@ class Queue:
         coded = _topic(topic)
         while True:
             self._check()
-            await wait_until(self.member, self.picture.hub, lambda: self._is_closed or self.picture.waiting(topic))
+            await wait_until(self.member, self.view.hub, lambda: self._is_closed or self.view.waiting(topic))
             self._check()
             item = await self._take(topic, coded)
             if item is not None:
@@ -237,7 +241,7 @@ class Queue:
         await call.ended.wait()
         if call.result is not None:
             with suppress(failover.FailoverError):
-                await call.result.give_back()
+                await call.result.nack()
 
     def _start_background(self, function: Callable[[], Awaitable[T]]) -> _BackgroundCall[T]:
         self._check()
@@ -283,7 +287,7 @@ class Queue:
 
     async def _wait_applied(self, index: int) -> None:
         """Wait until the local view includes the log index that a reply reported."""
-        await wait_for_index(self.member, self.picture.hub, lambda: self.picture.index, index)
+        await wait_for_index(self.member, self.view.hub, lambda: self.view.index, index)
 
     async def _request(self, command: bytes, timeout_s: float = math.inf) -> tuple[int, int, Reader]:
         return read_reply(await self.member.request(command, timeout_s))
@@ -323,7 +327,7 @@ class Queue:
         """
         with suppress(failover.FailoverError):
             await self.member.read_barrier()
-            if any(taker.member == self.member.id for _, taker in self.picture.takers):
+            if any(taker.member == self.member.id for _, taker in self.view.takers):
                 await self._ensure_registered()
         while True:
             await trio.sleep(min(MAINTENANCE_INTERVAL_S, self._hold_s / 4))
@@ -339,7 +343,7 @@ class Queue:
         taker = self._consumer
         if taker is None or trio.current_time() < self._renewed_at + self._hold_s / 3:
             return
-        if self.picture.holds_any(taker):
+        if self.view.holds_any(taker):
             code, _, _ = await self._request(encode(queue_machine.RENEW, taker), self._hold_s / 3)
             if code == DONE:
                 self._renewed_at = trio.current_time()
@@ -348,16 +352,16 @@ class Queue:
 
     async def _remove_dead_consumers(self) -> None:
         """Remove consumers whose member has left, and trigger the expiry of others when the queue is idle."""
-        picture, now = self.picture, trio.current_time()
-        if picture.time_us != self._time_seen[0]:
-            self._time_seen = (picture.time_us, now)
-        takers = [(key, taker) for key, taker in picture.takers if picture.holds_any(key)]
+        view, now = self.view, trio.current_time()
+        if view.time_us != self._time_seen[0]:
+            self._time_seen = (view.time_us, now)
+        takers = [(key, taker) for key, taker in view.takers if view.holds_any(key)]
         if not takers:
             return
         members = {each.member for each in self.member.status().members}
         left = [key for key, taker in takers if taker.member not in members and _is_member_id(taker.member)]
         gone = left[: queue_machine.GONE_MAX]
-        time_s = picture.time_us / 1_000_000 + now - self._time_seen[1]
+        time_s = view.time_us / 1_000_000 + now - self._time_seen[1]
         due_s = min(taker.until_us for _, taker in takers) / 1_000_000
         if not self.member.is_host:
             gone, due_s = [], due_s + OVERDUE_S
@@ -367,7 +371,7 @@ class Queue:
     async def say_goodbye(self) -> None:
         """Close the handle and unregister its consumer, returning its held items if a host is reachable."""
         self._is_closed = True
-        self.picture.hub.notify()
+        self.view.hub.notify()
         taker = self._consumer
         if taker is not None:
             with (
@@ -407,14 +411,14 @@ async def use_queue(member: failover.Member, *, hold_s: float = HOLD_S) -> Async
         UsageError: If the member does not run a `QueueMachine`, it already has a `Queue`, or `hold_s` is out of
             range.
     """
-    picture = member.state
-    if not isinstance(picture, QueuePicture):
+    view = member.state
+    if not isinstance(view, QueueView):
         raise failover.UsageError("this member must be opened with a QueueMachine")
     if not queue_machine.HOLD_MIN_S <= hold_s <= queue_machine.HOLD_MAX_S:
         raise failover.UsageError(f"hold_s must be between 1 and 3600 seconds, got {hold_s}")
-    if picture.hub.is_used:
+    if view.hub.is_used:
         raise failover.UsageError("this member already has an open Queue; share it among your tasks")
-    picture.hub.is_used = True
+    view.hub.is_used = True
     try:
         async with open_unwrapping_nursery() as nursery:
             queue = Queue(member, nursery, hold_s)
@@ -425,7 +429,7 @@ async def use_queue(member: failover.Member, *, hold_s: float = HOLD_S) -> Async
                 await queue.say_goodbye()
                 nursery.cancel_scope.cancel()
     finally:
-        picture.hub.is_used = False
+        view.hub.is_used = False
 
 
 @asynccontextmanager

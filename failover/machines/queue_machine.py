@@ -15,7 +15,7 @@ import failover
 from failover.machines.changes import DONE, EMPTY, FULL, MALFORMED, NO_CONSUMER, NOT_HELD, Listeners, reply
 from failover.machines.coding import DEFAULT_VALUES, Codec, MultisetHash, Reader, number
 from failover.machines.queue_snapshot import read, snapshot_chunks
-from failover.machines.queue_state import Consumer, Item, QueuePicture, State, ready_key
+from failover.machines.queue_state import Consumer, Item, QueueView, State, ready_key
 
 TOPIC_SIZE_MAX = 255
 """Maximum size of a topic name, in bytes of UTF-8."""
@@ -60,7 +60,7 @@ class QueueMachine:
             HELLO: self._hello,
             TAKE: self._take,
             FINISH: self._finish,
-            BACK: self._give_back,
+            BACK: self._nack,
             RENEW: self._renew,
             TIDY: self._tidy,
             BYE: self._bye,
@@ -81,10 +81,10 @@ class QueueMachine:
         except failover.MalformedBytes:  # handlers raise this before changing any state
             return self._reply(MALFORMED)
 
-    def view(self) -> QueuePicture:
+    def view(self) -> QueueView:
         """Notify the listeners and return the current view. The trees are immutable, so no data is copied."""
         self._listeners.notify()
-        return QueuePicture(self._state, self._values, self._listeners)
+        return QueueView(self._state, self._values, self._listeners)
 
     def snapshot(self) -> Iterator[bytes]:
         """Yield a snapshot of all items and consumers in chunks of about 64 KiB."""
@@ -155,7 +155,7 @@ class QueueMachine:
         self._hash.remove(*item.digest_parts())
         return self._reply(DONE)
 
-    def _give_back(self, reader: Reader, sender: bytes) -> bytes:
+    def _nack(self, reader: Reader, sender: bytes) -> bytes:
         item = self._release_requested(reader, sender)
         if item is None:
             return self._reply(NOT_HELD)

@@ -80,7 +80,7 @@ class State:
         self.counts = self.counts.put(item.topic, count - 1) if count > 1 else self.counts.without(item.topic)
 
 
-class QueuePicture:
+class QueueView:
     """An immutable, thread-safe view of the queue at one point in the log."""
 
     __slots__ = ("_state", "hub", "values")
@@ -135,4 +135,4 @@ class QueuePicture:
         return self._state.held.get(taker + number(item)) is not None
 
     def __repr__(self) -> str:
-        return f"<QueuePicture of {self.ready_count} ready and {self.held_count} held items at index {self.index}>"
+        return f"<QueueView of {self.ready_count} ready and {self.held_count} held items at index {self.index}>"

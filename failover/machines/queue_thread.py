@@ -20,7 +20,7 @@ import failover
 from failover.machines.coding import DEFAULT_VALUES, Codec
 from failover.machines.queue import HOLD_S, RELEASE_TIMEOUT_S, Item, Queue, use_queue
 from failover.machines.queue_machine import SIZE_MAX, QueueMachine
-from failover.machines.queue_state import QueuePicture
+from failover.machines.queue_state import QueueView
 
 
 class QueueThread:
@@ -31,9 +31,11 @@ class QueueThread:
         self._queue = queue
 
     @property
-    def picture(self) -> QueuePicture:
+    def view(self) -> QueueView:
         """An immutable view of the queue, as currently applied on this member. Safe to read from any thread."""
-        return cast(QueuePicture, self.member.state)
+        return cast(QueueView, self.member.state)
+
+    picture = view  # the name in earlier releases
 
     def put(self, topic: str, value: Any, *, timeout: float | None = None) -> Future[int]:
         """Append an item to a topic, and return a future for its number. See `Queue.put`.
@@ -61,9 +63,11 @@ class QueueThread:
         """Acknowledge an item, removing it from the queue permanently. See `Item.done`."""
         return self.member.run(lambda _: item.done())
 
-    def give_back(self, item: Item) -> Future[None]:
+    def nack(self, item: Item) -> Future[None]:
         """Return an item to the queue for redelivery. See `Item.nack`."""
-        return self.member.run(lambda _: item.give_back())
+        return self.member.run(lambda _: item.nack())
+
+    give_back = nack  # the name in earlier releases
 
 
 @contextmanager

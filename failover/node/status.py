@@ -110,7 +110,7 @@ class Status:
     level: int
     """The cluster's protocol feature level, which all of its members support, or 0 until this member knows it."""
     trouble: str
-    """The storage's current write error, or "" if there is none."""
+    """The same as `storage_error`. The status has this name in JSON."""
     slow_snapshot_ms: float
     """The longest time that the state machine took to produce one snapshot chunk, in milliseconds, or 0 if it was
     fast enough. Slow chunks delay heartbeats. The threshold is five chunks in a row over 5 ms, or one over 50 ms.
@@ -121,6 +121,11 @@ class Status:
     """Members that were evicted while disconnected to make room for others. Each can return with its storage
     unless it is removed.
     """
+
+    @property
+    def storage_error(self) -> str:
+        """The storage's current write error, such as a full disk, or "" if there is none."""
+        return self.trouble
 
 
 CONNECTED_S = 2.0

@@ -18,6 +18,16 @@ from __future__ import annotations
 
 from failover.service.http.monitor import serve_monitor
 from failover.service.http.server import serve_http
-from failover.service.state import ServiceMachine, ServicePicture, dictionary_of, queue_of
+from failover.service.state import ServiceMachine, ServiceView, dictionary_of, queue_of
 
-__all__ = ["ServiceMachine", "ServicePicture", "dictionary_of", "queue_of", "serve_http", "serve_monitor"]
+ServicePicture = ServiceView  # the name in earlier releases
+
+__all__ = [
+    "ServiceMachine",
+    "ServicePicture",
+    "ServiceView",
+    "dictionary_of",
+    "queue_of",
+    "serve_http",
+    "serve_monitor",
+]

@@ -25,10 +25,10 @@ from failover.machines import (
     Codec,
     Dictionary,
     DictionaryMachine,
-    Picture,
+    DictionaryView,
     Queue,
     QueueMachine,
-    QueuePicture,
+    QueueView,
     use_queue,
 )
 from failover.machines.changes import MALFORMED, reply
@@ -74,14 +74,14 @@ JSON: Codec[Any] = _Json()
 
 
 @dataclass(frozen=True, slots=True)
-class ServicePicture:
+class ServiceView:
     """An immutable view of a service's whole replicated state. Safe to read from any thread."""
 
-    dictionary: Picture[str, bytes]
+    dictionary: DictionaryView[str, bytes]
     """The key-value store, which maps strings to bytes."""
-    queue: QueuePicture
+    queue: QueueView
     """The message queue."""
-    topics: Picture[str, bytes]
+    topics: DictionaryView[str, bytes]
     """The topics that were created over HTTP, as keys with empty values."""
 
 
@@ -152,9 +152,9 @@ class ServiceMachine:
         part = self._by_kind.get(command[0]) if command else None
         return part.apply(command[1:], context) if part else self._receipts.apply_untrusted(command, context)
 
-    def view(self) -> ServicePicture:
+    def view(self) -> ServiceView:
         """Return an immutable view of the current state, without copying the data."""
-        return ServicePicture(self._dictionary.view(), self._queue.view(), self._topics.view())
+        return ServiceView(self._dictionary.view(), self._queue.view(), self._topics.view())
 
     def snapshot(self) -> Iterator[bytes]:
         """Serialize the state as a sequence of chunks, one part after another."""
@@ -226,7 +226,7 @@ class _PartOfMember:
 
 
 def _part(member: failover.Member, kind: int, name: str) -> failover.Member:
-    if not isinstance(member.state, ServicePicture):
+    if not isinstance(member.state, ServiceView):
         raise failover.UsageError("the member must be opened with a ServiceMachine")
     return cast(failover.Member, _PartOfMember(member, kind, name))
 

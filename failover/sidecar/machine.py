@@ -15,7 +15,7 @@ import failover
 from failover.machines.changes import DONE, MALFORMED, reply
 from failover.machines.chunks import ChunkReader, in_chunks
 from failover.machines.coding import Reader, number, sized
-from failover.service.state import ServiceMachine, ServicePicture, framed, frames
+from failover.service.state import ServiceMachine, ServiceView, framed, frames
 
 COMMAND, DIGEST = 20, 21
 """Command kinds (first bytes) in addition to those of `failover.service.state`. They are stored in logs, so a
@@ -191,7 +191,7 @@ class SidecarMachine:
             return self.comparison.apply(command[1:], context)
         return self._service.apply(command, context)
 
-    def view(self) -> ServicePicture:
+    def view(self) -> ServiceView:
         """Return the service's view. Creating it also wakes the tasks that are waiting for game commands."""
         return self._service.view()
 

@@ -46,7 +46,7 @@ class SidecarOptions:
     storage: Path | None = None
     """Path of the storage file, or None to keep the state in memory only."""
     ticket: str | None = None
-    found: bool = False
+    create: bool = False
     name: str = "player"
     bind: str = "::"
     udp_port: int = 0
@@ -56,7 +56,7 @@ class SidecarOptions:
     @property
     def opens_at_startup(self) -> bool:
         """Whether the options identify a cluster to open at startup. If not, the game must send `open`."""
-        return self.found or self.ticket is not None or (self.storage is not None and self.storage.exists())
+        return self.create or self.ticket is not None or (self.storage is not None and self.storage.exists())
 
 
 class Sidecar:
@@ -108,7 +108,7 @@ class Sidecar:
         options = self._options
         try:
             if options.opens_at_startup:
-                await self.open(options.ticket, options.name, found=options.found)
+                await self.open(options.ticket, options.name, create=options.create)
         except failover.StorageMissing:
             pass  # the file is left over from a failed attempt, so wait for the game's `open`
         except failover.FailoverError as error:
@@ -120,13 +120,13 @@ class Sidecar:
             raise
         self._settled.set()
 
-    async def open(self, ticket: str | None, name: str, *, found: bool) -> None:
+    async def open(self, ticket: str | None, name: str, *, create: bool) -> None:
         """Open the member. Raises the same exceptions as `open_member`, and may be retried after a failure."""
         if self._is_open:
             raise failover.UsageError("a member is already open; start another sidecar for another game")
         self._is_open = True
         try:
-            await self._nursery.start(partial(self._run_member, ticket, name, found=found))
+            await self._nursery.start(partial(self._run_member, ticket, name, create=create))
         except BaseException:
             self._is_open = False
             raise
@@ -142,7 +142,7 @@ class Sidecar:
         ticket: str | None,
         name: str,
         *,
-        found: bool,
+        create: bool,
         task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED,
     ) -> None:
         """Run the member, and reopen it to rejoin whenever a forced recovery elsewhere supersedes its history."""
@@ -153,7 +153,7 @@ class Sidecar:
                     machine,
                     storage=self._storage,
                     ticket=ticket,
-                    found=found,
+                    create=create,
                     name=name,
                     bind=self._options.bind,
                     port=self._options.udp_port,
@@ -236,9 +236,14 @@ class Lobby:
     def __init__(self, sidecar: Sidecar) -> None:
         self._sidecar = sidecar
 
-    async def open(self, ticket: str | None = None, found: bool = False, name: str = "player") -> None:
-        """Join a cluster with a ticket or a short code, or create a new cluster if `found` is true."""
-        await self._sidecar.open(ticket, name, found=found)
+    async def open(
+        self, ticket: str | None = None, create: bool = False, name: str = "player", found: bool = False
+    ) -> None:
+        """Join a cluster with a ticket or a short code, or create a new cluster if `create` is true.
+
+        `found` is the name of `create` in earlier releases.
+        """
+        await self._sidecar.open(ticket, name, create=create or found)
 
     async def games(self, within_s: float = 1.0) -> Any:
         """Return the games that are listed on this LAN."""

@@ -75,7 +75,7 @@ class StateStreamer:
         session.wake = self.wake
         if (epoch := session.member.epoch) is not None:
             session.queue_event({"type": "become_host", "epoch": epoch_text(epoch)})
-        with session.dictionary.picture.hub.listening(self.wake):
+        with session.dictionary.view.hub.listening(self.wake):
             async with open_unwrapping_nursery() as nursery:
                 for task in (self._poll_members, self._forward_unreliable, self._wait_until_current):
                     nursery.start_soon(task)
@@ -151,7 +151,7 @@ class StateStreamer:
                 found[key.decode()] = None if value is None else value_of(value)
                 size += len(key) + len(value or b"")
                 continue
-            now = self._session.dictionary.picture.tree
+            now = self._session.dictionary.view.tree
             if now is self._tree:
                 break
             self._changes, self._tree = differences(self._tree, now), now

@@ -22,7 +22,7 @@ from __future__ import annotations
 
 from failover.testing.checked import Checked
 from failover.testing.checkers import NoProgress, Violation
-from failover.testing.determinism.check import Command, DeterminismReport, check_deterministic, made_up_member
+from failover.testing.determinism.check import Command, DeterminismReport, check_deterministic, fake_member_id
 from failover.testing.linearizability.check import (
     Result,
     Undecided,
@@ -47,9 +47,13 @@ from failover.testing.linearizability.models import (
     Register,
     Write,
 )
-from failover.testing.simulation.faults import Faults, Stroke
+from failover.testing.simulation.faults import FaultKind, Faults
 from failover.testing.simulation.simulate import Report, simulate
 from failover.testing.simulation.simulated_network import Link
+
+# The names in earlier releases.
+Stroke = FaultKind
+made_up_member = fake_member_id
 
 __all__ = [
     "ANY_REPLY",
@@ -62,6 +66,7 @@ __all__ = [
     "CompareAndSet",
     "Counter",
     "DeterminismReport",
+    "FaultKind",
     "Faults",
     "Get",
     "History",
@@ -85,6 +90,7 @@ __all__ = [
     "check_exactly_once",
     "check_linearizable",
     "check_order",
+    "fake_member_id",
     "made_up_member",
     "simulate",
 ]

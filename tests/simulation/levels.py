@@ -10,8 +10,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Protocol
 
+from failover.testing.simulation.faults import FaultKind
 from failover.testing.simulation.faults import Faults as StackFaults
-from failover.testing.simulation.faults import Stroke
 from failover.testing.simulation.simulated_network import Link
 from failover.testing.simulation.trial import FAULT_PHASE_S as STACK_STORMY_S
 from failover.testing.simulation.trial import ClusterTrial, TrialResult
@@ -108,7 +108,7 @@ def stack_trial(seed: int, variation: Variation, trace: Trace | None) -> Runnabl
         late=quiet.late if "late" in calm else faults.link.late,
     )
     faults = replace(
-        faults.without(*(stroke for stroke in Stroke if stroke.value in variation.without)),
+        faults.without(*(stroke for stroke in FaultKind if stroke.value in variation.without)),
         link=link,
         disk_s=None if "disk" in calm else faults.disk_s,
         files=0.0 if "disk" in calm else faults.files,
@@ -143,9 +143,9 @@ LEVELS = {
     "stack": Level(
         "stack",
         STACK_STORMY_S,
-        tuple(stroke.value for stroke in Stroke),
+        tuple(stroke.value for stroke in FaultKind),
         (
-            *(stroke.value for stroke in Stroke), "restarted", "crashed in a step", "crashed while writing",
+            *(stroke.value for stroke in FaultKind), "restarted", "crashed in a step", "crashed while writing",
             "crashed in a job of the disk", "disk full", "elected", "membership changed", "snapshot sent",
             "restored from a snapshot", "joining", "left", "removed", "lost", "doubled", "late", "BecomeHost",
             "HostChanged", "MemberJoined", "MemberLeft", "QuorumLost", "QuorumRegained", "Stopped",

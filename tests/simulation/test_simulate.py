@@ -18,7 +18,7 @@ from demo_game.play.player import Player, next_request
 from demo_game.table.commands import Accepted, Option, Order, SetOption, decode_reply_untrusted, encode_order
 from demo_game.table.machine import Hexhold
 from demo_game.table.table import Phase
-from failover.testing import Faults, Stroke, Violation
+from failover.testing import FaultKind, Faults, Violation
 
 HOW_TO = Path(__file__).parents[2] / "docs" / "how-to" / "test-your-failover.md"
 
@@ -76,7 +76,7 @@ class Moody(Sum):
 
 def test_a_state_machine_whose_snapshots_forget_is_found_and_the_line_that_replays_it_is_given():
     timing = failover.Timing(snapshot_entries=20, kept_entries=0)
-    faults = Faults(every_s=0.5).without(Stroke.LEAVE, Stroke.REMOVE)
+    faults = Faults(every_s=0.5).without(FaultKind.LEAVE, FaultKind.REMOVE)
     with pytest.raises(Violation) as raised:
         failover.testing.simulate(
             Forgetful, play=add, settings=failover.Settings(timing=timing), faults=faults, seconds=20

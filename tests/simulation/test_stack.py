@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from failover.testing.simulation.faults import Stroke
+from failover.testing.simulation.faults import FaultKind
 from failover.testing.simulation.trial import ClusterTrial, TrialResult
 from tests.tiers import long
 
@@ -22,7 +22,7 @@ SHORT_S = 8.0
 """A storm long enough for crashes, elections and joins; these trials are made twice."""
 
 EXERCISED = (
-    *(stroke.value for stroke in Stroke),
+    *(stroke.value for stroke in FaultKind),
     "restarted",
     "asked again after a restart",
     "crashed in a step",

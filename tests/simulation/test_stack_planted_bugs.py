@@ -29,7 +29,7 @@ from failover.storage.sqlite import SqliteStorage
 from failover.testing.checkers import Violation
 from failover.testing.simulation.cluster import SimulatedCluster
 from failover.testing.simulation.example_game import ItemList
-from failover.testing.simulation.faults import Faults, Stroke
+from failover.testing.simulation.faults import FaultKind, Faults
 from failover.testing.simulation.trial import ClusterTrial
 from failover.testing.simulation.world import Program
 
@@ -128,9 +128,12 @@ BUGS = (
     end_of_tenure_is_not_told,
 )
 PAUSES = Faults(
-    every_s=0.3, strokes=frozenset({Stroke.PAUSE_HOST, Stroke.HEAL, Stroke.CRASH, Stroke.RESTART, Stroke.CUT_HOST})
+    every_s=0.3,
+    strokes=frozenset(
+        {FaultKind.PAUSE_HOST, FaultKind.HEAL, FaultKind.CRASH, FaultKind.RESTART, FaultKind.CUT_HOST}
+    ),
 )
-ALL_CRASH = Faults(every_s=0.5, strokes=frozenset({Stroke.CRASH_ALL}))
+ALL_CRASH = Faults(every_s=0.5, strokes=frozenset({FaultKind.CRASH_ALL}))
 """All computers at once, and each is back within a second."""
 KIND_OF_RUN: dict[Plant, dict[str, Any]] = {
     votes_while_promised: {"members": 3, "faults": PAUSES},

@@ -129,7 +129,7 @@ class Link:
         options = {
             "storage": opening.data / STORAGE,
             "ticket": opening.ticket,
-            "found": opening.found,
+            "create": opening.create,
             "serve": server(opening.pace, present, lambda: self.is_paused),
             "name": called,
             "port": opening.port,
@@ -415,7 +415,7 @@ class Link:
     def _reopen(self) -> None:
         """Reopen the storage in order to join the game that the other members continued."""
         member, self._member = self._member, None
-        self.opening = replace(self.opening, found=False, ticket=None)
+        self.opening = replace(self.opening, create=False, ticket=None)
         self.host_changes, self._requests = HostChanges(), Requests(self.opening.journal, self._wake)
         self._machine = self._new_machine()
         self._status_poll.forget()

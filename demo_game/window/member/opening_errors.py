@@ -5,7 +5,7 @@ from __future__ import annotations
 import failover
 from demo_game.window.member.requests import one_line
 
-_NO_CODE = "nobody on this network has this short code open"
+_NO_CODE = "no game on this network has this short code"
 """The start of the library's error message for a short code that no member answers. Keep the two in sync."""
 
 

@@ -54,7 +54,7 @@ def network_problem(status: failover.Status) -> tuple[str, tuple[str, ...]]:
     well.
     """
     gone = tuple(member.name for member in status.members if not member.is_connected)
-    if status.trouble:
+    if status.storage_error:
         return "storage error", ()
     if status.host is None:
         return "choosing a host", ()

@@ -86,7 +86,8 @@ class UdpLanSockets:
             calls = _open("", DISCOVERY_PORT, shared=True)
         except OSError as error:
             raise PortInUse(
-                f"cannot listen for short codes on UDP port {DISCOVERY_PORT} ({error.strerror}); use a ticket instead"
+                f"cannot listen for short codes on UDP port {DISCOVERY_PORT} ({error.strerror}); "
+                "use a ticket instead"
             ) from None
         for ip, _ in self._networks:
             wish = struct.pack("4s4s", socket.inet_aton(DISCOVERY_GROUP), socket.inet_aton(ip))

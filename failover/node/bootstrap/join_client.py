@@ -185,8 +185,7 @@ def _raise_unreachable(contacts: Sequence[Contact], transport: Transport) -> Non
         raise Unreachable(
             f"no response from {names} within {UNREACHABLE_AFTER_S:g} s; check that the game is still "
             f"running, that the ticket is current ({_STALE_TICKET_HINT}) and that its members use the same "
-            "kind of "
-            "transport"
+            "kind of transport"
         )
     raise Unreachable(
         f"no response from {', '.join(map(str, addresses))} within {UNREACHABLE_AFTER_S:g} s; check that "

@@ -157,7 +157,7 @@ class StartOptions:
 
     _: KW_ONLY
     ticket: Ticket | None
-    found: bool
+    create: bool
     name: str
     addresses: tuple[str, ...]
     """The addresses that the application configured, already validated by `argument_checks.check`."""
@@ -252,7 +252,7 @@ async def _join(
 def _check_start(storage: Storage, start: StartOptions) -> None:
     """Raise an error if there is no way to start, or if the ticket belongs to a different cluster."""
     identity = storage.identity()
-    if storage.get_note(NOTE_CLUSTER) is None and start.ticket is None and not start.found:
+    if storage.get_note(NOTE_CLUSTER) is None and start.ticket is None and not start.create:
         again = "an earlier attempt to create or join a cluster with this storage was interrupted; "
         way = (
             "the ticket of the cluster to witness"

@@ -195,7 +195,7 @@ async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surr
     if seeker.server_count:
         raise Unreachable("a different short code is open on this network; check the code, or ask for a new one")
     raise Unreachable(
-        "nobody on this network has this short code open; check that both computers are on the same "
+        "no game on this network has this short code; check that both computers are on the same "
         "network and that no firewall blocks UDP (a stateful firewall on this computer drops the reply to "
         "a short code query), or ask for a new code, or for a ticket, which works despite a stateful "
         "firewall"

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 import trio
 
 import failover
-from failover.machines import Full, Picture, QueuePicture
+from failover.machines import DictionaryView, Full, QueueView
 from failover.machines.changes import FULL, Listeners, read_reply, wait_for_index, wait_until
 from failover.machines.coding import Reader
 from failover.service.http.messages import HttpError, Request
@@ -18,7 +18,7 @@ from failover.service.http.shared_barrier import SharedBarrier
 from failover.service.http.shared_writes import SharedWrites
 from failover.service.idempotency_cache import KEY_REUSED, KEY_SIZE_MAX
 from failover.service.log_stream import LogStream
-from failover.service.state import DICTIONARY, TOPICS, ServicePicture, once
+from failover.service.state import DICTIONARY, TOPICS, ServiceView, once
 
 CLUSTER_TIMEOUT_S = 10.0
 """Seconds to wait for the cluster before failing a request. Long enough for a failover, which takes a few
@@ -54,11 +54,11 @@ class AppState:
         self.writes = SharedWrites(self.member, CLUSTER_TIMEOUT_S)
 
     @property
-    def view(self) -> ServicePicture:
+    def view(self) -> ServiceView:
         """This member's local view of the state, which may be stale."""
-        picture = self.member.state
-        assert isinstance(picture, ServicePicture)
-        return picture
+        view = self.member.state
+        assert isinstance(view, ServiceView)
+        return view
 
     def check_capacity(self) -> None:
         """Raise HttpError (503) if the limit on event streams and long polls has been reached."""
@@ -84,7 +84,7 @@ class AppState:
             await wait_until(self.member, hub, lambda: self.member.state is not seen)  # noqa: B023
             await trio.sleep(COALESCE_DELAY_S)
 
-    async def read(self, request: Request) -> ServicePicture:
+    async def read(self, request: Request) -> ServiceView:
         """Return a view that includes every write committed before the request, or the local view with
         `?stale`.
         """
@@ -119,9 +119,9 @@ class AppState:
         await wait_for_index(self.member, self._part(kind).hub, lambda: self._part(kind).index, index)
         return index, code, rest
 
-    def _part(self, kind: int) -> Picture[str, bytes] | QueuePicture:
-        picture = self.view
-        return picture.dictionary if kind == DICTIONARY else picture.topics if kind == TOPICS else picture.queue
+    def _part(self, kind: int) -> DictionaryView[str, bytes] | QueueView:
+        view = self.view
+        return view.dictionary if kind == DICTIONARY else view.topics if kind == TOPICS else view.queue
 
 
 def to_http_error(error: failover.FailoverError) -> HttpError:

@@ -34,9 +34,9 @@ async def is_live(app: AppState, _: Request, path: str) -> Response:
 async def status(app: AppState, _: Request, path: str) -> Response:
     """Handle `GET /status`: return `Member.status()` as JSON."""
     now = app.clock()
-    picture = app.member.status()
-    timeline = [{"ago_s": now - change.at, "event": to_json_value(change.event)} for change in picture.timeline]
-    return json_response(to_json_value(picture) | {"timeline": timeline})
+    report = app.member.status()
+    timeline = [{"ago_s": now - change.at, "event": to_json_value(change.event)} for change in report.timeline]
+    return json_response(to_json_value(report) | {"timeline": timeline})
 
 
 async def hand_over(app: AppState, request: Request, _: str) -> Response:

@@ -26,7 +26,7 @@ class _MemberCollector(Collector):
 
     def collect(self) -> Iterable[Metric]:
         """Yield the current metrics. Called by `prometheus_client`."""
-        served, status, picture = self._app, self._app.member.status(), self._app.view
+        served, status, view = self._app, self._app.member.status(), self._app.view
         gauges = {
             "is_host": ("1 if this member is the host", served.member.is_host),
             "has_host": ("1 if this member knows of a host", status.host is not None),
@@ -39,10 +39,10 @@ class _MemberCollector(Collector):
                 "Number of members that were reachable in the last two seconds",
                 sum(m.is_connected for m in status.members),
             ),
-            "is_disk_troubled": ("1 while writes to storage are failing", bool(status.trouble)),
-            "keys": ("Number of keys in the dictionary", len(picture.dictionary)),
-            "messages_waiting": ("Number of queued messages waiting for a consumer", picture.queue.ready_count),
-            "messages_held": ("Number of messages being processed by a consumer", picture.queue.held_count),
+            "is_disk_troubled": ("1 while writes to storage are failing", bool(status.storage_error)),
+            "keys": ("Number of keys in the dictionary", len(view.dictionary)),
+            "messages_waiting": ("Number of queued messages waiting for a consumer", view.queue.ready_count),
+            "messages_held": ("Number of messages being processed by a consumer", view.queue.held_count),
             "http_waiting": ("Number of open HTTP event streams and long polls", served.waiting),
         }
         for name, (words, value) in gauges.items():

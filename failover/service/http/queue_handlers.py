@@ -33,7 +33,7 @@ from failover.service.http.app_state import RETRY_AFTER, AppState
 from failover.service.http.messages import JSON, HttpError, Request, Response, from_path, json_response
 from failover.service.receipts import FINISH, GIVE_BACK, KEEP, pop, receive, settle
 from failover.service.state import JSON as ITEMS
-from failover.service.state import QUEUE, TOPICS, ServicePicture
+from failover.service.state import QUEUE, TOPICS, ServiceView
 
 log = logging.getLogger("failover")
 
@@ -115,11 +115,11 @@ async def borrow_message(app: AppState, request: Request, path: str) -> Response
     receipt, rest = await _take(app, request, topic, receive(_topic(topic), hold_s))
     item = rest.number_untrusted()
 
-    async def give_back() -> None:
+    async def nack() -> None:
         with suppress(failover.FailoverError):  # the message is redelivered anyway when its timeout expires
             await app.write(settle(GIVE_BACK, receipt, item))
 
-    return _with_message({"success": True, "id": f"{receipt}-{item}", "hold": hold_s}, rest.rest(), give_back)
+    return _with_message({"success": True, "id": f"{receipt}-{item}", "hold": hold_s}, rest.rest(), nack)
 
 
 async def finish_message(app: AppState, _: Request, path: str) -> Response:
@@ -214,7 +214,7 @@ def _with_message(
     return Response(200, head + b', "message": ' + message + b"}\n", JSON, if_undelivered=if_undelivered)
 
 
-def _has_topic(view: ServicePicture, topic: str) -> bool:
+def _has_topic(view: ServiceView, topic: str) -> bool:
     return topic in view.topics or view.queue.waiting(topic) > 0
 
 

@@ -16,7 +16,7 @@ from failover.service.http.messages import HttpError
 from failover.service.http.queue_handlers import requeue_expired
 from failover.service.http.router import Router
 from failover.service.log_stream import open_log
-from failover.service.state import ServicePicture
+from failover.service.state import ServiceView
 
 log = logging.getLogger("failover")
 
@@ -52,7 +52,7 @@ async def serve_http(
         PortInUse: Another program is using the port.
         BadAddress: The server cannot listen on `bind`, for example because it is not a local address.
     """
-    if not isinstance(member.state, ServicePicture):
+    if not isinstance(member.state, ServiceView):
         raise failover.UsageError("the member must be opened with a ServiceMachine")
     guard = Auth(bind, token)
     listeners = await listen(bind, port)

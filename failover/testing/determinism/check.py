@@ -75,7 +75,7 @@ class DeterminismReport:
         )
 
 
-def made_up_member(number: int) -> MemberId:
+def fake_member_id(number: int) -> MemberId:
     """Return the member ID that `check_deterministic` puts in `Context.sender` for the given sender number."""
     return MemberId(hashlib.blake2b(b"made-up member %d" % number, digest_size=32).digest())
 
@@ -240,7 +240,7 @@ def _contexts(commands: Generator[Command, bytes, None], asked: list[Command]) -
             return
         asked.append(replace(command))
         time_us += max(0, round(command.after_s * 1_000_000))
-        sender = None if command.sender is None else made_up_member(command.sender)
+        sender = None if command.sender is None else fake_member_id(command.sender)
         # As in a real log, the library's own entries leave gaps in the indexes, and the term changes occasionally.
         epoch = Epoch(generation, Term(1 + index // 50))
         reply = yield command, Context(LogIndex(index), epoch, sender, time_us / 1_000_000)

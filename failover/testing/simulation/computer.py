@@ -212,7 +212,7 @@ class MemberProcess(Process):
                 self.machine,
                 storage=self.mounted,
                 ticket=computer.ticket,
-                found=computer.is_founder,
+                create=computer.is_founder,
                 serve=program.serve,
                 name=computer.name,
                 settings=program.settings,

@@ -12,7 +12,7 @@ CLOCK_RATES = (0.905, 0.905, 1.0, 1.095, 1.095, 0.97, 1.04)
 """Clock speeds relative to simulation time. Most are near the supported drift limit of 10%, the riskiest case."""
 
 
-class Stroke(Enum):
+class FaultKind(Enum):
     """A kind of fault or player action that `simulate` can inject."""
 
     CRASH = "crash"
@@ -82,37 +82,37 @@ class Stroke(Enum):
 
 
 FAULT_WEIGHTS = {
-    Stroke.CRASH: 3.0,
-    Stroke.CRASH_HOST: 2.0,
-    Stroke.CRASH_SOON: 3.0,
-    Stroke.CRASH_ALL: 0.3,
-    Stroke.RESTART: 6.0,
-    Stroke.CLOSE: 1.5,
-    Stroke.CLOSE_HOST: 0.5,
-    Stroke.PAUSE: 2.0,
-    Stroke.PAUSE_HOST: 2.0,
-    Stroke.BUSY: 2.0,
-    Stroke.BUSY_HOST: 2.0,
-    Stroke.SUSPEND: 1.0,
-    Stroke.SLEEP_HOST: 1.0,
-    Stroke.REPLAY_EXIT_NOTICE: 1.0,
-    Stroke.FORGE_EXIT_NOTICE: 0.5,
-    Stroke.CLOCK_RATE: 1.0,
-    Stroke.PARTITION: 2.0,
-    Stroke.ONE_WAY: 2.0,
-    Stroke.CUT_LINK: 1.5,
-    Stroke.CUT_HOST: 2.5,
-    Stroke.SLOW_LINK: 1.0,
-    Stroke.HEAL: 6.0,
-    Stroke.MOVE: 0.5,
-    Stroke.RETURN_ELSEWHERE: 0.5,
-    Stroke.SLOW_DISK: 1.5,
-    Stroke.HANG_DISK: 0.5,
-    Stroke.FULL_DISK: 1.0,
-    Stroke.HAND_OVER: 2.0,
-    Stroke.JOIN: 1.5,
-    Stroke.LEAVE: 0.5,
-    Stroke.REMOVE: 0.5,
+    FaultKind.CRASH: 3.0,
+    FaultKind.CRASH_HOST: 2.0,
+    FaultKind.CRASH_SOON: 3.0,
+    FaultKind.CRASH_ALL: 0.3,
+    FaultKind.RESTART: 6.0,
+    FaultKind.CLOSE: 1.5,
+    FaultKind.CLOSE_HOST: 0.5,
+    FaultKind.PAUSE: 2.0,
+    FaultKind.PAUSE_HOST: 2.0,
+    FaultKind.BUSY: 2.0,
+    FaultKind.BUSY_HOST: 2.0,
+    FaultKind.SUSPEND: 1.0,
+    FaultKind.SLEEP_HOST: 1.0,
+    FaultKind.REPLAY_EXIT_NOTICE: 1.0,
+    FaultKind.FORGE_EXIT_NOTICE: 0.5,
+    FaultKind.CLOCK_RATE: 1.0,
+    FaultKind.PARTITION: 2.0,
+    FaultKind.ONE_WAY: 2.0,
+    FaultKind.CUT_LINK: 1.5,
+    FaultKind.CUT_HOST: 2.5,
+    FaultKind.SLOW_LINK: 1.0,
+    FaultKind.HEAL: 6.0,
+    FaultKind.MOVE: 0.5,
+    FaultKind.RETURN_ELSEWHERE: 0.5,
+    FaultKind.SLOW_DISK: 1.5,
+    FaultKind.HANG_DISK: 0.5,
+    FaultKind.FULL_DISK: 1.0,
+    FaultKind.HAND_OVER: 2.0,
+    FaultKind.JOIN: 1.5,
+    FaultKind.LEAVE: 0.5,
+    FaultKind.REMOVE: 0.5,
 }
 """The relative frequency of each fault kind."""
 
@@ -125,7 +125,7 @@ class Faults:
 
     every_s: float = 1.0
     """Mean time between two injected faults, in simulated seconds."""
-    strokes: frozenset[Stroke] = frozenset(Stroke)
+    strokes: frozenset[FaultKind] = frozenset(FaultKind)
     """The kinds of faults that may be injected."""
     link: Link = Link(loss=0.01, double=0.01, late=0.01)
     """The baseline latency, loss and duplication of every network link."""
@@ -157,7 +157,7 @@ class Faults:
             clock_rates=CLOCK_RATES if dice.random() < 0.8 else (1.0,),
         )
 
-    def without(self, *strokes: Stroke) -> Faults:
+    def without(self, *strokes: FaultKind) -> Faults:
         """Return a copy of this configuration with the given fault kinds disabled."""
         return replace(self, strokes=self.strokes - set(strokes))
 

@@ -45,7 +45,7 @@ class FaultSchedule:
         """The only computer whose address changes. Two members that moved while disconnected could never
         reconnect.
         """
-        self._kinds = sorted(faults.strokes, key=lambda stroke: stroke.name)
+        self._kinds = sorted(faults.strokes, key=lambda kind: kind.name)
         if self._kinds:
             self._plan_next()
 
@@ -55,10 +55,10 @@ class FaultSchedule:
             self._world.time.at(when, self._act)
 
     def _act(self) -> None:
-        stroke = self._rng.choices(self._kinds, [FAULT_WEIGHTS[stroke] for stroke in self._kinds])[0]
-        action: Callable[[], bool] = getattr(self, f"_{stroke.name.lower()}")
+        kind = self._rng.choices(self._kinds, [FAULT_WEIGHTS[kind] for kind in self._kinds])[0]
+        action: Callable[[], bool] = getattr(self, f"_{kind.name.lower()}")
         if action():
-            self._world.happened[stroke.value] += 1
+            self._world.happened[kind.value] += 1
         self._plan_next()
 
     # --- choosing a target ---

@@ -15,7 +15,7 @@ from typing import Any
 
 import click
 
-PACKAGES = ("failover", "failover.machines", "failover.testing")
+PACKAGES = ("failover", "failover.machines", "failover.testing", "failover.service")
 COMMANDS = {"failover": "failover.cli.main", "demo-game": "demo_game.cli"}
 
 GIVEN = {"Member"}

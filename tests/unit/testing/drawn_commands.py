@@ -16,7 +16,7 @@ from failover.machines.changes import DONE
 from failover.machines.coding import number, sized
 from failover.machines.dictionary_machine import Command as Change
 from failover.machines.dictionary_machine import value_hash
-from failover.testing import Command, made_up_member
+from failover.testing import Command, fake_member_id
 
 
 def dictionary_commands(dice: random.Random) -> Iterator[Command]:
@@ -65,12 +65,12 @@ def queue_commands(dice: random.Random):
 def hexhold_commands(dice: random.Random) -> Iterator[Command]:
     """Three players, game after game; a machine of its own shows what makes sense next."""
     machine, index, now = Hexhold(), 0, 0.0
-    players = [Player(made_up_member(seat), f"player {seat}", secret=dice.randbytes(32)) for seat in range(3)]
+    players = [Player(fake_member_id(seat), f"player {seat}", secret=dice.randbytes(32)) for seat in range(3)]
     for turn in range(500):
         table, seat = machine.view(), dice.randrange(3)
         asked, sender = next_request(table, players[seat]), seat
         if turn == 0:
-            asked, sender = HostChanged(made_up_member(0)), None
+            asked, sender = HostChanged(fake_member_id(0)), None
         elif table.phase is Phase.LOBBY and table.seats and table.options.players != 3:
             asked, sender = SetOption(Option.PLAYERS, 3), table_member(table)
         elif dice.random() < 0.1:
@@ -81,7 +81,7 @@ def hexhold_commands(dice: random.Random) -> Iterator[Command]:
             continue
         body = encode_order(Order(asked, 0, turn)) if dice.random() < 0.95 else dice.randbytes(20)
         index, now = index + 1, now + 0.5
-        member = None if sender is None else made_up_member(sender)
+        member = None if sender is None else fake_member_id(sender)
         machine.apply(body, failover.Context(LogIndex(index), Epoch(Generation(b""), Term(1)), member, now))
         yield Command(body=body, sender=sender, after_s=0.5)
     assert machine.view().game > 0, "a game was played"
@@ -89,4 +89,4 @@ def hexhold_commands(dice: random.Random) -> Iterator[Command]:
 
 def table_member(table) -> int:
     """Whoever sits there."""
-    return next(number for number in range(3) if table.seat_of(made_up_member(number), 0) >= 0)
+    return next(number for number in range(3) if table.seat_of(fake_member_id(number), 0) >= 0)

@@ -11,7 +11,7 @@ from drawn_commands import dictionary_commands, hexhold_commands, queue_commands
 import failover
 from demo_game.table.machine import Hexhold
 from failover.machines import DictionaryMachine, QueueMachine
-from failover.testing import Command, Violation, check_deterministic, made_up_member
+from failover.testing import Command, Violation, check_deterministic, fake_member_id
 from failover.testing.determinism.worker import Worker
 
 WORDS = [b"word %d" % (number % 40) for number in range(70)]
@@ -124,7 +124,7 @@ def test_commands_are_drawn_with_the_replies_in_sight_and_have_the_context_that_
 
     report = check_deterministic(odd_machines.configured, draw, seed=7)
     assert report.commands == 3
-    members = [made_up_member(number).hex()[:8] for number in (0, 3)]
+    members = [fake_member_id(number).hex()[:8] for number in (0, 3)]
     assert replies == [
         b"1 2 1 %s 0.050" % members[0].encode(),
         b"2 3 1 host 1.550",

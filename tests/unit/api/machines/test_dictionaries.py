@@ -73,7 +73,7 @@ async def test_a_transaction_is_done_whole_or_not_at_all(world):
     assert not await other.transact({"ann": 5, "bob": 1}, {"ann": 0, "bob": 5})
     assert dict(await other.latest()) == {"ann": 5, "bob": 0}
     assert await other.transact({"ann": 5, "eve": ABSENT}, {"ann": ABSENT, "bob": 5})
-    assert dict(other.picture) == {"bob": 5}
+    assert dict(other.view) == {"bob": 5}
 
 
 async def test_updates_of_many_at_once_lose_nothing(world):
@@ -101,7 +101,7 @@ async def test_updates_of_many_at_once_lose_nothing(world):
 
 async def test_an_update_depends_on_what_was_not_there_too(world):
     _, (board, other) = await boards(world, 2)
-    empty, calls = other.picture, []
+    empty, calls = other.view, []
 
     def claim(draft):
         calls.append(1)
@@ -120,7 +120,7 @@ async def test_an_update_depends_on_what_was_not_there_too(world):
 
 async def test_an_update_does_not_fail_for_what_is_no_longer_so(world):
     _, (board, other) = await boards(world, 2)
-    empty = other.picture
+    empty = other.view
     await board.set("n", 1)
     await other.latest()
     other._source = Stale(other.member, empty)
@@ -138,18 +138,18 @@ async def test_a_draft_is_read_and_written_like_a_dict(world):
         draft["b"] = 2
 
     await board.update(play)
-    assert dict(board.picture) == {"b": 2}
+    assert dict(board.view) == {"b": 2}
     with pytest.raises(KeyError):
         await board.update(lambda draft: draft.__delitem__("nothing"))
     with pytest.raises(KeyError):
         await board.update(lambda draft: draft["nothing"])
-    assert dict(board.picture) == {"b": 2}
+    assert dict(board.view) == {"b": 2}
 
 
 async def test_an_update_that_somebody_came_before_runs_again(world):
     _, (board, other) = await boards(world, 2)
     await other.set("n", 1)
-    stale, values = other.picture, []
+    stale, values = other.view, []
 
     def double(draft):
         values.append(draft["n"])
@@ -223,7 +223,7 @@ async def test_a_watch_sees_each_change_through_a_change_of_host(nursery):
 async def test_a_watch_begins_where_it_is_told_and_misses_nothing(world):
     _, (board, other) = await boards(world, 2)
     await board.set("a", 1)
-    picture = board.picture
+    picture = board.view
     await board.set("a", 2)
     await board.set("b", 1)
     await board.delete("b")
@@ -261,7 +261,7 @@ async def test_what_was_accepted_is_no_error_though_the_member_ends_before_it_sa
     class Ending:
         """A member that has the host's answer, and never comes to apply the entry."""
 
-        state = board.picture
+        state = board.view
 
         async def request(self, body, timeout):  # noqa: ASYNC109  # as the real one
             return reply(DONE, 1_000)
@@ -284,7 +284,7 @@ async def test_a_restarted_member_and_a_newcomer_have_all_of_it(world):
     )
     board = Dictionary(late.member)
     await board.set("from", "late")
-    watched = board.picture
+    watched = board.view
     await late.close()
     for number in range(200):
         await all_boards[number % 3].set(str(number), number)
@@ -306,4 +306,4 @@ async def test_a_handle_needs_its_own_machine(world):
     other = await world.open(found=True, machine=QueueMachine())
     with pytest.raises(failover.UsageError):
         Dictionary(other.member)
-    assert board.picture.encode_value(1) == PLAIN.encode(1)
+    assert board.view.encode_value(1) == PLAIN.encode(1)

@@ -44,7 +44,7 @@ def test_a_plain_program_puts_takes_and_finishes(tmp_path):
             first.put("jobs", "sweep").result(DEADLINE_S)
             item = waiting.result(DEADLINE_S)
             assert (item.value, item.topic, item.is_held) == ("sweep", "jobs", True)
-            second.give_back(item).result(DEADLINE_S)
+            second.nack(item).result(DEADLINE_S)
             with pytest.raises(NotHeld):
                 second.done(item).result(DEADLINE_S)
             again = first.get("jobs", timeout=DEADLINE_S).result(DEADLINE_S)
@@ -55,7 +55,7 @@ def test_a_plain_program_puts_takes_and_finishes(tmp_path):
             assert second.get("jobs").result(DEADLINE_S).value == "dust"
         # Closing returns the item, long before `hold_s` would.
         assert first.get("jobs").result(DEADLINE_S).value == "dust"
-        assert (first.picture.ready_count, first.picture.held_count) == (0, 1)
+        assert (first.view.ready_count, first.view.held_count) == (0, 1)
 
 
 def test_what_is_wrong_with_a_queues_options_is_said_where_it_is_opened():

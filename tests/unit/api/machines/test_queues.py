@@ -70,7 +70,7 @@ async def test_items_come_in_order_each_to_one_taker(world, nursery):
     await until(lambda: len(got) == 60)
     assert numbers == sorted(numbers)
     assert sorted(got) == list(range(60))
-    await until(lambda: queues[0].picture.held_count == 0)
+    await until(lambda: queues[0].view.held_count == 0)
     await settled(players)
     nursery.cancel_scope.cancel()
 
@@ -81,7 +81,7 @@ async def test_one_taker_gets_a_topic_in_the_order_in_which_it_was_put(world, nu
         await one.put("a", turn)
         await one.put("b", -turn)
     assert [(await two.get("a")).value for _ in range(10)] == list(range(10))
-    assert (two.picture.waiting("a"), two.picture.waiting("b"), two.picture.held_count) == (0, 10, 10)
+    assert (two.view.waiting("a"), two.view.waiting("b"), two.view.held_count) == (0, 10, 10)
     nursery.cancel_scope.cancel()
 
 
@@ -237,7 +237,7 @@ async def test_what_a_process_held_that_left_its_queue_is_given_out_at_once(worl
 async def test_a_get_that_waits_for_an_answer_when_its_member_closes_is_told(world, nursery):
     players, (one, two) = await desks(world, nursery, 2)
     await one.put("jobs", 1)
-    await until(lambda: two.picture.waiting("jobs"))
+    await until(lambda: two.view.waiting("jobs"))
     told = []
 
     async def get():
@@ -263,7 +263,7 @@ async def test_a_taker_that_restarts_has_what_it_held_given_out_again_at_once(wo
         item = await queue.get("jobs")
         world.air.cut.add(third.address)  # it says no goodbye
         await third.close()
-    await until(lambda: one.picture.holds(item._consumer, item.number))
+    await until(lambda: one.view.holds(item._consumer, item.number))
     again = await world.open(machine=QueueMachine(), storage=stored)
     async with use_queue(again.member):
         begun = trio.current_time()
@@ -283,7 +283,7 @@ async def test_a_block_that_raises_gives_its_item_back(world, nursery):
     again = await one.get("jobs")
     assert (again.number, again.value) == (item.number, 1)
     with pytest.raises(NotHeld):
-        await item.give_back()
+        await item.nack()
     assert again.is_held
     nursery.cancel_scope.cancel()
 
@@ -294,7 +294,7 @@ async def test_a_give_back_that_is_cancelled_happens_all_the_same(world, nursery
         await one.put("jobs", number)
         item = await two.get("jobs")
         with trio.move_on_after(0.0002 * number):
-            await item.give_back()
+            await item.nack()
         assert (await one.get("jobs")).number == item.number
     nursery.cancel_scope.cancel()
 
@@ -311,7 +311,7 @@ async def test_what_is_too_large_or_does_not_fit_is_said(world, nursery):
             await queue.put("t", bytes(59_000))
         await (await queue.get("t")).done()
         await queue.put("t", bytes(59_000))
-        assert queue.picture.topics == ("t",)
+        assert queue.view.topics == ("t",)
     for hold_s in (0.5, 3_601):
         with pytest.raises(failover.UsageError):
             async with use_queue(player.member, hold_s=hold_s):
