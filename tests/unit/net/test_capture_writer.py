@@ -63,7 +63,7 @@ def test_a_full_disk_ends_the_capture_and_nothing_else(tmp_path, monkeypatch, ca
         made.datagram(b"x" * 1000, HERE, THERE)
         made.key(7, b"k" * 32)
     made.close()
-    assert sum("capture ends here" in record.getMessage() for record in caplog.records) == 1
+    assert sum("packet capture stopped" in record.getMessage() for record in caplog.records) == 1
     assert (tmp_path / "c.pcap").stat().st_size <= 5_100
     if not short:
         assert len(captured(tmp_path)) == 4

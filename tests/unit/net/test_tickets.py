@@ -107,19 +107,19 @@ def test_any_text_gets_one_short_line_that_shows_none_of_it(text):
 
 
 def test_a_very_long_text_is_refused_at_once():
-    with pytest.raises(BadTicket, match="far too long"):
+    with pytest.raises(BadTicket, match="it is too long"):
         Ticket.parse(PREFIX + "a" * 1_000_000)
 
 
 @pytest.mark.parametrize("text", ["failover2-abcdef", "failover10-abcdef"])
 def test_another_version_in_the_prefix_is_named(text):
-    with pytest.raises(BadTicket, match="another version"):
+    with pytest.raises(BadTicket, match="different version"):
         Ticket.parse(text)
 
 
 def test_another_version_inside_is_named():
     raw = b"\x02\x0a\x00ab"
-    with pytest.raises(BadTicket, match="another version"):
+    with pytest.raises(BadTicket, match="different version"):
         Ticket.parse(PREFIX + _to_base32(raw + _checksum(raw)))
 
 

@@ -116,7 +116,7 @@ def test_a_member_that_sends_nonsense_is_named_once_a_minute(caplog):
     lines = warnings(caplog)
     assert len(lines) == 3
     assert all(f"member {bob.member.hex()[:8]} " in line for line in lines)
-    assert all("239 more" in line for line in lines[1:])
+    assert all("(239 similar warnings suppressed)" in line for line in lines[1:])
 
 
 def test_a_stranger_writes_nothing_into_the_log(caplog):

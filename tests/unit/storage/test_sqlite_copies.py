@@ -62,7 +62,7 @@ def refused(path: Path) -> str:
 def test_a_copy_of_a_closed_storage_is_refused_and_says_what_to_do(original):
     copy = original.with_name("copy.db")
     shutil.copy2(original, copy)
-    assert "join with a ticket and a new file" in refused(copy)
+    assert "join again with a ticket and a new file" in refused(copy)
     open_here(original).close()
 
 

@@ -64,13 +64,13 @@ def test_a_log_that_does_not_begin_where_it_was_said_to_is_refused(path, samples
     change(path, "DELETE FROM entry WHERE log_index <= 100")
     if first == 102:
         change(path, "DELETE FROM entry WHERE log_index = 102")
-    assert "begins at" in str(refused(path))
+    assert "log starts at index" in str(refused(path))
 
 
 @pytest.mark.parametrize("content", [b"", b"x", b"My shopping list\n" * 300, b"SQLite format 3\0" + b"\0" * 84])
 def test_what_is_no_database_is_refused(path, content):
     path.write_bytes(content)
-    assert "move it away and join again with a ticket; nothing was changed" in str(refused(path))
+    assert "move it away and join again with a ticket (the file was not modified)" in str(refused(path))
 
 
 def test_a_directory_is_refused(path):
@@ -83,7 +83,7 @@ def test_a_directory_is_refused(path):
 @pytest.mark.skipif(not hasattr(os, "mkfifo"), reason="Windows has no named pipes in the file system")
 def test_a_pipe_is_refused_and_not_waited_for(path):
     os.mkfifo(path)
-    with pytest.raises(StorageCorrupt, match="not a plain file"):
+    with pytest.raises(StorageCorrupt, match="not a regular file"):
         SqliteStorage(path)
 
 

@@ -40,7 +40,7 @@ def test_a_full_disk_refuses_a_write_whole_and_goes_on_when_there_is_room(small_
             storage.write((Write(1, entries=two),))
             last += 2
     text = str(caught.value)
-    assert str(path) in text and "make room" in text and "\n" not in text
+    assert str(path) in text and "free some space" in text and "\n" not in text
     assert last > 2
     assert len(storage.load().entries) == last, "still readable, and only what was accepted is there"
     with pytest.raises(StorageFailed):
@@ -77,7 +77,7 @@ def test_a_piece_of_a_snapshot_that_the_disk_refused_is_added_again(small_disk, 
 
 def test_a_disk_without_room_for_a_new_storage_is_left_clean(small_disk):
     (small_disk / "ballast").write_bytes(b"b" * 2_093_056)
-    with pytest.raises(StorageFailed, match="room"):
+    with pytest.raises(StorageFailed, match="the disk is full"):
         SqliteStorage(small_disk / "game.db")
     assert os.listdir(small_disk) == ["ballast"]
 
