@@ -52,7 +52,7 @@ def test_inspect_shows_what_a_storage_holds_and_no_key(run, tmp_path):
     storage.close()
     result = run("inspect", path)
     assert result.exit_code == 0
-    for text in ("game [red].db", "ab" * 32, "12" * 16, "400 ms", "1 to 1: 1, 5 bytes", "abababab (this one)"):
+    for text in ("game [red].db", "ab" * 32, "12" * 16, "400 ms", "1 to 1: 1, 5 bytes", "abababab (this member)"):
         assert text in result.output
     assert "cd" * 16 not in result.output
 
@@ -72,8 +72,8 @@ def test_inspect_shows_the_notes_but_none_of_their_secrets(run, tmp_path):
     storage.close()
     result = run("inspect", path)
     assert result.exit_code == 0
-    shown = ("babababa Zoë?[31m at 192.0.2.7:7777", "of epochs 5, 4", "run 77", "7777", "others met its run 1234",
-             "note of a later version", "5 bytes", "place")  # fmt: skip
+    shown = ("babababa Zoë?[31m at 192.0.2.7:7777", "key epochs 5, 4", "in incarnation 77", "7777",
+             "a peer has seen incarnation 1234", "metadata of a later version", "5 bytes", "location")  # fmt: skip
     for text in shown:
         assert text in result.output
     for secret in (b"psk!", b"gate", b"seal"):
@@ -137,4 +137,4 @@ def test_a_picture_is_no_ticket(run, tmp_path):
     (tmp_path / "ticket.png").write_bytes(b"\x89PNG\xff\xfe" * 100)
     result = run("ticket", tmp_path / "ticket.png")
     assert result.exit_code == 1
-    assert "not even text" in only_line(result)
+    assert "the input is not text" in only_line(result)

@@ -139,7 +139,7 @@ def test_for_people_it_is_lines_with_times_ends_frames_and_fields(tmp_path, unse
 def test_without_keys_it_says_what_can_be_seen(tmp_path, sealed):
     output = run(written(tmp_path, sealed)).output
     data = sum(each["type"] == "DATA" for each in GOLDEN["datagrams"])
-    assert output.count("(sealed, and no key opens it)") == data
+    assert output.count("(sealed: no matching decryption key)") == data
     assert output.splitlines()[-1] == f"{len(GOLDEN['datagrams'])} datagrams, {data} not readable"
 
 
@@ -178,15 +178,15 @@ def one_line(result):
 @pytest.mark.parametrize(
     ("content", "says"),
     [
-        (b"", "not a capture"),
-        (b"a shopping list, quite long already", "not a capture"),
+        (b"", "not a pcap file"),
+        (b"a shopping list, quite long already", "not a pcap file"),
         (b"\x0a\x0d\x0d\x0a" + bytes(100), "pcapng"),
-        (gzip.compress(b"x" * 100, mtime=0), "not a capture"),
-        (pcap.file_header()[:10], "cut off"),
+        (gzip.compress(b"x" * 100, mtime=0), "not a pcap file"),
+        (pcap.file_header()[:10], "truncated within its 24-byte header"),
         (pcap.file_header()[:20] + struct.pack("<I", 127), "link type 127"),
-        (pcap.file_header() + bytes(7), "cut off in packet 1"),
-        (pcap.file_header() + struct.pack("<IIII", 0, 0, 2**32 - 1, 2**32 - 1), "damaged from packet 1"),
-        (pcap.file_header() + struct.pack("<IIII", 0, 2**31, 10, 10) + bytes(10), "damaged from packet 1"),
+        (pcap.file_header() + bytes(7), "truncated in packet 1"),
+        (pcap.file_header() + struct.pack("<IIII", 0, 0, 2**32 - 1, 2**32 - 1), "corrupt at packet 1"),
+        (pcap.file_header() + struct.pack("<IIII", 0, 2**31, 10, 10) + bytes(10), "corrupt at packet 1"),
     ],
 )
 def test_a_file_that_is_no_capture_is_one_line(tmp_path, content, says):
@@ -196,7 +196,7 @@ def test_a_file_that_is_no_capture_is_one_line(tmp_path, content, says):
 
 def test_what_was_read_before_the_damage_is_shown(tmp_path, unsealed):
     result = run(written(tmp_path, unsealed[:-5]))
-    assert "cut off in packet" in one_line(result)
+    assert "truncated in packet" in one_line(result)
     assert "    PING  token=" in result.output
 
 
@@ -221,7 +221,7 @@ def test_every_cut_and_every_flipped_byte_is_survived(tmp_path, unsealed):
         (b"# fine\nDATA_KEY 0a0a0a0a " + b"ab" * 31, "line 2"),
         (b"a shopping list", "line 1"),
         (b"x" * 100_000, "line 1"),
-        (b"\xff\xfe\xfd", "not even text"),
+        (b"\xff\xfe\xfd", "the file is not text"),
     ],
 )
 def test_a_file_that_is_no_key_log_is_one_line(tmp_path, sealed, content, says):

@@ -128,15 +128,15 @@ async def test_one_process_serves_many_and_goes_on_with_all_of_them(games, tmp_p
     tickets = [await member.invite() for member in members]
     async with serving(tmp_path, *tickets) as it:
         await until(lambda: all(map(has_witness, members)))
-        await until(lambda: it.count("joined; it listens on UDP port") == 4)
+        await until(lambda: it.count("joined; listening on UDP port") == 4)
         ports = {game.witness.address.port for game in it.server.games.values()}
     assert len(list(tmp_path.glob("*.db"))) == 4
     await until(lambda: not any(map(has_witness, members)))
     async with serving(tmp_path) as it:
         await until(lambda: all(map(has_witness, members)))
-        assert it.count("resumed; it listens on UDP port") == 4
+        assert it.count("resumed; listening on UDP port") == 4
         assert {game.witness.address.port for game in it.server.games.values()} == ports
-        await until(lambda: it.count("ada hosts") == 4)
+        await until(lambda: it.count("ada is now the host") == 4)
 
 
 async def test_a_removed_witness_ends_alone_and_its_storage_is_set_aside(games, tmp_path):
@@ -145,7 +145,7 @@ async def test_a_removed_witness_ends_alone_and_its_storage_is_set_aside(games, 
         await until(lambda: it.open == 2 and has_witness(ada) and has_witness(ben))
         (witness,) = (info.member for info in ada.status().members if info.kind == "witness")
         await ada.remove(witness)
-        await until(lambda: it.count("the members removed this witness"))
+        await until(lambda: it.count("this witness was removed from the game"))
         assert len(it.server.games) == 1 and has_witness(ben)
         assert len(list(tmp_path.glob("*.removed"))) == len(list(tmp_path.glob("*.db"))) == 1
         (tmp_path / "tickets" / "again").write_text(await ada.invite())  # a new storage, a new member
@@ -210,7 +210,7 @@ async def test_what_is_of_no_use_is_set_aside_and_no_secret_is_ever_said(games, 
         assert (box / "empty").exists(), "somebody is about to write it"
         assert not it.has_returned and not it.server.games
         said = "\n".join(it.lines)
-        assert used_up[20:40] not in said and "there is a witness already" in said
+        assert used_up[20:40] not in said and "the cluster already has a witness" in said
     async with serving(tmp_path / "second") as it:  # a storage that never came in is no cluster
         await until(lambda: not it.server.games)
         assert it.lines == []
@@ -243,10 +243,10 @@ async def test_a_game_that_is_not_there_yet_is_tried_again_until_it_is(games, tm
         await until(lambda: ada.is_host)
         ticket = await ada.invite()
     async with serving(tmp_path / "witness", ticket) as it:
-        await until(lambda: it.count("nobody answered at"))
+        await until(lambda: it.count("no response from"))
         ada = await games.found(storage=tmp_path / "ada.db")
         await until(lambda: has_witness(ada))
-        assert it.count("nobody answered at") == 1, "once is enough"
+        assert it.count("no response from") == 1, "once is enough"
 
 
 async def test_a_ticket_for_a_cluster_that_is_served_changes_nothing(games, tmp_path):
@@ -274,7 +274,7 @@ async def test_there_is_room_for_so_many_and_no_more(games, tmp_path, monkeypatc
     monkeypatch.setattr(witness_server, "GAMES_MAX", 1)
     ada, ben = await games.found(), await games.found()
     async with serving(tmp_path, await ada.invite(), await ben.invite()) as it:
-        await until(lambda: it.count("not served") == 1)
+        await until(lambda: it.count("cannot serve this game") == 1)
         await until(lambda: has_witness(ada))
         assert len(it.server.games) == 1
 
@@ -328,7 +328,7 @@ async def test_where_no_port_is_left_it_says_so(games, tmp_path):
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as taken:
         taken.bind((HERE, ports[0]))
         async with serving(tmp_path, await ada.invite(), ports=ports) as it:
-            await until(lambda: it.count(f"none of the ports {ports[0]} to {ports[0]} is free"))
+            await until(lambda: it.count(f"all ports from {ports[0]} to {ports[0]} are in use"))
 
 
 # --- what it says ---
@@ -342,7 +342,7 @@ def test_however_much_happens_so_many_lines_are_written():
     assert len(said) == LINES_BURST
     now[0] = 10.0
     log.write("later")
-    assert said[-2:] == ["(970 lines were left out)", "later"]
+    assert said[-2:] == ["(970 lines suppressed)", "later"]
 
 
 async def test_a_full_disk_is_said_and_its_end_too(games, tmp_path, monkeypatch):
@@ -352,10 +352,10 @@ async def test_a_full_disk_is_said_and_its_end_too(games, tmp_path, monkeypatch)
         await until(lambda: it.open == 1)
         (game,) = it.server.games.values()
         lifetime = game.witness._member._parts.lifecycle
-        lifetime.storage_error = "there is no room left"
-        await until(lambda: it.count("the disk: there is no room left") == 1)
+        lifetime.storage_error = "the disk is full"
+        await until(lambda: it.count("storage error: the disk is full") == 1)
         lifetime.storage_error = ""
-        await until(lambda: it.count("the disk is well again") == 1)
+        await until(lambda: it.count("storage recovered") == 1)
 
 
 async def test_who_waits_to_be_let_in_says_by_what_it_is_known(games, tmp_path, caplog):
@@ -373,17 +373,17 @@ async def test_who_waits_to_be_let_in_says_by_what_it_is_known(games, tmp_path, 
 def test_what_cannot_be_written_does_not_end_it(tmp_path):
     folder = tmp_path / "Zoë 🎲"
     result = CliRunner(charset="ascii").invoke(main, ["witness", "--folder", str(folder), "failover1-abc"])
-    assert result.exit_code == 1 and "nothing to witness" in result.output
+    assert result.exit_code == 1 and "no games to witness" in result.output
 
 
 @pytest.mark.parametrize(
     ("arguments", "says"),
     [
-        (["--ports", "0-5"], "is no port"),
-        (["--ports", "5-4"], "is no port"),
-        (["--ports", "9" * 5000], "is no port"),
-        (["--ports", "1-70000"], "is no port"),
-        (["--address", "example.org"], "needs --ports"),
+        (["--ports", "0-5"], "must be a port from 1 to 65535"),
+        (["--ports", "5-4"], "must be a port from 1 to 65535"),
+        (["--ports", "9" * 5000], "must be a port from 1 to 65535"),
+        (["--ports", "1-70000"], "must be a port from 1 to 65535"),
+        (["--address", "example.org"], "requires --ports"),
         (["--tickets-from", "/nowhere/at/all"], "No such file"),
     ],
 )
@@ -395,7 +395,7 @@ def test_a_wrong_call_gets_one_line(tmp_path, arguments, says):
 def test_a_wrong_ticket_is_an_error_of_one_line(tmp_path):
     result = CliRunner().invoke(main, ["witness", "--folder", str(tmp_path), "failover1-abc"])
     assert result.exit_code == 1
-    assert result.output.splitlines()[-1].startswith("Error: nothing to witness")
+    assert result.output.splitlines()[-1].startswith("Error: no games to witness")
     assert "cut off" in result.output or "mistyped" in result.output
 
 

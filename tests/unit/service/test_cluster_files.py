@@ -59,7 +59,7 @@ def test_two_files_are_two_clusters(raw, tmp_path):
 
 def test_a_file_that_is_there_is_never_written_over(raw, tmp_path):
     again = CliRunner().invoke(main, ["init", str(tmp_path / "office.toml"), "--members", MEMBERS])
-    assert again.exit_code == 1 and "is there already" in again.output
+    assert again.exit_code == 1 and "already exists" in again.output
     assert (tmp_path / "office.toml").read_bytes() == raw
 
 
@@ -75,13 +75,14 @@ def test_settings_come_from_the_file_and_the_environment_goes_first(raw):
 @pytest.mark.parametrize(
     ("change", "words"),
     [
-        (("name =", "nom ="), "unknown: nom"),
+        (("name =", "nom ="), "unknown keys in the cluster file: nom"),
         (("10.0.0.2:7700", "10.0.0.2"), "10.0.0.2"),
-        (("members = [", "members = [["), "no cluster file"),
-        (('secret = "', 'secret = "0'), "mistyped"),
+        (("members = [", "members = [["), "invalid cluster file"),
+        (('secret = "', 'secret = "0'), "the secret is not valid base32"),
         (("[settings]", "[settings]\nheartbeet_s = 1"), "heartbeet_s"),
         (("[settings]", "[settings]\ntiming = 5"), "timing must be a table"),
-        (("[settings]", "[settings]\n[settings.timing]\nheartbeat_s = 100"), "heartbeat_s = 100"),
+        (("[settings]", "[settings]\n[settings.timing]\nheartbeat_s = 100"), "heartbeat_s must be less than"),
+        (("[settings]", "[settings]\n[settings.timing]\nheartbeat_s = 100"), "got 100"),
     ],
 )
 def test_a_mistake_is_named_in_one_line(raw, change, words):
@@ -113,7 +114,7 @@ def test_run_exits_if_its_command_could_never_start(tmp_path):
 
 
 def test_a_mistyped_variable_is_named(raw):
-    with pytest.raises(failover.BadSettings, match="FAILOVER_HEARTBEAT_S='fast' must be like"):
+    with pytest.raises(failover.BadSettings, match="FAILOVER_HEARTBEAT_S must be a value such as .*, got 'fast'"):
         ClusterFile.parse(raw, {"FAILOVER_HEARTBEAT_S": "fast"})
 
 
@@ -124,17 +125,17 @@ def test_a_mistyped_variable_is_named(raw):
         (["init", "{}/x.toml", "--members", " ".join(f"10.0.0.{n}:1" for n in range(9))], "1 to 7 machines"),
         pytest.param(
             ["run", "{}/none.toml", "--", "true"],
-            "No such file or directory; `failover init` makes one",
+            "No such file or directory; create a cluster file with `failover init`",
             marks=NEEDS_RUN,
         ),
-        (["member", "{}/office.toml", "--http", "web"], "is no port"),
+        (["member", "{}/office.toml", "--http", "web"], "--http must be PORT or ADDRESS:PORT"),
         (["run", "{}/office.toml", "server.py", "--port", "80"], "put -- before the command"),
         (["run", "{}/office.toml", "--stop-within", "-5", "--", "true"], "-5"),
         pytest.param(
             ["run", "{}/office.toml", "--check", "it's", "--", "true"], "No closing quotation", marks=NEEDS_RUN
         ),
         pytest.param(
-            ["run", "{}/office.toml", "--check-http", "/health", "--", "true"], "is no URL", marks=NEEDS_RUN
+            ["run", "{}/office.toml", "--check-http", "/health", "--", "true"], "needs a URL", marks=NEEDS_RUN
         ),
         pytest.param(
             ["run", "{}/office.toml", "--folder", "{}/office.toml/x", "--", "true"],

@@ -41,7 +41,7 @@ def without_patience(monkeypatch):
 async def test_a_command_that_cannot_run_here_is_left_to_another_machine(caplog):
     with pytest.raises(CommandFails, match="failed 5 times"):
         await runner_of("raise SystemExit(3)").serve(FakeHost())
-    assert sum("ended (status 3)" in line for line in caplog.messages) == 4
+    assert sum("exited (status 3)" in line for line in caplog.messages) == 4
 
 
 async def test_a_host_whose_lease_stays_too_short_logs_why_the_command_does_not_start(autojump_clock, caplog):
@@ -57,7 +57,7 @@ async def test_a_command_that_is_not_there_is_named(capfd, caplog):
     with pytest.raises(CommandFails):
         await CommandRunner(["/no/such/program"], {}).serve(FakeHost())
     assert "/no/such/program: No such file or directory" in capfd.readouterr().err
-    assert "ended (status 127)" in caplog.text
+    assert "exited (status 127)" in caplog.text
 
 
 async def test_it_knows_its_epoch_and_has_its_time_at_the_end(tmp_path):

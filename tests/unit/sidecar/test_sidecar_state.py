@@ -66,7 +66,7 @@ def test_any_bytes_are_carried_out_or_refused_and_leave_a_state_that_can_be_rest
 
 def test_a_tag_that_is_cut_off_is_no_command():
     machine = SidecarMachine()
-    with pytest.raises(Exception, match="did not understand"):
+    with pytest.raises(Exception, match="could not parse it"):
         read_reply(Log(machine)(b"\x14\x10short", sender=ANN))
     assert (machine.game.records, MALFORMED, DIGEST) == ([], 1, 21)
 

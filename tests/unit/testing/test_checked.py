@@ -90,10 +90,10 @@ def test_the_dice_of_the_context_are_no_mistake():
 @pytest.mark.parametrize(
     ("machine", "says"),
     [
-        (Random, r"command 1 .* applied twice, gave two states: pieces\['ada'\]\[2\] is \d+, then \d+"),
-        (OtherReply, "command 1 .* gave b'.*', then b'.*'"),
-        (Forgets, "command 8 .* does not hold the whole state: moves is 8, then 0"),
-        (NumbersAsKeys, r"does not hold the whole state: pieces\[7\] is a list, then a _Missing"),
+        (Random, r"command 1 .* in different states: pieces\['ada'\]\[2\] is \d+, then \d+"),
+        (OtherReply, "command 1 .* returned b'.*' on one copy and b'.*' on the other"),
+        (Forgets, "command 8 .* does not contain the whole state: moves is 8, then 0"),
+        (NumbersAsKeys, r"does not contain the whole state: pieces\[7\] is a list, then a _Missing"),
     ],
 )
 def test_a_mistake_is_named_with_its_field(machine, says):
@@ -105,5 +105,5 @@ def test_who_changes_a_picture_is_found_out():
     machine = Checked(OwnState)
     play(machine, 1)
     machine.view()["ada"].append("a move that my program only thinks of")
-    with pytest.raises(Violation, match="and not in `apply`"):
+    with pytest.raises(Violation, match="the state changed outside `apply`"):
         play(machine, 1)

@@ -85,7 +85,7 @@ class TestOneHost:
         one = OneHost()
         one.begins(A, Term(2), 1.0, 2.0)
         one.ends(A)
-        with pytest.raises(Violation, match="second tenure"):
+        with pytest.raises(Violation, match="second host session"):
             one.begins(A, Term(2), 3.0, 4.0)
 
 
@@ -118,7 +118,7 @@ class TestVotes:
         one.on_send(B, A, VoteResponse(Term(2), Term(2), granted=True))
         one.leads(A, Term(2))
         one.is_elected(A, Term(2), THREE)
-        with pytest.raises(Violation, match="with the votes of"):
+        with pytest.raises(Violation, match="without a quorum"):
             one.is_elected(A, Term(2), JOINT)
 
 
@@ -143,9 +143,9 @@ class TestOneHistory:
         one.applies(A, [entry(1, 1), entry(2, 2)])
         one.leads(B, Term(3), LogIndex(2), [entry(1, 1), entry(2, 2)])
         one.leads(B, Term(2), LogIndex(1), [entry(1, 1)])
-        with pytest.raises(Violation, match="ends at 1"):
+        with pytest.raises(Violation, match="ends at index 1"):
             one.leads(B, Term(3), LogIndex(1), [entry(1, 1)])
-        with pytest.raises(Violation, match="another entry at 2"):
+        with pytest.raises(Violation, match="entry at index 2 that conflicts"):
             one.leads(B, Term(3), LogIndex(2), [entry(1, 1), entry(2, 1)])
 
     def test_a_host_has_applied_what_earlier_hosts_accepted(self):

@@ -29,7 +29,7 @@ def test_a_deterministic_machine_passes_and_the_report_says_what_was_tried():
     assert report.commands == 70
     assert report.restores == 7 + 6 + 2, "after 1, 2, 4, ..., 64, and at the end"
     assert report.pieces > 100
-    assert str(report).startswith("70 commands, equal in two processes; 15 snapshots restored, ")
+    assert str(report).startswith("70 commands matched in two processes; 15 snapshots restored, ")
 
 
 @pytest.mark.slow
@@ -43,52 +43,54 @@ def test_the_order_of_a_set_is_found_at_the_first_command_that_shows_it():
     assert "the reply differs between two processes" in text
     number = int(text.split()[1])
     assert 2 <= number <= 12
-    assert f"(b'word {number - 1}' of member 0)" in text
+    assert f"(b'word {number - 1}' from member 0)" in text
     assert "PYTHONHASHSEED=1: b'word" in text
-    assert "no order of a set" in text
+    assert "not on set order" in text
 
 
 @pytest.mark.slow
 def test_hashes_addresses_and_clocks_are_found():
-    assert "command 1 (b'word 0' of member 0): the digest differs" in found(odd_machines.Hashes)
+    assert "command 1 (b'word 0' from member 0): the digest differs" in found(odd_machines.Hashes)
     assert "the reply differs" in found(odd_machines.LooksAtAddresses)
     assert "the digest differs" in found(odd_machines.LooksAtTheClock)
 
 
 @pytest.mark.slow
 def test_snapshots_that_lack_something_are_found():
-    assert "the snapshot after command 16, restored, has the digest" in found(odd_machines.ForgetsInSnapshots)
-    assert "or `restore` leaves something" in found(odd_machines.AddsInRestore)
+    assert "the snapshot after command 16 restores to digest" in found(odd_machines.ForgetsInSnapshots)
+    assert "or `restore` keeps part of the old state" in found(odd_machines.AddsInRestore)
     text = found(odd_machines.ForgetsWhatNoDigestShows)
     assert "command 2 " in text
-    assert "Without snapshots they agree" in text
+    assert "The processes agree when no snapshots are taken" in text
 
 
 @pytest.mark.slow
 def test_a_snapshot_that_is_not_frozen_is_found():
     text = found(odd_machines.ThawsInSnapshots, [b"one", b"two", b"three", b"four", *[b"four"] * 60])
-    assert "begun after command 4 is not frozen" in text
+    assert "started after command 4 is not frozen" in text
 
 
 @pytest.mark.slow
 def test_what_raises_or_is_of_the_wrong_kind_is_said():
     text = found(odd_machines.Raises)
-    assert "command 6 (b'word 5' of member 0)" in text
+    assert "command 6 (b'word 5' from member 0)" in text
     assert "ValueError: five are enough" in text
     assert "after command 1: `restore` raised OSError: no" in found(odd_machines.RaisesInRestore)
-    assert "ended (exit code 3)" in found(odd_machines.Dies)
+    assert "exited with code 3" in found(odd_machines.Dies)
 
 
 def test_a_process_says_what_is_wrong_in_its_machine():
     context = failover.Context(2, None, None, 0.0)
     assert (
-        Worker(odd_machines.RepliesText).apply(b"", context).error == "`apply` returned str, not 0 to 65536 bytes"
+        Worker(odd_machines.RepliesText).apply(b"", context).error
+        == "`apply` must return 0 to 65536 bytes, got str"
     )
     assert (
-        "`digest` returned 33 bytes, not 4 to 32" in Worker(odd_machines.HasALongDigest).apply(b"", context).error
+        "`digest` must return 4 to 32 bytes, got 33 bytes"
+        in Worker(odd_machines.HasALongDigest).apply(b"", context).error
     )
-    assert Worker(odd_machines.RaisesInSnapshots).copy().error == "a piece raised OSError: no"
-    assert Worker(odd_machines.PiecesOfText).copy().error == "a piece is str, not bytes"
+    assert Worker(odd_machines.RaisesInSnapshots).copy().error == "reading a snapshot chunk raised OSError: no"
+    assert Worker(odd_machines.PiecesOfText).copy().error == "snapshot chunks must be bytes, got str"
     worker = Worker(odd_machines.RaisesInSnapshots)
     worker.begin(7)
     assert "OSError" in worker.end().error
@@ -98,7 +100,7 @@ def test_a_process_says_what_is_wrong_in_its_machine():
 def test_slow_pieces_are_told_and_are_no_failure():
     report = check_deterministic(odd_machines.Slow, WORDS[:3])
     assert report.slowest_piece_ms > 45
-    assert str(report).endswith("ms, and should take 5 at most")
+    assert str(report).endswith("ms (recommended maximum: 5 ms)")
 
 
 @pytest.mark.slow
@@ -108,7 +110,7 @@ def test_what_other_processes_cannot_import_is_refused():
 
     with pytest.raises(failover.UsageError, match="top level"):
         check_deterministic(Local, WORDS)
-    with pytest.raises(failover.UsageError, match="no command"):
+    with pytest.raises(failover.UsageError, match="at least one command"):
         check_deterministic(odd_machines.Words, [])
 
 

@@ -30,7 +30,7 @@ def test_an_operation_ends_once():
     history = History()
     number = history.begin("ann", Append("a"), 1.0)
     history.refused(number, 2.0)
-    with pytest.raises(AssertionError, match="answered twice"):
+    with pytest.raises(AssertionError, match="already has an outcome"):
         history.replied(number, 1, 3.0)
 
 
@@ -77,14 +77,14 @@ def test_exactly_once_holds(effects):
 @pytest.mark.parametrize(
     ("effects", "says"),
     [
-        ([], "acknowledged, and took no effect"),
-        ([0, 0], "twice, at 0 and 1"),
-        ([0, 1, 1], "twice, at 1 and 2"),
-        ([0, 1, 3, 1], "twice, at 1 and 3"),
-        ([0, 2], "was refused, and took effect"),
-        ([0, 9], "nobody asked"),
-        ([1, 0], "was over before the other was asked"),
-        ([3, 0], "was over before the other was asked"),
+        ([], "acknowledged operation did not take effect"),
+        ([0, 0], "twice, at positions 0 and 1"),
+        ([0, 1, 1], "twice, at positions 1 and 2"),
+        ([0, 1, 3, 1], "twice, at positions 1 and 3"),
+        ([0, 2], "refused operation took effect"),
+        ([0, 9], "was never invoked"),
+        ([1, 0], "completed before the second was invoked"),
+        ([3, 0], "completed before the second was invoked"),
     ],
 )
 def test_exactly_once_is_broken(effects, says):

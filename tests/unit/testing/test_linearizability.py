@@ -172,7 +172,7 @@ def test_a_wrong_history_is_refused_with_a_reason(story):
     history = history_of(*spans)
     verdict = check_linearizable(history, model)
     assert verdict.result is Result.VIOLATED
-    assert "this answer fits no order" in verdict.explanation
+    assert "no order explains this response" in verdict.explanation
     assert len(verdict.operations) <= len(history)
     with pytest.raises(Violation, match="not linearizable"):
         verdict.require()
@@ -289,7 +289,7 @@ def test_parts_are_judged_alone():
     spans += [Span(101, 102, Get("key 19"), 2)]
     verdict = check_linearizable(history_of(*spans), MAP)
     assert verdict.result is Result.VIOLATED
-    assert "in part 'key 19'" in verdict.explanation
+    assert "in partition 'key 19'" in verdict.explanation
     assert {each.asked.key for each in verdict.operations} == {"key 19"}
 
 
@@ -299,16 +299,16 @@ def test_the_explanation_ends_where_it_went_wrong():
     verdict = check_linearizable(history_of(*spans), COUNTER)
     assert len(verdict.operations) == 41
     assert verdict.explanation.splitlines() == [
-        "not linearizable: 100 operations, the first 41 do not fit",
-        "  before that, 40 can have happened in this order:",
+        "not linearizable: the first 41 of 100 operations have no valid order",
+        "  valid order of the 40 preceding operations:",
         "    ...",
         *(
             f"    {number}.000000 .. {number}.500000  ann: #{number} Add(amount=1) -> {number + 1}"
             for number in range(28, 40)
         ),
-        "    then the state is 40",
-        "    and its reply would be 41",
-        "  this answer fits no order:",
+        "    resulting state: 40",
+        "    expected reply: 41",
+        "  no order explains this response:",
         "    40.000000 .. 40.500000  ann: #40 Add(amount=1) -> 40",
     ]
 
@@ -324,10 +324,10 @@ def test_a_given_order_is_held_to_its_word():
     ("spans", "says"),
     [
         ([Span(0, 3, Add(1), 1)], "no place"),
-        ([Span(0, 3, Add(1), REFUSED, place=1)], "was refused"),
-        ([Span(0, 3, Add(1), 2, place=1)], "reply would be 1"),
-        ([Span(0, 1, Add(1), ANY_REPLY, place=2), Span(2, 3, Add(2), ANY_REPLY, place=1)], "was over before"),
-        ([Span(0, 3, Add(1), UNKNOWN, place=1), Span(4, 5, Read(), 0, place=1)], "reply would be 1"),
+        ([Span(0, 3, Add(1), REFUSED, place=1)], "refused operation has a place"),
+        ([Span(0, 3, Add(1), 2, place=1)], "the model replies 1"),
+        ([Span(0, 1, Add(1), ANY_REPLY, place=2), Span(2, 3, Add(2), ANY_REPLY, place=1)], "completed before"),
+        ([Span(0, 3, Add(1), UNKNOWN, place=1), Span(4, 5, Read(), 0, place=1)], "the model replies 1"),
     ],
 )
 def test_a_given_order_that_is_not_one_is_refused(spans, says):

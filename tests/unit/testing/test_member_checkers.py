@@ -31,11 +31,11 @@ def test_one_tenure_at_a_time_each_in_a_later_epoch():
     checker.begins(BEN, epoch(3))
     checker.run([(BEN, epoch(3))])
     assert checker.tenures == 2
-    with pytest.raises(Violation, match="2 hosts at one instant"):
+    with pytest.raises(Violation, match="2 hosts are active at the same instant"):
         checker.run([(ADA, epoch(1)), (BEN, epoch(3))])
-    with pytest.raises(Violation, match="a second tenure"):
+    with pytest.raises(Violation, match="a second host session"):
         checker.begins(ADA, epoch(3))
-    with pytest.raises(Violation, match="after one of a later term"):
+    with pytest.raises(Violation, match="after a session in a later term"):
         checker.begins(ADA, epoch(2))
 
 
@@ -61,14 +61,14 @@ def promised(seconds=1.0):
 
 def test_a_vote_waits_for_the_end_of_a_promise():
     promised().on_send(BEN, EVE, vote(), 10.91)
-    with pytest.raises(Violation, match="helps"):
+    with pytest.raises(Violation, match="supported candidate"):
         promised().on_send(BEN, EVE, vote(), 10.89)
 
 
 def test_who_promised_does_not_stand_itself():
     request = VoteRequest(Term(2), LogIndex(0), Term(0))
     promised().on_send(BEN, EVE, request, 11.0)
-    with pytest.raises(Violation, match="promised"):
+    with pytest.raises(Violation, match="but its promise to"):
         promised().on_send(BEN, EVE, request, 10.5)
 
 
@@ -101,13 +101,13 @@ def test_a_request_is_carried_out_once_and_answered_with_that_reply():
     checker.on_apply(caller, LogIndex(5))  # on another member
     checker.replied(caller, b"yes")
     checker.answers(ADA, 1, 7, b"yes")
-    with pytest.raises(Violation, match="again at 6"):
+    with pytest.raises(Violation, match="applied twice, at indexes 5 and 6"):
         checker.on_apply(caller, LogIndex(6))
-    with pytest.raises(Violation, match="had the replies"):
+    with pytest.raises(Violation, match="produced different replies"):
         checker.replied(caller, b"no")
-    with pytest.raises(Violation, match="not b'yes'"):
+    with pytest.raises(Violation, match="expected b'yes'"):
         checker.answers(ADA, 1, 7, b"no")
-    with pytest.raises(Violation, match="never carried out"):
+    with pytest.raises(Violation, match="never applied"):
         checker.answers(ADA, 2, 7, b"yes")
 
 
@@ -116,7 +116,7 @@ def test_equal_logs_give_equal_states():
     checker.is_at(ADA, LogIndex(3), b"x")
     checker.is_at(BEN, LogIndex(3), b"x")
     checker.is_at(BEN, LogIndex(4), b"y")
-    with pytest.raises(Violation, match="another state at 4"):
+    with pytest.raises(Violation, match="at index 4 differs"):
         checker.is_at(ADA, LogIndex(4), b"z")
 
 
@@ -139,5 +139,5 @@ def test_the_events_of_tenures_come_in_turn():
     ):
         with pytest.raises(Violation):
             hear(*wrong)
-    with pytest.raises(Violation, match="still accepted"):
+    with pytest.raises(Violation, match="still accept calls"):
         hear(BecomeHost(one), StopHost(one, "x"), epoch_now=one)

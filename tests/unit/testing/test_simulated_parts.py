@@ -217,7 +217,7 @@ def test_a_full_disk_says_so_and_goes_on_when_there_is_room(machine):
     m.disk.is_full = True
     m.writer.write(writes(1)[0])
     m.time.run(1.0)
-    assert "no room" in m.said[0] and 1 not in m.said
+    assert "no space left" in m.said[0] and 1 not in m.said
     with pytest.raises(StorageFailed):
         m.mounted.set_note("a", b"b")
     m.disk.is_full = False
@@ -250,5 +250,5 @@ def test_a_storage_that_loses_what_was_durable_is_found(machine):
     m.mounted.write((writes(1)[0],))
     m.disk.durable.entries.clear()
     m.disk.unmount()
-    with pytest.raises(Violation, match="the storage gave back"):
+    with pytest.raises(Violation, match="the storage loaded"):
         m.disk.mount()

@@ -110,7 +110,7 @@ def test_a_task_that_never_waits_is_found(monkeypatch):
 
     monkeypatch.setattr(guest_run, "STEPS_MAX", 100)
     run = SteppedRun(main, lambda: 0.0)
-    with pytest.raises(Stuck, match="loops without waiting"):
+    with pytest.raises(Stuck, match="in a busy loop"):
         run.step()
     with pytest.raises(Stuck):
         run.unwind(lambda deadline: None)
@@ -130,7 +130,7 @@ def test_what_shields_itself_for_ever_is_found():
             await event.wait()
 
     run = SteppedRun(main, lambda: 0.0)
-    with pytest.raises(Stuck, match="shields itself"):
+    with pytest.raises(Stuck, match="shielded from cancellation"):
         run.unwind(lambda deadline: None)
     with run.inside():
         event.set()
@@ -189,5 +189,5 @@ def test_what_a_run_held_can_be_forgotten():
 
 def test_a_trio_that_lacks_what_is_needed_is_refused_clearly(monkeypatch):
     monkeypatch.delattr(guest_run.trio_run, "_ALLOW_DETERMINISTIC_SCHEDULING")
-    with pytest.raises(UnsupportedTrio, match="has no _ALLOW_DETERMINISTIC_SCHEDULING"):
+    with pytest.raises(UnsupportedTrio, match="lacks _ALLOW_DETERMINISTIC_SCHEDULING"):
         guest_run.check_trio()
