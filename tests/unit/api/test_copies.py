@@ -207,5 +207,5 @@ async def test_restarts_in_any_order_stop_nobody(three):
 async def test_a_damaged_note_of_runs_is_named(three):
     await three.close(1)
     three.storages[1].set_note(NOTE_INCARNATIONS, b"x" * 65)
-    with pytest.raises(failover.StorageCorrupt, match="runs is damaged"):
+    with pytest.raises(failover.StorageCorrupt, match="incarnations is corrupt"):
         await three.open(1)

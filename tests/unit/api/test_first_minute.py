@@ -48,15 +48,15 @@ async def yields(host):
 @pytest.mark.parametrize(
     ("machine", "options", "says"),
     [
-        (Ledger, {}, "Ledger is a class: give an object of it, Ledger()"),
+        (Ledger, {}, r"must be an instance, got the class Ledger; pass Ledger\(\)"),
         (WithoutContext(), {}, r"apply\(self, command, context\)"),
-        (Waits(), {}, "apply is async"),
+        (Waits(), {}, "apply must not be async"),
         (WithoutApply(), {}, "has no method `apply`"),
         (Ledger(), {"serve": with_more}, "missing a required argument: 'game'"),
-        (Ledger(), {"serve": yields}, "has a `yield`"),
-        (Ledger(), {"serve": 7}, "is no function"),
-        (Ledger(), {"port": "7777"}, "port='7777' is no number"),
-        (Ledger(), {"name": None}, "a name has"),
+        (Ledger(), {"serve": yields}, "must not contain `yield`"),
+        (Ledger(), {"serve": 7}, "serve must be a function, got 7"),
+        (Ledger(), {"port": "7777"}, "port must be an integer, got '7777'"),
+        (Ledger(), {"name": None}, "name must be a string"),
     ],
 )
 async def test_what_cannot_work_is_refused_with_the_reason(machine, options, says):
@@ -66,7 +66,7 @@ async def test_what_cannot_work_is_refused_with_the_reason(machine, options, say
 
 
 async def test_a_server_function_that_was_called_is_refused():
-    with pytest.raises(failover.UsageError, match="without brackets"):
+    with pytest.raises(failover.UsageError, match="without parentheses"):
         async with failover.open_member(Ledger(), found=True, serve=serves(None)):
             raise AssertionError("it opened")
 
@@ -79,11 +79,11 @@ async def test_one_address_needs_no_brackets(world):
 
 async def test_what_is_sent_says_what_is_wrong_with_it(world):
     member = (await world.open(found=True)).member
-    with pytest.raises(failover.UsageError, match="a request is bytes, not str; encode it"):
+    with pytest.raises(failover.UsageError, match=r"a request must be bytes, got str; convert it with \.encode"):
         await member.request("e2e4")
-    with pytest.raises(failover.UsageError, match="and this has 70000"):
+    with pytest.raises(failover.UsageError, match="got 70000 bytes"):
         await member.request(b"x" * 70_000)
-    with pytest.raises(failover.UsageError, match="an unreliable message is bytes, not dict"):
+    with pytest.raises(failover.UsageError, match="an unreliable message must be bytes, got dict"):
         member.send_unreliable({"x": 1}, "all")
 
 
@@ -115,8 +115,8 @@ class NoSnapshot(Ledger):
 @pytest.mark.parametrize(
     ("machine", "says"),
     [
-        (OwnDictionary, "view() returns the machine's own dict"),
-        (TextDigest, "digest() returns str, not 4 to 32 bytes"),
+        (OwnDictionary, "view() returns the state machine's own mutable dict"),
+        (TextDigest, "digest() must return 4 to 32 bytes, got str"),
         (NoSnapshot, "snapshot() raises TypeError: Object of type set is not JSON serializable"),
     ],
 )

@@ -201,7 +201,7 @@ async def test_a_known_loss_must_be_accepted() -> None:
         world.air.cut.add(host.address)
         await lost(other)
         assert other.member.loss().entries == 3
-        with pytest.raises(failover.LossNotAccepted, match="3 accepted commands would be lost"):
+        with pytest.raises(failover.LossNotAccepted, match="3 committed commands would be lost"):
             await other.member.continue_alone()
         assert other.member.status().host is None
         await other.member.continue_alone(accept_loss=True)
@@ -289,7 +289,7 @@ async def test_who_went_alone_cannot_come_back_to_where_its_vote_counts() -> Non
         world.air.cut.clear()
         await until(lambda: alone.events(GenerationMet))
         assert alone.events(GenerationMet)[0].generation == before
-        with pytest.raises(failover.Refused, match="counts there still"):
+        with pytest.raises(failover.Refused, match="already belonged to that generation"):
             alone.member.rejoin(before)
         await alone.member.request(b"goes on")
         for player in players:
@@ -353,7 +353,7 @@ async def test_deciding_twice_founds_one_generation() -> None:
         await crash(host)
         await lost(other)
         other.member._parts.generations.begin(accept_loss=False)
-        with pytest.raises(failover.Refused, match="does so already"):
+        with pytest.raises(failover.Refused, match="already starting or joining"):
             await other.member.continue_alone()
         await until(lambda: other.member.is_host)
         assert len(other.events(GenerationBegan)) == 1

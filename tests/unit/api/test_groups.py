@@ -295,7 +295,7 @@ async def test_more_machines_than_were_named_found_nothing_until_they_are_fewer(
     with trio.move_on_after(20):
         await machines.start_all(range(5))
     assert not machines.running
-    assert "they are more than the cluster file says" in caplog.text
+    assert "there are more machines than the cluster file specifies" in caplog.text
 
 
 async def test_seven_machines_with_long_names_and_many_addresses_found_a_cluster(world):

@@ -56,7 +56,7 @@ async def test_a_ticket_outlives_three_who_leave_and_a_newcomer_hears_that_four_
     if leaving == 3:
         players.append(await world.open(ticket=ticket))
     else:
-        with pytest.raises(failover.Unreachable, match=r"nobody answered at .*more than three have left"):
+        with pytest.raises(failover.Unreachable, match=r"no response from .*more than three have left"):
             await world.open(ticket=ticket)
     for player in players:
         await player.close()
@@ -69,7 +69,7 @@ async def test_a_newcomer_hears_that_a_removal_may_have_closed_its_ticket(world)
     other = next(player for player in players if player is not host)
     await host.member.remove(other.member.id)
     await until(lambda: other.events(failover.Stopped))
-    with pytest.raises(failover.Unreachable, match=r"nobody answered at .*a member was removed"):
+    with pytest.raises(failover.Unreachable, match=r"no response from .*a member is removed"):
         await world.open(ticket=ticket)
     for player in players:
         await player.close()

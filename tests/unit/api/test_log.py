@@ -26,10 +26,10 @@ async def test_info_has_who_came_who_hosts_and_why(world, caplog):
     await an_evening(world)
     lines = caplog.messages
     assert "member 2 joined" in lines
-    assert any(line.startswith("this member hosts now (epoch ") for line in lines)
-    assert any(" hosts (silent); " in line and line.endswith(" ms without a host") for line in lines)
-    assert "no host: 1 of 3 voters are here; missing: member 2, member 3" in lines or any(
-        line.startswith("no host: 1 of 3 voters are here; missing: ") for line in lines
+    assert any(line.startswith("this member is now the host (epoch ") for line in lines)
+    assert any(" is the host (silent); " in line and line.endswith(" ms without a host") for line in lines)
+    assert "quorum lost: 1 of 3 voters are reachable; missing: member 2, member 3" in lines or any(
+        line.startswith("quorum lost: 1 of 3 voters are reachable; missing: ") for line in lines
     )
     assert not any("AppendEntries" in line or "candidate" in line for line in lines)
 
@@ -37,7 +37,8 @@ async def test_info_has_who_came_who_hosts_and_why(world, caplog):
 async def test_the_first_host_that_a_member_meets_is_told_as_no_change(world, caplog):
     caplog.set_level(logging.INFO, "failover")
     await world.cluster(2)
-    assert [line for line in caplog.messages if line.startswith("member 1 hosts")] == ["member 1 hosts"] * 2
+    lines = [line for line in caplog.messages if line.startswith("member 1 is the host")]
+    assert lines == ["member 1 is the host"] * 2
 
 
 async def test_debug_has_elections_and_trace_has_messages(world, caplog):

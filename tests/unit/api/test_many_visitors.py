@@ -96,7 +96,7 @@ def test_a_snapshot_can_be_announced_to_a_full_cluster():
 async def test_where_all_are_here_one_more_is_refused_in_words(world, monkeypatch):
     monkeypatch.setattr(changes, "MEMBERS_MAX", 4)
     players = await world.cluster(4)
-    with pytest.raises(failover.NotAdmitted, match="4 members, and all of them are here"):
+    with pytest.raises(failover.NotAdmitted, match="the cluster is full: all 4 members are connected"):
         await world.open(ticket=await players[1].member.invite())
     gone = next(player for player in players if info(players[0], player).kind == "learner")
     ticket = await players[0].member.invite()
@@ -196,7 +196,7 @@ async def test_who_was_cut_off_waits_while_all_are_here_and_then_plays_on(world,
     world.air.cut.clear()
     await trio.sleep(10)
     assert players[0].member.status().inactive == (away.member.id,)
-    assert caplog.text.count("a member is back, and waits: there are 4 members") == 1
+    assert caplog.text.count("cannot reactivate a returning member yet: the cluster is full: all 4 members") == 1
     await late.close()
     assert await away.member.request(b"here again") == b"0"
 

@@ -32,7 +32,7 @@ async def test_members_play_on_a_bad_network_that_was_asked_for(world, caplog):
     )
     players = await world.cluster(3, settings=slow)
     lines = warnings(caplog)
-    assert len(lines) == 3 and all("5.0% lost" in line and "20 ms later" in line for line in lines)
+    assert len(lines) == 3 and all("5.0% lost" in line and "20 ms of delay" in line for line in lines)
     for number in range(20):
         await players[number % 3].member.request(b"%d" % number)
     await settled(players)
@@ -68,7 +68,7 @@ async def test_a_capture_has_what_was_said_decrypted(world, tmp_path, caplog):
     await guest.member.request(b"a very secret move")
     await trio.sleep(1)
     await founder.close()
-    assert any("WRITTEN TO" in line and str(path) in line for line in warnings(caplog))
+    assert any("TRAFFIC, DECRYPTED, TO" in line and str(path) in line for line in warnings(caplog))
     found = datagrams(path)
     kinds = {each.payload[0] for each in found}
     assert kinds == {1, 2, TYPE_OPENED}
@@ -97,7 +97,7 @@ async def test_a_key_log_opens_a_recording_of_the_network(world, tmp_path, caplo
     guest = await world.open(ticket=await founder.member.invite())
     await guest.member.request(b"a very secret move")
     await founder.close()
-    assert any("KEYS OF ALL CHANNELS" in line for line in warnings(caplog))
+    assert any("ALL CHANNEL KEYS" in line for line in warnings(caplog))
     assert path.read_text().startswith("# mine\n")
     if os.name == "posix":
         assert stat.S_IMODE(path.stat().st_mode) == 0o600
@@ -136,12 +136,12 @@ async def test_a_capture_ends_at_its_size(world, tmp_path, caplog):
         await player.close()
     assert 45_000 < path.stat().st_size <= 50_000
     assert len(datagrams(path)) > 100
-    assert sum("capture ends here" in line for line in warnings(caplog)) == 2
+    assert sum("packet capture stopped" in line for line in warnings(caplog)) == 2
 
 
 @pytest.mark.parametrize("option", ["capture", "key_log"])
 async def test_a_file_that_cannot_be_made_is_said_before_anything_begins(world, tmp_path, option):
-    with pytest.raises(failover.BadSettings, match="cannot be written"):
+    with pytest.raises(failover.BadSettings, match=r"cannot write the (capture file|key log)"):
         await world.open(found=True, settings=settings(**{option: str(tmp_path / "nowhere" / "x")}))
 
 

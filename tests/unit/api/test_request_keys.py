@@ -80,7 +80,7 @@ async def test_a_key_stands_for_one_body(world):
     players, _ = await three(world)
     ada = players[2].member
     await ada.request(b"buy", key=b"order 1")
-    with pytest.raises(failover.UsageError, match="another body"):
+    with pytest.raises(failover.UsageError, match="a different body"):
         await ada.request(b"sell", key=b"order 1")
     await settled(players)
     assert players[0].machine.commands == [b"buy"]

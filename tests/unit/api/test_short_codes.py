@@ -80,7 +80,7 @@ async def test_a_removal_closes_the_code_with_its_invite(lan, caplog):
         bob = await world.open(ticket=await ada.member.invite())
         code = await ada.member.short_code()
         await ada.member.remove(bob.member.id)
-        with pytest.raises(failover.Unreachable, match="nobody on this network"):
+        with pytest.raises(failover.Unreachable, match="no game on this network"):
             await world.open(ticket=code)
         assert [record.getMessage() for record in caplog.records if "its invite was closed" in record.getMessage()]
         assert not any(end.is_open for end in lan.ends.values())
@@ -97,7 +97,7 @@ async def test_a_code_is_as_good_as_a_ticket_and_good_once(lan):
         assert len(code) == 9 and code[4] == "-"
         bob = await world.open(ticket=code.lower().replace("-", " "))
         assert len(bob.member.status().members) == 2
-        with pytest.raises(failover.Unreachable, match="nobody on this network"):
+        with pytest.raises(failover.Unreachable, match="no game on this network"):
             await world.open(ticket=code)
         await trio.sleep(30)
         assert not any(end.is_open for end in lan.ends.values()), "who has no code open listens to nobody"
@@ -144,7 +144,7 @@ async def test_a_wrong_code_gets_one_clear_line(lan):
         ada = await world.open(found=True)
         code = await ada.member.short_code()
         other = ("0" if code[0] != "0" else "1") + code[1:]
-        with pytest.raises(failover.Unreachable, match="not this one"):
+        with pytest.raises(failover.Unreachable, match="a different short code is open"):
             await world.open(ticket=other)
         with pytest.raises(failover.BadTicket, match="8 letters and digits"):
             await world.open(ticket="K7QF-3MD")
@@ -257,7 +257,7 @@ async def test_a_title_changes_while_it_is_listed_and_not_otherwise(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         ada = await world.open(found=True)
-        with pytest.raises(failover.UsageError, match="no code is listed"):
+        with pytest.raises(failover.UsageError, match="no short code is listed"):
             ada.member.relist("Ada")
         code = await ada.member.short_code(listed="Ada · 1 of 4 seats")
         ada.member.relist("Ada\u202e · 2 of 4 seats")
@@ -267,10 +267,10 @@ async def test_a_title_changes_while_it_is_listed_and_not_otherwise(lan):
                 ada.member.relist(wrong)
         assert await listed(lan) == [("Ada · 2 of 4 seats", code)]
         ada.member.close_short_code()
-        with pytest.raises(failover.UsageError, match="no code is listed"):
+        with pytest.raises(failover.UsageError, match="no short code is listed"):
             ada.member.relist("Ada")
         await ada.member.short_code()
-        with pytest.raises(failover.UsageError, match="no code is listed"):
+        with pytest.raises(failover.UsageError, match="no short code is listed"):
             ada.member.relist("Ada")
         await ada.close()
         with pytest.raises(failover.Closed):

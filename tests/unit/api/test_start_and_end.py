@@ -59,7 +59,7 @@ async def test_who_is_removed_before_its_state_has_come_is_told_so(world):
 
     async with trio.open_nursery() as nursery:
         nursery.start_soon(remove_at_once)
-        with pytest.raises(failover.NotAdmitted, match="removed again"):
+        with pytest.raises(failover.NotAdmitted, match="removed before it received the state"):
             await world.open(ticket=ticket)
 
 

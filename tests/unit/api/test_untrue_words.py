@@ -92,7 +92,7 @@ async def test_nobody_comes_in_with_a_key_that_nobody_can_talk_to(world):
     players = await world.cluster(3)
     invite = Ticket.parse(await players[0].member.invite()).invite_id
     nobody = MemberInfo(failover.MemberId(bytes(32)), "zero", ("10.0.0.99:1",))
-    with pytest.raises(failover.Refused, match="no key"):
+    with pytest.raises(failover.Refused, match="not a usable public key"):
         await players[2].member._parts.requests.act(Admit(nobody, invite))
     assert len(players[0].member.status().members) == 3
 
@@ -184,7 +184,7 @@ async def test_a_ticket_opens_its_own_invite_alone(world, monkeypatch):
         return encode(codec, dataclasses.replace(message, invite=other) if is_request else message)
 
     monkeypatch.setattr(Codec, "encode", swapped)
-    with pytest.raises(failover.NotAdmitted, match="another ticket"):
+    with pytest.raises(failover.NotAdmitted, match="invite does not match the ticket"):
         await world.open(ticket=used_up)
     assert len(host.member.invites()) == 1
 

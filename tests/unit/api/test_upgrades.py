@@ -342,7 +342,7 @@ async def test_an_old_program_that_comes_back_after_the_raise_is_refused_and_its
         await players.settled()
         await players.players.pop(2).close()
         before = deepcopy(vars(players.storages[2]))
-        with pytest.raises(failover.WrongVersion, match="this program knows version 1: update"):
+        with pytest.raises(failover.WrongVersion, match="this program supports version 1; update"):
             await players.open(2, Ledger())
         assert vars(players.storages[2]) == before
         await players.players[0].member.request(b"meanwhile")
@@ -402,13 +402,13 @@ async def test_a_newcomer_with_an_old_program_is_not_admitted_and_told_both_vers
         ticket = await founder.member.invite()
         storage = MemoryStorage()
         with pytest.raises(
-            failover.NotAdmitted, match="plays version 2 of the rules, this program knows version 1"
+            failover.NotAdmitted, match="uses rules version 2, but this program supports version 1"
         ):
             await world.open(ticket=ticket, storage=storage)
         assert len(founder.member.status().members) == 1
         too_new = Rules(4)
         too_new.oldest_version = 3
-        with pytest.raises(failover.NotAdmitted, match="knows versions 3 to 4: use an older program until"):
+        with pytest.raises(failover.NotAdmitted, match="supports versions 3 to 4; use an older release until"):
             await world.open(ticket=ticket, machine=too_new)
         joined = await world.open(ticket=ticket, storage=storage, machine=Rules(3))
         assert founder.events(MemberJoined)[0].member == joined.member.id, "the invite is not used up by a refusal"
@@ -420,7 +420,7 @@ async def test_a_newcomer_with_an_old_program_is_not_admitted_and_told_both_vers
 async def test_a_machine_that_says_nonsense_founds_nothing() -> None:
     async with trio.open_nursery() as nursery:
         storage = MemoryStorage()
-        with pytest.raises(failover.UsageError, match="whole numbers"):
+        with pytest.raises(failover.UsageError, match="must be integers"):
             await World(nursery, Air()).open(found=True, machine=Rules(0), storage=storage)
         assert storage.identity() is None
 
@@ -451,12 +451,15 @@ async def test_a_cluster_with_an_older_library_works_and_refuses_what_that_does_
         world = World(nursery, Air())
         players, _ = await one_behind(world)
         [invite] = players[1].member.invites()
-        assert "does not know the action" in await refused(players[1], invite.id), "an old host says so, too"
+        assert "does not support this action" in await refused(players[1], invite.id), "an old host says so, too"
         await hosts(players, players[1])
         last = players[1].member.status().last_log_index
         reason = await refused(players[2], invite.id)
-        assert reason == "this needs level 1 of the library, and the cluster is at 0; to be updated first: Ada"
-        with pytest.raises(failover.Refused, match="needs level 1 of the library"):
+        assert reason == (
+            "this needs library feature level 1, but the cluster is at level 0; these members must update "
+            "first: Ada"
+        )
+        with pytest.raises(failover.Refused, match="needs library feature level 1"):
             await players[2].member.request(b"buy", key=b"order 7")
         assert players[1].member.status().last_log_index == last, "nothing was appended"
         for player in players:
@@ -534,7 +537,7 @@ async def test_an_entry_of_a_newer_kind_would_stop_an_older_library_with_one_cle
         error = players[0].events(Stopped)[0].error
         assert isinstance(error, failover.WrongVersion) and "update the game" in str(error)
         await players[0].close()
-        with pytest.raises(failover.WrongVersion, match="the log holds what this program does not know"):
+        with pytest.raises(failover.WrongVersion, match="a record that this program does not support"):
             await world.open(storage=storage, level=0)
         players[0] = await world.open(storage=storage)
         await settled(players)
@@ -548,7 +551,7 @@ async def test_a_newcomer_with_an_older_library_is_not_admitted() -> None:
         founder = await world.open(found=True)
         await until(lambda: founder.member.is_host)
         ticket = await founder.member.invite()
-        with pytest.raises(failover.NotAdmitted, match="at level 1 of the library, this program at 0: update"):
+        with pytest.raises(failover.NotAdmitted, match="feature level 1, but this program has level 0; update"):
             await world.open(ticket=ticket, level=0)
         await founder.close()
 
@@ -563,7 +566,7 @@ async def test_an_older_library_that_comes_back_after_the_raise_is_refused() -> 
         await until(lambda: {player.member.status().level for player in players} == {1})
         await settled(players)
         await players[0].close()
-        with pytest.raises(failover.WrongVersion, match="at level 1 of the library, this program at 0"):
+        with pytest.raises(failover.WrongVersion, match="feature level 1, but this program has level 0"):
             await world.open(storage=storage, level=0)
         for player in players[1:]:
             await player.close()

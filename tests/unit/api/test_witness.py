@@ -118,7 +118,7 @@ async def test_it_hears_of_hosts_and_hosts_nothing(world):
 async def test_a_second_witness_is_refused_and_admitted_when_the_first_was_removed(world):
     (ada, ben), witness = await witnessed(world)
     ticket = await ada.member.invite(uses=2)
-    with pytest.raises(failover.NotAdmitted, match="there is a witness already"):
+    with pytest.raises(failover.NotAdmitted, match="already has a witness"):
         await world.open(is_witness=True, ticket=ticket, storage=failover.MemoryStorage())
     await ada.member.remove(witness.member.id)
     await until(lambda: witness.events(failover.Stopped))
@@ -165,10 +165,10 @@ async def test_what_a_storage_was_opened_as_first_it_stays(world):
     ada = await world.open(found=True, storage=player)
     await until(lambda: ada.member.is_host)
     (await world.open(is_witness=True, ticket=await ada.member.invite(), storage=witness)).closing.set()
-    with pytest.raises(failover.UsageError, match="a witness's"):
+    with pytest.raises(failover.UsageError, match="belongs to a witness"):
         await world.open(storage=witness)
     await ada.close()
-    with pytest.raises(failover.UsageError, match="a player's"):
+    with pytest.raises(failover.UsageError, match="belongs to an ordinary member"):
         await world.open(is_witness=True, storage=player)
 
 

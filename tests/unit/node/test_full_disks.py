@@ -20,7 +20,7 @@ from tests.waiting import DEADLINE_S
 
 TIMING = replace(RELAXED.timing, write_stall_s=0.25)
 member = partial(tally.member, settings=failover.Settings(timing=TIMING))  # real time: a thread writes to the disk
-FULL = "there is no room left on the disk; make room, then it goes on"
+FULL = "the disk is full; free some space to continue"
 
 
 class FillingDisk:

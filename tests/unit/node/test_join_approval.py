@@ -76,7 +76,7 @@ def test_a_question_that_nobody_answers_is_a_refusal_in_time():
     asked = Asked()
     assert asked.joiner_goes_on(20) is Decision.OPEN
     assert asked.joiner_goes_on(0.5) is Decision.NO
-    assert "nobody confirmed it within 20 s" in asked.confirming.on_request(JOINER)[1]
+    assert "not approved within 20 s" in asked.confirming.on_request(JOINER)[1]
 
 
 def test_a_refusal_stands_for_half_a_minute_then_it_is_asked_anew():

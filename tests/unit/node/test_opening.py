@@ -28,7 +28,10 @@ async def test_a_newcomer_is_told_that_there_is_no_host_to_admit_it(monkeypatch:
         air().cut.add(other.address)
         await until(lambda: not founder.is_host)
         monkeypatch.setattr("failover.node.bootstrap.join_client.ADMITTED_WITHIN_S", 0.3)
-        with trio.fail_after(5), pytest.raises(failover.Unreachable, match="to have a host"):
+        with (
+            trio.fail_after(5),
+            pytest.raises(failover.Unreachable, match="too few are connected to elect a host"),
+        ):
             async with member(ticket=ticket):
                 pass
         air().cut.clear()
@@ -36,7 +39,7 @@ async def test_a_newcomer_is_told_that_there_is_no_host_to_admit_it(monkeypatch:
 
 @pytest.mark.parametrize("name", ["", "n" * 65, "\ud800"])
 async def test_what_cannot_be_a_name_is_refused(name: str) -> None:
-    with pytest.raises(failover.UsageError, match="a name has"):
+    with pytest.raises(failover.UsageError, match="name must be a string"):
         async with member(found=True, name=name):
             pass
 

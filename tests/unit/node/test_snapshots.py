@@ -147,7 +147,7 @@ async def test_a_stored_snapshot_that_cannot_be_read_is_told_as_damage() -> None
     meta = storage.snapshot_meta()
     assert meta is not None
     storage.save_snapshot(meta, [b"\1\0\0\0\x80"], replaces_log=False)  # as an older version took it from a host
-    with pytest.raises(failover.StorageCorrupt, match="snapshot cannot be read"):
+    with pytest.raises(failover.StorageCorrupt, match="cannot read the storage's snapshot"):
         async with member(storage=storage):
             pass
 

@@ -52,7 +52,7 @@ async def test_nobody_at_the_address_of_the_ticket_is_said_plainly(monkeypatch: 
     monkeypatch.setattr("failover.node.bootstrap.join_client.UNREACHABLE_AFTER_S", 0.1)
     async with member(found=True) as founder:
         ticket = await founder.invite()
-    with pytest.raises(failover.Unreachable, match="nobody answered at 10"):
+    with pytest.raises(failover.Unreachable, match="no response from 10"):
         async with member(ticket=ticket):
             pass
 

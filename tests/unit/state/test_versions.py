@@ -127,7 +127,7 @@ def test_a_newer_kind_waits_for_the_level_and_says_for_whom() -> None:
     )
     assert versions.feature_gate_error(Admit, cluster_info) is None
     assert versions.feature_gate_error(CloseInvite, cluster_info) == (
-        "this needs level 1 of the library, and the cluster is at 0; to be updated first: Bob"
+        "this needs library feature level 1, but the cluster is at level 0; these members must update first: Bob"
     )
 
 
@@ -157,16 +157,16 @@ def test_a_machine_says_what_it_knows(machine: object, known: tuple[int, int]) -
     ],
 )
 def test_a_machine_that_says_nonsense_is_told_so(machine: object) -> None:
-    with pytest.raises(UsageError, match=r"whole numbers from 1 to 65535"):
+    with pytest.raises(UsageError, match=r"must be integers with 1 <= oldest_version <= version <= 65535"):
         versions.versions_of(machine, 1)  # type: ignore[arg-type]
 
 
 def test_the_reason_names_both_versions_and_fits_into_a_refusal() -> None:
     for said, played, words in (
-        (Versions(1, 1), (2, 1), "plays version 2 of the rules, this program knows version 1: update the game"),
-        (Versions(3, 2), (4, 1), "plays version 4 of the rules, this program knows versions 2 to 3: update"),
-        (Versions(3, 2), (1, 1), "plays version 1 of the rules, this program knows versions 2 to 3: use an older"),
-        (Versions(1, 1, 0), (1, 1), "at level 1 of the library, this program at 0: update the game"),
+        (Versions(1, 1), (2, 1), "uses rules version 2, but this program supports version 1; update the game"),
+        (Versions(3, 2), (4, 1), "uses rules version 4, but this program supports versions 2 to 3; update"),
+        (Versions(3, 2), (1, 1), "uses rules version 1, but this program supports versions 2 to 3; use an older"),
+        (Versions(1, 1, 0), (1, 1), "feature level 1, but this program has level 0; update the game"),
     ):
         reason = versions.incompatibility(said, *played)
         assert reason is not None and words in reason and len(reason) <= 200
@@ -190,7 +190,7 @@ async def test_a_file_that_a_newer_program_has_written_is_not_changed_by_an_olde
     async with member(Rules(1, 2), storage=path, found=True) as founder:
         await founder.request(b"x")
     before = path.read_bytes()
-    with pytest.raises(WrongVersion, match="plays version 2 of the rules, this program knows version 1"):
+    with pytest.raises(WrongVersion, match="uses rules version 2, but this program supports version 1"):
         async with member(Rules(1, 1), storage=path):
             pass
     assert path.read_bytes() == before
@@ -255,7 +255,7 @@ def _known(replica: Replica) -> UpgradeVersion:
 def test_an_old_program_stops_at_the_entry_that_it_cannot_follow_with_its_state_as_it_was() -> None:
     log = Log(Versions(1, 1)).then(b"x", UpdateAddresses(info(A, 1, 2)), UpgradeVersion(2, 1), b"y")
     replica = Replica(machine := Rules(1, 1))
-    with pytest.raises(WrongVersion, match="plays version 2 of the rules, this program knows version 1"):
+    with pytest.raises(WrongVersion, match="uses rules version 2, but this program supports version 1"):
         log.applied_by(replica)
     assert machine.items == ["x by 1"] and version_of(replica) == 1
 
@@ -322,7 +322,7 @@ def test_a_snapshot_holds_what_is_played_and_what_all_members_know() -> None:
 def test_a_snapshot_that_only_newer_programs_understand_is_refused_before_anything_is_touched() -> None:
     _, replica = raised()
     old = Log(Versions(1, 1)).then(b"mine").applied_by(Replica(machine := Rules(1, 1)))
-    with pytest.raises(WrongVersion, match="plays version 2"):
+    with pytest.raises(WrongVersion, match="uses rules version 2"):
         old.restore(replica.applied_index, replica.snapshot())
     assert machine.items == ["mine by 1"] and old.applied_index == 2
 
@@ -333,5 +333,5 @@ def test_a_snapshot_of_a_level_to_come_is_refused_whatever_else_is_in_it() -> No
     (time_us, sessions, cluster_info, *more), first = unframed_untrusted(pieces := iter(replica.snapshot()))
     cluster_info[5], cluster_info[10] = "nobody knows", 99
     other = framed([time_us, sessions, [*cluster_info, "more"], *more, ["even", "this"]], first, pieces)
-    with pytest.raises(WrongVersion, match="level 99 of the library, this program at 1"):
+    with pytest.raises(WrongVersion, match="feature level 99, but this program has level 1"):
         Replica(Rules(1, 2)).restore(LogIndex(5), other)

@@ -209,7 +209,7 @@ async def test_what_a_member_held_that_was_removed_is_given_out_at_once(world, n
 async def test_what_a_process_held_that_left_its_queue_is_given_out_at_once(world, nursery):
     players, _ = await desks(world, nursery, 1)
     one = players[0].member
-    with pytest.raises(failover.UsageError, match="in use"):
+    with pytest.raises(failover.UsageError, match="already has an open Queue"):
         async with use_queue(one):
             pass
     other = await world.open(ticket=await one.invite(), machine=QueueMachine())
