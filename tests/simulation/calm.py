@@ -81,7 +81,7 @@ def run_calm(calm: Calm, seed: int, seconds: float, trace: Callable[[str], None]
     events: list[str] = []
 
     def record(line: str) -> None:
-        if any(f" hears {event}" in line for event in ("BecomeHost", "StopHost", "QuorumLost")):
+        if any(f" emits {event}" in line for event in ("BecomeHost", "StopHost", "QuorumLost")):
             events.append(line)
         if trace is not None:
             trace(line)

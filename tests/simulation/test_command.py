@@ -60,7 +60,7 @@ def test_a_failure_is_printed_with_what_came_before_and_the_command_that_repeats
     replay = f'python -m tests.simulation --level core --seed {seed} --without "pause,slow disk"'
     assert f"replay: {replay} --trace" in printed
     assert f"core seed {seed}: Violation" in printed
-    assert " hosts term " in printed
+    assert " became host in term " in printed and " committed entries applied" in printed
     assert " messages_now=((" in printed, "the last rounds"
     sums = json.loads(path.read_text())
     assert sums["violations"] == 1
@@ -94,10 +94,12 @@ def test_a_failing_run_is_made_smaller_while_it_fails_in_the_same_way(monkeypatc
 
 
 def test_other_numbers_are_the_same_way_of_failing_and_other_words_are_not():
-    one = Failure("Violation", "b'a' hosts term 4 at 0, 51 are committed")
-    assert one.is_like(Failure("Violation", "b'c' hosts term 9 at 10, 2 are committed"))
-    assert not one.is_like(Failure("Violation", "b'c' commits 9, durable only on [b'a']"))
-    assert not one.is_like(Failure("NoProgress", "b'a' hosts term 4 at 0, 51 are committed"))
+    one = Failure("Violation", "b'a' became host in term 4 with only 0 of 51 committed entries applied")
+    assert one.is_like(
+        Failure("Violation", "b'c' became host in term 9 with only 2 of 10 committed entries applied")
+    )
+    assert not one.is_like(Failure("Violation", "b'c' committed index 9, which is durable only on [b'a']"))
+    assert not one.is_like(Failure("NoProgress", one.text))
     assert not one.is_like(None)
 
 

@@ -92,7 +92,8 @@ def test_who_holds_the_ticket_of_a_closed_invite_gets_no_answer(how):
             heard.append(datagram) if (datagram := real()) is not None else None
         )
         assert not came_in(world, late, 8.0)
-        assert isinstance(late.last_error, Unreachable) and "if a member was removed" in str(late.last_error)
+        assert isinstance(late.last_error, Unreachable)
+        assert "a ticket stops working once a member is removed" in str(late.last_error)
         assert heard == []
 
 
@@ -197,7 +198,7 @@ def test_a_question_that_nobody_answers_ends_as_a_refusal():
         assert joiner.process is not None
         assert not came_in(world, joiner, 3.0)
         assert isinstance(joiner.last_error, NotAdmitted)
-        assert "nobody confirmed it within 10 s" in str(joiner.last_error)
+        assert "the request was not approved within 10 s" in str(joiner.last_error)
 
 
 def test_a_crowd_that_waits_for_a_yes_does_not_keep_anybody_from_being_removed():

@@ -26,7 +26,7 @@ HOW_TO = Path(__file__).parents[2] / "docs" / "how-to" / "test-your-failover.md"
 def test_the_example_of_the_docs_runs_as_it_stands(capsys):
     example, *_ = re.findall(r"```python\n(.*?)```", HOW_TO.read_text(encoding="utf-8"), re.DOTALL)
     exec(example, {})
-    assert capsys.readouterr().out.startswith("5 runs well, ")
+    assert capsys.readouterr().out.startswith("5 runs passed, ")
 
 
 class Sum:
@@ -81,7 +81,7 @@ def test_a_state_machine_whose_snapshots_forget_is_found_and_the_line_that_repla
         failover.testing.simulate(
             Forgetful, play=add, settings=failover.Settings(timing=timing), faults=faults, seconds=20
         )
-    assert "has another state" in str(raised.value) or "had the replies" in str(raised.value)
+    assert re.search("differs from that of the other members|produced different replies", str(raised.value))
     *_, line = str(raised.value).splitlines()
     assert line.startswith("failover.testing.simulate(Forgetful, play=add, ") and line.endswith(", trace=print)")
     given = {"failover": failover, "Forgetful": Forgetful, "add": add, "print": lambda line: None}
@@ -91,7 +91,7 @@ def test_a_state_machine_whose_snapshots_forget_is_found_and_the_line_that_repla
 
 
 def test_a_state_machine_that_is_not_deterministic_is_found():
-    with pytest.raises(Violation, match="another state"):
+    with pytest.raises(Violation, match="the state of .* differs from that of the other members"):
         failover.testing.simulate(Moody, play=add, seconds=10)
 
 
@@ -108,7 +108,7 @@ def test_what_the_players_code_raises_is_a_violation():
     async def play(member, dice):
         await member.request(b"")
 
-    with pytest.raises(Violation, match="UsageError: a request is 1 to"):
+    with pytest.raises(Violation, match="UsageError: a request must be 1 to"):
         failover.testing.simulate(Sum, play=play, faults=Faults.none(), seconds=2, seeds=[0])
 
 

@@ -195,7 +195,7 @@ def test_a_snapshot_remembers_what_was_carried_out() -> None:
 
 def test_a_snapshot_that_forgets_it_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ClientSessions, "dump", lambda self: [])
-    with pytest.raises(Violation, match="carried out at"):
+    with pytest.raises(Violation, match="was applied twice, at indexes"):
         ask_once_and_be_answered_by_a_host_that_has_it_from_a_snapshot()
 
 
@@ -230,5 +230,5 @@ def test_a_snapshot_remembers_keys() -> None:
 
 def test_a_snapshot_that_forgets_keys_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(IdempotencyTable, "dump", lambda self: [])
-    with pytest.raises(Violation, match="order 1' was carried out at"):
+    with pytest.raises(Violation, match="order 1' was applied twice, at indexes"):
         ask_with_a_key_and_again_when_all_have_started_from_snapshots()

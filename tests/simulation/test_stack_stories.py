@@ -30,7 +30,7 @@ def test_a_newcomer_that_is_removed_before_its_state_has_come_hears_that_it_is_n
         ada.process.run_task(lambda member: member.remove(eve.member), lambda _: None)
         world.run_until(lambda: eve.process is None, 40.0)
         assert not eve.has_opened
-        assert "removed again before its first state had come" in str(eve.last_error)
+        assert "removed before it received the state" in str(eve.last_error)
 
 
 def test_play_goes_on_without_a_change_of_host_while_channels_grow_old_and_are_renewed():

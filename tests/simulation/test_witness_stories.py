@@ -196,9 +196,8 @@ def test_of_two_witnesses_that_join_at_once_one_is_admitted():
             each.start()
         world.run(20.0)
         (refused,) = (each for each in both if each.process is None)
-        assert isinstance(refused.last_error, NotAdmitted) and "there is a witness already" in str(
-            refused.last_error
-        )
+        assert isinstance(refused.last_error, NotAdmitted)
+        assert "the cluster already has a witness" in str(refused.last_error)
         assert len(log_of(ada).membership.witnesses) == 1
 
 
