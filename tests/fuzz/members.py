@@ -30,7 +30,7 @@ CORE = Codec(CORE_KINDS)
 KINDS = tuple(CORE_KINDS.values())
 
 
-CONTRADICTIONS = ("two leaders in one term", "a committed entry would be replaced", "an entry out of its place")
+CONTRADICTIONS = ("two leaders in one term", "a committed entry would be replaced", "an entry is out of place")
 """What the core says when it stops rather than believe a peer: then one of them breaks Raft's rules, and a member
 that went on could lose what was accepted."""
 
