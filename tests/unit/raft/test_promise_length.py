@@ -121,5 +121,5 @@ def test_the_defaults_fit_themselves_to_the_values_that_were_given(given, heartb
 
 
 def test_a_given_value_is_never_adjusted_even_if_it_equals_the_default():
-    with pytest.raises(BadSettings, match=r"heartbeat_s = 0.1 must be below"):
+    with pytest.raises(BadSettings, match=r"heartbeat_s must be less than the lease .*, got 0\.1$"):
         Timing(heartbeat_s=0.1, promise_s=0.1)

@@ -162,7 +162,7 @@ def test_answers_that_come_ever_so_late_break_nothing():
 
 def test_the_round_trip_must_fit_into_the_promise_or_the_settings_are_refused():
     """broadcastTime << electionTimeout: heartbeats must renew the lease before it ends."""
-    with pytest.raises(BadSettings, match=r"heartbeat_s = 0.06 must be below"):
+    with pytest.raises(BadSettings, match=r"heartbeat_s must be less than the lease .*, got 0\.06$"):
         Timing(heartbeat_s=0.060, promise_s=0.075)
 
 
