@@ -1,7 +1,7 @@
-"""What holds for a whole run: the cluster, its timing, what may go wrong, how often. Drawn from the seed.
+"""The parameters of one simulation run, derived from its seed: cluster size, timing, faults and fault rates.
 
-Ordinary runs have a bit of everything. The other kinds look for one thing each, in which a certain kind of mistake
-would show; what each of them is for stands at its maker.
+An ordinary run mixes all faults. Each of the other kinds is tuned to expose one class of bug, which is described
+in the docstring of the method that builds its plan.
 """
 
 from __future__ import annotations
@@ -15,7 +15,9 @@ from failover.settings import Settings
 from tests.core_simulation.simulation import Faults
 
 CLOCK_RATES = (0.91, 0.91, 1.0, 1.09, 1.09, 0.97, 1.04)
-"""The promised bound is 10 %; the extremes are the most dangerous."""
+"""The library tolerates up to 10% clock drift. Rates near that limit are the most dangerous, so they appear
+twice.
+"""
 NETWORKS = (
     Faults(),
     Faults(delay_s=(0.0005, 0.005), late=0.01, late_s=0.1, loss=0.01, double=0.01),
@@ -32,7 +34,7 @@ STROKES: Mapping[str, float] = {
     "restart behind host": 2, "crash everybody": 0.3, "resign": 0.5, "burst": 1, "change fitness": 2,
     "replay notice": 1, "forge notice": 0.5,
 }  # fmt: skip
-"""How often each kind of bad luck strikes in an ordinary run, relative to the others."""
+"""The relative frequency of each kind of fault in an ordinary run."""
 KINDS = (
     ("race", 0.24),
     ("half sent", 0.05),
@@ -41,7 +43,7 @@ KINDS = (
     ("relay", 0.05),
     ("notices", 0.08),
 )
-"""Kinds of runs that look for one thing, and how many there are of them; all others are ordinary."""
+"""The specialized kinds of run, each with its share of all seeds. The remaining seeds get ordinary runs."""
 WIRED = Settings.wired().timing
 INTERNET = Timing(
     heartbeat_s=0.1, promise_s=1.0, promise_ceiling_first_s=1.0, margin_s=0.03, stagger_s=0.15,
@@ -50,37 +52,41 @@ INTERNET = Timing(
 NO_DELAY = Timing(
     heartbeat_s=0.1, promise_s=1.0, promise_ceiling_first_s=1.0, margin_s=0.002, stagger_s=0.002,
 )  # fmt: skip
-"""Promises are long and elections take no time: whoever helps too early makes two hosts at once."""
+"""Long promises and nearly instant elections, so that a vote granted too early results in two simultaneous
+hosts.
+"""
 
 WITNESSED = 0.3
-"""In so many plans some voters are witnesses, and so are some of those who join."""
+"""The probability that an eligible plan has witnesses, and that a member that joins such a run is a witness."""
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """What holds for a whole run."""
+    """The parameters that stay fixed for a whole simulation run."""
 
     voters: int
     learners: int
     timing: Timing
     faults: Faults
     calm_s: float
-    """Between two strokes of bad luck, on average."""
+    """The mean time between two injected faults, in seconds."""
     propose_s: float
-    """Between two proposals of the host, on average."""
+    """The mean time between two proposals by the host, in seconds."""
     kind: str = "ordinary"
     strokes: Mapping[str, float] = field(default_factory=lambda: STROKES)
-    """The kinds of bad luck, and how often each strikes, relative to the others."""
+    """The kinds of fault to inject, with their relative frequencies."""
     read_s: float = 0.05
-    """Between two reads, on average, of everybody who takes itself for the leader."""
+    """The mean time between two reads, in seconds. Each read goes to every member that believes it is the
+    leader.
+    """
     witnesses: int = 0
-    """So many of the voters have no application."""
+    """How many of the voters are witnesses."""
 
     @classmethod
     def draw(cls, seed: int, kind: str | None = None) -> Plan:
-        """The plan of this seed, of any kind or of this one."""
+        """Generate the plan for `seed`. If `kind` is None, the seed also determines the kind of run."""
         plan = cls._draw(seed, kind)
-        has_room = plan.kind in ("ordinary", "race")  # the others tell stories that need all their players
+        has_room = plan.kind in ("ordinary", "race")  # the other kinds need every voter to be able to host
         if has_room and random.Random(f"witness {seed}").random() < WITNESSED:
             return replace(plan, witnesses=(plan.voters - 1) // 2 or plan.voters - 1)
         return plan
@@ -122,7 +128,7 @@ class Plan:
         timing = WIRED
         if faults.delay_s[0] >= 0.02 or dice.random() < 0.3:
             timing = dice.choice((Timing(), Timing(), INTERNET))
-        if dice.random() < 0.7:  # snapshots all the time, and windows that fill up
+        if dice.random() < 0.7:  # frequent snapshots, and replication windows small enough to fill up
             kept = dice.choice((0, 5, 30))
             timing = replace(
                 timing,
@@ -145,7 +151,7 @@ class Plan:
 
     @classmethod
     def _race(cls, dice: random.Random) -> Plan:
-        """Two hosts at once, if anybody helps too early or hosts too long."""
+        """Build a plan that produces two simultaneous hosts if a member votes too early or hosts too long."""
         faults = Faults(
             delay_s=(0.0001, 0.0005),
             late=0.05,
@@ -160,7 +166,9 @@ class Plan:
 
     @classmethod
     def _half_sent(cls, dice: random.Random) -> Plan:
-        """Leaders that reach one follower and crash, again and again: the story of figure 8 in the Raft paper."""
+        """Build a plan in which leaders repeatedly reach one follower and crash, as in figure 8 of the Raft
+        paper.
+        """
         faults = Faults(
             delay_s=(0.0002, 0.002),
             disk_s=(0.0, 0.001),
@@ -168,7 +176,7 @@ class Plan:
             entries_lost=dice.choice((0.4, 0.65, 0.65)),
             crash_after_answer=dice.choice((0.05, 0.3, 0.5)),
         )
-        # The story needs four leaders in a row; promises that grow would leave time for few elections.
+        # The scenario needs four leaders in a row. Growing promises would leave time for too few elections.
         timing = replace(WIRED, batch_bytes=1, window_messages=1, stagger_s=0.003, promise_max_s=0.1)
         strokes = {"reach one and crash": 3, "crash host": 2, "restart all": 3, "heal": 1, "resign": 2}
         voters = dice.choice((5, 5, 3))
@@ -176,7 +184,7 @@ class Plan:
 
     @classmethod
     def _duel(cls, dice: random.Random) -> Plan:
-        """Candidates of the same term, and voters that crash as soon as they have answered."""
+        """Build a plan with competing candidates in the same term, and voters that crash right after voting."""
         faults = Faults(
             delay_s=(0.0005, 0.02), late=0.1, late_s=0.2, double=0.1, disk_s=(0.0, 0.01), crash_after_vote=0.4
         )
@@ -187,7 +195,7 @@ class Plan:
 
     @classmethod
     def _slow_answers(cls, dice: random.Random) -> Plan:
-        """Answers to heartbeats take long, elections do not, and clocks are as far apart as they may be."""
+        """Build a plan with slow heartbeat responses, fast elections and maximum clock drift."""
         faults = Faults(
             delay_s=(0.0001, 0.001),
             late=0.01,
@@ -202,7 +210,9 @@ class Plan:
 
     @classmethod
     def _relay(cls, dice: random.Random) -> Plan:
-        """The host is handed on and on, while old messages come late, and old hosts take long to end."""
+        """Build a plan with constant leadership transfers, delayed messages and server functions that stop
+        slowly.
+        """
         faults = Faults(
             delay_s=(0.0001, 0.002),
             late=0.15,
@@ -220,7 +230,10 @@ class Plan:
 
     @classmethod
     def _notices(cls, dice: random.Random) -> Plan:
-        """Hosts crash and resign in quick succession. Notices are late, duplicated, lost, replayed and forged."""
+        """Build a plan in which hosts crash and resign in quick succession.
+
+        Notices are delayed, duplicated, lost, replayed and forged.
+        """
         faults = Faults(
             delay_s=(0.0001, 0.002),
             late=0.2,

@@ -1,6 +1,6 @@
-"""Oracles for promises and leases: whether they are kept, and whether what a leader relies on was promised at all.
+"""Checks that members keep their promises, and that every lease is backed by promises that were actually made.
 
-They keep their own books in true time, from what members decide.
+The checker keeps its own records in true time, based on the messages that members decide to send.
 """
 
 from __future__ import annotations
@@ -25,26 +25,28 @@ from failover.raft.messages import (
 from failover.testing.checkers import Violation, quorum_of
 
 FASTEST_CLOCK = 1.1
-"""Of what clocks may do: a promise of P seconds lasts P / 1.1 of true time at the least."""
+"""The highest tolerated clock rate. A promise of P seconds lasts at least P / 1.1 seconds of true time."""
 ROUNDING_S = 1e-6
-"""Clocks that have run for weeks show no less."""
+"""The tolerance for floating-point rounding in the readings of clocks that have been running for weeks."""
 
 
 @dataclass(slots=True)
 class _Promise:
     ends: float
-    """True time by the clock of the member in the life in which it promised."""
+    """The true time at which the promise ends, according to the clock of the process that made it."""
     life: int
     ends_after_restart: float
-    """The same for a member that was restarted since, and has another clock: the earliest that it can be."""
+    """The earliest true time at which the promise may end if the member has restarted with a different clock."""
 
     def ends_in(self, life: int) -> float:
         return self.ends if life == self.life else min(self.ends, self.ends_after_restart)
 
 
 class PromisesKept:
-    """Who has promised helps nobody to lead, itself included, unless the holder has released it; and a lease ends
-    before the promises of a quorum do (design: promises and lease).
+    """Checks the two rules that rule out simultaneous hosts.
+
+    While its promise lasts, a member supports no candidate, not even itself, unless the leader has released it. A
+    lease ends no later than the promises of a quorum.
     """
 
     def __init__(self) -> None:
@@ -64,15 +66,16 @@ class PromisesKept:
         now: float,
         true_after: Callable[[float], float],
     ) -> None:
-        """`member` decides to send `message` at true time `now`.
+        """Record or check a message that `member` has decided to send.
 
         Args:
-            member: who decides.
-            life: counts its restarts.
-            to: the receiver.
-            message: of any kind.
-            now: true time.
-            true_after: the true time when so many seconds have passed on the member's clock.
+            member: The sender.
+            life: The sender's incarnation, which changes with each restart.
+            to: The recipient.
+            message: Any Raft message.
+            now: The current true time.
+            true_after: Returns the true time at which the given number of seconds has passed on the sender's
+                clock.
         """
         match message:
             case HeartbeatResponse() if message.promise_s > 0:
@@ -94,7 +97,8 @@ class PromisesKept:
                     raise Violation(f"{member!r} stands with {message.release}, which was never given")
                 self._is_free(member, life, now, f"stands in term {message.term}")
             case VoteResponse() if message.granted:
-                given = Release(to, message.request_term)  # asked again, late: it leads that term already
+                # A late duplicate request: the candidate already leads that term.
+                given = Release(to, message.request_term)
                 self._is_free(member, life, now, f"votes for {to!r} in term {message.request_term}", given)
 
     def _is_free(self, member: MemberId, life: int, now: float, does: str, given: Release | None = None) -> None:
@@ -110,7 +114,7 @@ class PromisesKept:
     def leases(
         self, leader: MemberId, term: Term, ends: float, membership: Membership, lives: dict[MemberId, int]
     ) -> None:
-        """`leader` takes its lease to last until true time `ends`: a quorum must have promised that."""
+        """Check that the promises of a quorum back the lease of `leader` until the true time `ends`."""
         holder = Release(leader, term)
         backing = {leader}
         for voter in membership.voters | membership.outgoing:

@@ -1,7 +1,8 @@
-"""Oracles for single rules of the protocol: each finds at once what else would show only after several accidents.
+"""Checkers for individual protocol rules.
 
-What must be on a disk before it is said; what a leader may commit; how a membership may follow another; what a
-snapshot may hold; what a read must have seen; how much a member may keep in memory.
+Each one catches a bug immediately that would otherwise break safety only after several further faults. They cover
+what must be durable before a message is sent, which entries a leader may commit, valid membership changes, the
+contents of snapshots, linearizable reads and memory bounds.
 """
 
 from __future__ import annotations
@@ -17,17 +18,19 @@ from failover.raft.timing import Timing
 from failover.testing.checkers import Violation
 
 WRITES_MAX = 4096
-"""What a disk that hangs for seconds may owe: a write for each round with something to store."""
+"""The most writes that may be pending. A disk that hangs for seconds accumulates one for each round that stores
+data.
+"""
 
 
 def stored_before_said(member: MemberId, to: MemberId, message: Message, disk: HardState) -> None:
-    """Demand that what a message says is on the sender's disk when it leaves (Raft, figure 2: persistent state).
+    """Check that the state a message relies on is durable before it is sent (Raft, figure 2: persistent state).
 
     Args:
-        member: the sender.
-        to: the receiver.
-        message: of any kind; answers that grant something are looked at.
-        disk: the sender's durable state.
+        member: The sender.
+        to: The recipient.
+        message: Any Raft message. Only responses that grant or acknowledge something are checked.
+        disk: The sender's durable state.
     """
     match message:
         case VoteResponse() if message.granted:
@@ -43,19 +46,19 @@ def stored_before_said(member: MemberId, to: MemberId, message: Message, disk: H
 
 
 class OwnTermCommits:
-    """A leader commits by counting in its own term only (Raft, 5.4.2 and figure 8)."""
+    """Checks that a leader counts replicas only to commit entries of its own term (Raft, 5.4.2 and figure 8)."""
 
     def __init__(self) -> None:
         self._at_first: dict[tuple[MemberId, int, Term], LogIndex] = {}
 
     def leads(self, member: MemberId, life: int, term: Term, commit_index: LogIndex, at: Term | None) -> None:
-        """`member` leads `term` and has committed up to `commit_index`, an entry of term `at`."""
+        """Check the leader of `term`, which has committed up to `commit_index`, an entry of term `at`."""
         if commit_index > self._at_first.setdefault((member, life, term), commit_index) and at != term:
             raise Violation(f"{member!r} commits {commit_index} of term {at} by counting in term {term}")
 
 
 class OrderOfMemberships:
-    """One membership follows another by the rules: voters change through a joint one alone (Raft, 6)."""
+    """Checks that the set of voters changes only through a joint membership (Raft, 6)."""
 
     def __init__(self, founding: Membership) -> None:
         self._at: list[tuple[LogIndex, Membership]] = [(LogIndex(1), founding)]
@@ -63,10 +66,10 @@ class OrderOfMemberships:
         self._last_term = Term(1)
 
     def applied(self, entries: Iterable[Entry]) -> None:
-        """Some member applies these."""
+        """Check the membership changes among the entries that a member applies."""
         for entry in entries:
             if entry.index != self._seen + 1:
-                continue  # seen before
+                continue  # already checked
             self._seen = entry.index
             if entry.membership is not None:
                 self._follows(entry, entry.membership)
@@ -85,26 +88,26 @@ class OrderOfMemberships:
         self._at.append((entry.index, after))
 
     def snapshot(self, member: MemberId, meta: SnapshotMeta) -> None:
-        """`member` takes or is given a snapshot that says this."""
+        """Check that a snapshot that `member` takes or receives holds the membership committed at its index."""
         index, membership = next(at for at in reversed(self._at) if at[0] <= meta.last_index)
         if meta.last_index <= self._seen and (meta.membership_index, meta.membership) != (index, membership):
             raise Violation(f"{member!r} has {meta}, committed was {membership} at {index}")
 
 
 class Reads:
-    """A linearizable read sees all that was done when it was asked for (dissertation, 6.4)."""
+    """Checks that a linearizable read sees every entry that was applied before it began (dissertation, 6.4)."""
 
     def answered(self, member: MemberId, index: LogIndex, done_at_asking: int) -> None:
-        """`member` says that having applied `index` is enough; somebody had applied so many when it was asked."""
+        """Check a read index against the highest index that any member had applied when the read began."""
         if index < done_at_asking:
             raise Violation(f"{member!r} reads at {index} what had come to {done_at_asking} before it was asked")
 
 
 class Sizes:
-    """What a member keeps in memory beside its log is bounded, however long it runs and whatever comes.
+    """Checks that a member's memory use, apart from its log, stays bounded under any input.
 
-    It looks at every collection of every object that can be reached from the core; one that is not named here may
-    hold something for each member and no more.
+    The checker measures every collection of every object that is reachable from the core. A collection without an
+    explicit bound may hold only a few items per member.
     """
 
     def __init__(self, timing: Timing, members_max: int) -> None:
@@ -120,7 +123,7 @@ class Sizes:
         self.largest: dict[str, int] = {}
 
     def look_at(self, member: MemberId, core: object) -> None:
-        """Measure `core` and what hangs on it."""
+        """Check the sizes of all collections that are reachable from `core`."""
         reached: list[object] = [core]
         known = {id(core)}
         while reached:
@@ -142,7 +145,7 @@ class Sizes:
         size = len(collection)
         self.largest[name] = max(size, self.largest.get(name, 0))
         if name in ("Log._entries", "Log._offsets"):
-            return  # the log itself: bounded by snapshots and by what may be uncommitted
+            return  # the log itself is bounded by compaction and by the limit on uncommitted entries
         if size > self._bounds.get(name, self._each_member):
             raise Violation(f"{member!r} keeps {size} in {name}")
 

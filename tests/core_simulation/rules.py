@@ -1,4 +1,4 @@
-"""Shows the oracles of `promise_checkers` and `rule_checkers` what happens in a core simulation."""
+"""Feeds the events of a core simulation to the checkers in `promise_checkers` and `rule_checkers`."""
 
 from __future__ import annotations
 
@@ -45,11 +45,11 @@ ELECTORAL = (
 )
 ANSWERS = (AppendResponse, HeartbeatResponse, VoteResponse)
 LOOK_AT_SIZES_EVERY = 97
-"""Rounds. Looking takes about as long as a round."""
+"""The number of rounds between two memory checks. One check takes about as long as a round."""
 
 
 class CoreRules:
-    """All rules of one run."""
+    """All protocol rule checkers for one simulation run."""
 
     def __init__(self, members: dict[MemberId, SimulatedMember], founding: Membership, timing: Timing) -> None:
         self._members = members
@@ -62,7 +62,7 @@ class CoreRules:
         self._leases: dict[MemberId, tuple[Term, float, Membership]] = {}
 
     def decides(self, member: SimulatedMember, effects: Effects, now: float) -> None:
-        """`member` decides on these effects at true time `now`."""
+        """Check the effects that the core of `member` has produced at true time `now`."""
         self._promises(member, effects.messages_now, now)
         self._promises(member, effects.messages_after_store, now)
         if effects.apply:
@@ -82,14 +82,14 @@ class CoreRules:
             self.sizes.look_at(member.me, core)
 
     def sends(self, member: SimulatedMember, to: MemberId, message: Message) -> None:
-        """`member` puts a message on the network."""
+        """Check a message that `member` puts on the network."""
         if isinstance(message, ANSWERS):
             stored_before_said(member.me, to, message, member.disk.hard_state)
             if isinstance(message, AppendResponse) and message.success:
                 self._matches(member, self._members[to], message)
 
     def _matches(self, member: SimulatedMember, leader: SimulatedMember, message: AppendResponse) -> None:
-        """What a follower says to hold of its leader's log is on its disk (Raft, figure 3: log matching)."""
+        """Check that the entries a follower acknowledges are on its disk (Raft, figure 3: log matching)."""
         core = leader.core
         if not leader.alive or core._leader_role is None or core.term != message.term:
             return
@@ -109,7 +109,7 @@ class CoreRules:
     def _hands_over(self, member: SimulatedMember, to: MemberId) -> None:
         log, disk = member.core.log, self._members[to].disk
         if disk.hard_state.term > member.core.term:
-            return  # somebody leads there already, and may have replaced what it held
+            return  # the target is in a later term, whose leader may have overwritten its entries
         if not disk.holds(log.last_index, log.last_term):
             raise Violation(f"{member.me!r} hands over to {to!r}, which does not hold {log.last_index}")
 

@@ -1,6 +1,6 @@
-"""What goes wrong in a simulation, and when; and what the people at the machines ask for meanwhile.
+"""Decides which faults and application requests occur in a simulation, and when.
 
-All of it follows from the seed and the plan. A schedule does not look at what the checkers look at.
+The schedule is determined by the seed and the plan. It does not depend on the properties that the checkers verify.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ MEMBERS_MAX = 9
 
 
 class Schedule:
-    """Acts on a simulation until `ends`."""
+    """Injects faults, proposals and reads into a simulation until the time `ends`."""
 
     def __init__(self, simulation: CoreSimulation, seed: int, plan: Plan, ends: float) -> None:
         self._simulation = simulation
@@ -49,7 +49,7 @@ class Schedule:
     def _anybody(self) -> SimulatedMember:
         return self._dice.choice(list(self._simulation.members.values()))
 
-    # --- the host at work ---
+    # --- workload ---
 
     def _propose(self) -> None:
         self._propose_some(1)
@@ -132,7 +132,7 @@ class Schedule:
     def _slow_disk(self) -> None:
         seconds = self._dice.choice((0.1, 0.3, 1.0, 5.0))
         if self._simulation.now + seconds > self._ends:
-            return  # what is slow for good cannot be healed
+            return  # a stall that outlasts the fault phase could not be healed
         self._anybody().stall_disk(seconds)
         self._count("disk stalled")
 
@@ -161,7 +161,7 @@ class Schedule:
         self._count("link cut")
 
     def _cut_host(self) -> None:
-        """The host is cut off from all or from one, in one direction or both."""
+        """Cut the host off from one member or from all of them, in one direction or both."""
         if (host := self._simulation.host()) is None:
             return
         others = [other for other in self._simulation.members if other != host.me]
@@ -174,7 +174,7 @@ class Schedule:
         self._count("host cut off")
 
     def _reach_one_and_crash(self) -> None:
-        """The leader reaches one other member alone, is busy for a moment, and dies; it is soon back."""
+        """Let the leader replicate briefly to only one other member, then crash it."""
         if (leader := self._simulation.leader()) is None:
             return
         friend = self._dice.choice(list(self._simulation.members))
@@ -186,14 +186,14 @@ class Schedule:
 
         def die() -> None:
             if self._simulation.now >= self._ends:
-                return  # the storm is over
+                return  # the fault phase is over
             self._simulation.cut.clear()
             self._kill(leader)
 
         self._simulation.at(self._simulation.now + self._dice.uniform(0.0, 0.02), die)
 
     def _restart_behind_host(self) -> None:
-        """All others restart at once where the host does not see it."""
+        """Cut all other members off from the host and restart them at the same time."""
         if (host := self._simulation.host()) is None:
             return
         for me, member in self._simulation.members.items():
@@ -208,7 +208,7 @@ class Schedule:
         for member in self._simulation.members.values():
             member.wake()
 
-    # --- wishes ---
+    # --- leadership and membership requests ---
 
     def _hand_over(self) -> None:
         leader = self._simulation.leader()
@@ -262,12 +262,12 @@ class Schedule:
 
 
 def newest_first(members: list[SimulatedMember]) -> list[SimulatedMember]:
-    """Sort by how up to date the logs are (Raft, 5.4.1)."""
+    """Sort members so that the most up-to-date log comes first (Raft, 5.4.1)."""
     return sorted(members, key=lambda m: (m.core.log.last_term, m.core.log.last_index), reverse=True)
 
 
 def healthy_quorum(simulation: CoreSimulation, seed: int) -> set[MemberId]:
-    """Choose who stays well, so that by all that Raft promises there must be a leader among them."""
+    """Choose a set of members to keep healthy, such that Raft guarantees that they can elect a leader."""
     dice = random.Random(f"healthy {seed}")
     committed = simulation.one_history.membership
     assert committed is not None
@@ -276,7 +276,7 @@ def healthy_quorum(simulation: CoreSimulation, seed: int) -> set[MemberId]:
         chosen = set(dice.sample(everybody, dice.randint(1, len(everybody))))
         best = newest_first([simulation.members[m] for m in sorted(chosen)])[0].core.log.membership
         if best is None or not chosen & best.voters_that_may_host & committed.voters_that_may_host:
-            continue  # nobody of them could host
+            continue  # none of the chosen members could host
         if committed.has_quorum(chosen) and best.has_quorum(chosen):
             return chosen
     return set(everybody)

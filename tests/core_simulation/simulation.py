@@ -1,9 +1,9 @@
-"""Real cores over a simulated network, simulated disks, clocks and processes, with checkers looking on.
+"""Runs real Raft cores on a simulated network with simulated disks, clocks and processes, under safety checkers.
 
-One seed gives everything. Time is virtual: an hour takes as long as its events. The network delays, loses,
-doubles and reorders; disks are slow, and lose at a crash what was not synced; clocks run up to 10 % fast or slow;
-processes crash, pause and restart; links break in one direction or both. When that happens is the business of a
-`Schedule`; this file only makes it possible.
+One seed determines the whole run, and time is virtual. The network delays, loses, duplicates and reorders
+messages. Disks are slow, and a crash loses unsynced writes. Clocks drift by up to 10%. Processes crash, pause and
+restart, and links fail in one or both directions. This module provides the faults; a `Schedule` decides when they
+happen.
 """
 
 from __future__ import annotations
@@ -29,26 +29,26 @@ from tests.core_simulation.rules import CoreRules
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Faults:
-    """What may go wrong at any moment; seconds and probabilities."""
+    """The background faults that can occur at any time. Fields ending in `_s` are in seconds."""
 
     delay_s: tuple[float, float] = (0.0001, 0.001)
     late: float = 0.0
-    """So many messages take up to `late_s`: they are overtaken by others."""
+    """The probability that a message is delayed by up to `late_s` more, so that later messages overtake it."""
     late_s: float = 0.2
     loss: float = 0.0
     double: float = 0.0
     disk_s: tuple[float, float] = (0.0002, 0.002)
     unwind_s: tuple[float, float] = (0.0, 0.02)
-    """How long a server function takes to end."""
+    """The range of times that a server function takes to stop."""
     clock_rates: tuple[float, ...] = (1.0,)
     crash_after_vote: float = 0.0
-    """So many members crash as soon as they have given a vote, and start again."""
+    """The probability that a member crashes and restarts right after granting a vote."""
     crash_after_answer: float = 0.0
-    """So many answers to appends are the last thing that their receiver hears before it crashes."""
+    """The probability that a leader crashes and restarts right after receiving a successful append response."""
     slow_answers: float = 0.0
-    """So many answers to heartbeats are late, and little else."""
+    """The probability that a heartbeat response is delayed, if that is higher than `late`."""
     entries_lost: float = 0.0
-    """On so many links nothing large passes in a term: heartbeats and votes do, entries do not."""
+    """The probability that a link drops all appends for one term, while still carrying heartbeats and votes."""
     watchdogs: float = 0.0
     """The share of processes that send an exit notice when they crash."""
 
@@ -71,14 +71,14 @@ class CoreSimulation(CoreWorld[SimulatedMember]):
         self.random = random.Random(seed)
         self.faults = faults or Faults()
         self.sent: Counter[MemberId] = Counter()
-        """Messages that each member put on the network."""
+        """The number of messages that each member has sent."""
         self.happened: Counter[str] = Counter()
-        """What was exercised, for those who ask whether a run was worth anything."""
+        """Counts of notable events, which show what a run actually exercised."""
         self.digest = 0
-        """A checksum over all that was observed: equal runs have equal ones."""
+        """A checksum of everything observed. Identical runs produce the same value."""
         self._trace = trace
         self.cut: set[tuple[MemberId, MemberId]] = set()
-        """Links (from, to) that carry nothing."""
+        """The (sender, recipient) links that drop all messages."""
         self.exit_secrets: list[bytes] = []
         """The secrets that watchdogs have revealed."""
         self._swallow: dict[tuple[MemberId, MemberId, Term], bool] = {}
@@ -95,7 +95,7 @@ class CoreSimulation(CoreWorld[SimulatedMember]):
             member.start()
 
     def add_member(self, *, is_witness: bool = False) -> MemberId:
-        """Make another process, with an empty disk and an id that nobody had."""
+        """Start a new process with an empty disk and an unused ID, and return the ID."""
         me = MemberId(b"%c" % (97 + len(self.members)))
         if is_witness:
             self.witnesses_never_host.witnesses.add(me)
@@ -106,11 +106,11 @@ class CoreSimulation(CoreWorld[SimulatedMember]):
     # --- time and network ---
 
     def between(self, limits: tuple[float, float]) -> float:
-        """Draw a duration."""
+        """Return a random duration within `limits`."""
         return self.random.uniform(*limits)
 
     def send(self, sender: MemberId, to: MemberId, message: Message) -> bool:
-        """Put a message on the network: it arrives once, twice, late or never; returns whether it ever will."""
+        """Send a message, which may be lost, delayed or duplicated. Return whether a delivery was scheduled."""
         self.sent[sender] += 1
         self.one_vote.on_send(sender, to, message)
         self.rules.sends(self.members[sender], to, message)
@@ -156,7 +156,7 @@ class CoreSimulation(CoreWorld[SimulatedMember]):
             self.at(self.now + delay, partial(self._restart, member, member.life))
 
     def _is_swallowed(self, sender: MemberId, to: MemberId, message: AppendEntries) -> bool:
-        """Whether this link carries no entries in this term."""
+        """Return whether this link drops all appends in the message's term."""
         link = (sender, to, message.term)
         if link not in self._swallow:
             self._swallow[link] = self.random.random() < self.faults.entries_lost
@@ -175,15 +175,15 @@ class CoreSimulation(CoreWorld[SimulatedMember]):
         except NoProgress as error:
             raise NoProgress(f"{error}: {self.picture()}") from None
 
-    # --- looking on ---
+    # --- observation ---
 
     def host(self) -> SimulatedMember | None:
-        """The member whose tenure runs, as far as itself knows; a paused or dead one does not count."""
+        """Return the running member that believes it is the host. Paused and crashed members are ignored."""
         hosts = [m for m in self.members.values() if m.is_running and m.core.host_term is not None]
         return max(hosts, key=lambda m: m.core.term, default=None)
 
     def leader(self) -> SimulatedMember | None:
-        """The running member that leads the highest term."""
+        """Return the running leader with the highest term."""
         leaders = [m for m in self.members.values() if m.is_running and m.core._leader_role is not None]
         return max(leaders, key=lambda m: m.core.term, default=None)
 
@@ -218,7 +218,7 @@ class CoreSimulation(CoreWorld[SimulatedMember]):
             self.happened["witness led"] += 1
 
     def read(self, member: SimulatedMember) -> None:
-        """Somebody asks `member` for a linearizable read; it answers at once, or when it is awake again."""
+        """Request a linearizable read from `member`, which answers immediately or when its pause ends."""
         done = len(self.one_history.committed)
         member.first_of_all(partial(self._answer_read, member, done))
 
@@ -231,7 +231,7 @@ class CoreSimulation(CoreWorld[SimulatedMember]):
 
 
 def in_short(effects: Effects) -> str:
-    """What is decided, without what is not."""
+    """Format the non-empty fields of `effects` for a trace."""
     values = {field.name: getattr(effects, field.name) for field in fields(effects) if field.name != "deadline"}
     shown = [f"{name}={value}" for name, value in values.items() if value not in (None, (), False)]
     return ", ".join(shown) or "nothing"

@@ -1,6 +1,7 @@
-"""One seeded run in two phases: while anything may fail nothing may break; then a quorum is well and must work.
+"""One seeded simulation run: a fault phase that checks safety, followed by a recovery phase that checks liveness.
 
-The second phase leaves the others dead, cut off, or with links in one direction: they may not disturb.
+In the recovery phase, a quorum is healthy and must make progress. The other members may stay crashed, partitioned
+or reachable in one direction only, and must not disrupt the quorum.
 """
 
 from __future__ import annotations
@@ -27,11 +28,11 @@ SETTLES_WITHIN_S = 5.0
 CALM_S = 5.0
 LEARNS_DELAYS_WITHIN_S = 15.0
 MESSAGES_PER_S_MAX = 1500
-"""From one member to all others, when nothing happens."""
+"""The most messages per second that a member of an idle cluster may send, to all other members combined."""
 
 
 class Trial:
-    """A seed, run."""
+    """The simulation run for one seed."""
 
     def __init__(
         self,
@@ -59,7 +60,7 @@ class Trial:
         """Run both phases.
 
         Raises:
-            Violation: a guarantee was broken, or there was no progress in time.
+            Violation: If a guarantee is broken or the cluster makes no progress in time.
         """
         simulation = self.simulation
         Schedule(simulation, self._seed, self.plan, self._stormy_s)
@@ -85,7 +86,7 @@ class Trial:
         )
 
     def _make_healthy(self) -> None:
-        """A quorum is well from now on; the others stay as sick as can be, for good."""
+        """Heal a quorum of members, and give each of the others a random permanent fault, or none."""
         simulation = self.simulation
         self._healthy = healthy_quorum(simulation, self._seed)
         simulation.cut.clear()
@@ -105,7 +106,7 @@ class Trial:
         )
         dice = random.Random(f"sick {self._seed}")
         for me, member in simulation.members.items():
-            member.change_fitness(HINT_MAX)  # else a host might make way for another, as it should
+            member.change_fitness(HINT_MAX)  # otherwise the host might legitimately hand over to a fitter member
             if me in self._healthy:
                 member.wake()
                 if not member.alive:
@@ -126,9 +127,10 @@ class Trial:
                 simulation.cut.update((other, me) for other in others if other != friend)
 
     def _is_still_quorum(self) -> bool:
-        """Whether the healthy ones are a quorum by the newest membership that one of them has.
+        """Return whether the healthy members form a quorum of the newest membership that any of them has.
 
-        A learner in reach for its last moments may have been promoted, or a sick member may have been counted on.
+        The membership may have changed since they were chosen: a learner may have been promoted just before it
+        became unreachable, or the quorum may now depend on a faulty member.
         """
         best = newest_first([self.simulation.members[me] for me in sorted(self._healthy)])[0].core.log.membership
         if best is None or not best.voters_that_may_host & self._healthy:
@@ -137,11 +139,11 @@ class Trial:
 
     def _has_host(self) -> bool:
         host = self.simulation.host()
-        # A sick member may still take itself for host, until its lease ends.
+        # A faulty member may still believe that it is the host until its lease expires.
         return host is not None and host.core.commit_index >= len(self.simulation.one_history.committed)
 
     def _agree(self) -> float:
-        """A proposal is committed, and all healthy members of the membership have applied it."""
+        """Run until the healthy members have applied a new proposal, and return the time that took."""
         simulation = self.simulation
         goal: Entry | None = None
 
@@ -149,7 +151,8 @@ class Trial:
             nonlocal goal
             host = simulation.host()
             if host is not None and (goal is None or host.core.log.term_at(goal.index) not in (None, goal.term)):
-                goal = host.propose(b"goal")  # for the first time, or again: it was lost with its host
+                # The first attempt, or a retry after the entry was lost with its host.
+                goal = host.propose(b"goal")
             elif host is not None and goal is not None and host.core.log.last_index < goal.index:
                 goal = None
             if goal is None or len(simulation.one_history.committed) < goal.index:
@@ -168,20 +171,20 @@ class Trial:
         return simulation.run_until(is_done, AGREES_WITHIN_S)
 
     def _stay_calm(self) -> None:
-        """Nothing happens: the host stays, and few messages are sent."""
+        """Check that an idle cluster keeps its host and sends few messages."""
         simulation = self.simulation
-        # Whoever leads may still be waiting for its server function to unwind from an earlier tenure, or for a
-        # member that went deaf as it was handing over to it.
+        # The leader may still be waiting for the server function of an earlier host session to stop, or for a
+        # hand-over to a member that has stopped receiving messages.
         cores = [simulation.members[me].core for me in sorted(self._healthy)]
         simulation.run_until(lambda: all(map(has_settled, cores)) and self._has_host(), SETTLES_WITHIN_S)
-        # Autopilot, catching up, a host that had only just been elected. Where round trips exceed what the first
-        # promises are for, leaders lose a few tenures until they know.
+        # Leave time for voter selection, catch-up and a newly elected host to settle. If the round-trip time
+        # exceeds what the initial promises cover, leaders lose a few leases until they have measured it.
         timing = self.plan.timing
         needed = timing.heartbeat_s + 2 * simulation.faults.delay_s[1] + timing.margin_s
         simulation.run(1.0 if needed < LEASE_FRACTION * timing.promise_s else LEARNS_DELAYS_WITHIN_S)
         tenures, sent = simulation.one_host.tenures, Counter(simulation.sent)
         host = simulation.host()
-        if not self._is_still_quorum():  # whoever hosts does so with the help of the sick, as long as that lasts
+        if not self._is_still_quorum():  # the host depends on faulty members, so it may not last
             raise NoProgress("a member that is sick was given a vote that is needed")
         simulation.run(CALM_S)
         if simulation.one_host.tenures != tenures or host is None or simulation.host() is not host:
@@ -192,6 +195,6 @@ class Trial:
 
 
 def has_settled(core: Core) -> bool:
-    """Whether nothing is under way here that ends a tenure, or lets none begin."""
+    """Return whether the core is neither handing over nor waiting for an old server function to stop."""
     is_handing_over = core._leader_role is not None and core._leader_role.transfer is not None
     return not is_handing_over and (core._state.host_is_stopped or core.host_term is not None)
