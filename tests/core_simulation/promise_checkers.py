@@ -89,13 +89,13 @@ class PromisesKept:
             case ReleaseNotice() if message.term > self._released_term:
                 raise Violation(f"{member!r} reports a crash of the leader of term {message.term}, which is alive")
             case PreVoteRequest():
-                self._is_free(member, life, now, f"asks for pre-votes for term {message.term}")
+                self._is_free(member, life, now, f"requests pre-votes for term {message.term}")
             case PreVoteResponse() if message.granted:
-                self._is_free(member, life, now, f"gives {to!r} a pre-vote for term {message.request_term}")
+                self._is_free(member, life, now, f"grants {to!r} a pre-vote for term {message.request_term}")
             case VoteRequest():
                 if message.release is not None and message.release.term > self._released_term:
-                    raise Violation(f"{member!r} stands with {message.release}, which was never given")
-                self._is_free(member, life, now, f"stands in term {message.term}")
+                    raise Violation(f"{member!r} campaigns with {message.release}, which was never given")
+                self._is_free(member, life, now, f"campaigns in term {message.term}")
             case VoteResponse() if message.granted:
                 # A late duplicate request: the candidate already leads that term.
                 given = Release(to, message.request_term)
@@ -109,7 +109,9 @@ class PromisesKept:
             if promise.ends_in(life) <= now + ROUNDING_S:
                 del made[holder]
             elif holder != given and holder.term > self._released_term:
-                raise Violation(f"{member!r} {does} at {now:.6f}, promised to {holder} {promise.ends:.6f}")
+                raise Violation(
+                    f"{member!r} {does} at {now:.6f}, but has promised to {holder} until {promise.ends:.6f}"
+                )
 
     def leases(
         self, leader: MemberId, term: Term, ends: float, membership: Membership, lives: dict[MemberId, int]

@@ -35,14 +35,16 @@ def stored_before_said(member: MemberId, to: MemberId, message: Message, disk: H
     match message:
         case VoteResponse() if message.granted:
             if (disk.term, disk.voted_for) != (message.request_term, to) and disk.term <= message.request_term:
-                raise Violation(f"{member!r} says that it votes for {to!r}, and holds {disk}")
+                raise Violation(f"{member!r} votes for {to!r}, but its durable state is {disk}")
         case HeartbeatResponse() if message.promise_s > 0:
             if message.promise_s > disk.promise_ceiling_s:
-                raise Violation(f"{member!r} promises {message.promise_s:.3f} s, and holds {disk}")
+                raise Violation(f"{member!r} promises {message.promise_s:.3f} s, but its durable state is {disk}")
             if message.term > disk.term:
-                raise Violation(f"{member!r} promises in term {message.term}, and holds {disk}")
+                raise Violation(f"{member!r} promises in term {message.term}, but its durable state is {disk}")
         case AppendResponse() if message.success and message.term > disk.term:
-            raise Violation(f"{member!r} follows in term {message.term}, and holds {disk}")
+            raise Violation(
+                f"{member!r} acknowledges entries in term {message.term}, but its durable state is {disk}"
+            )
 
 
 class OwnTermCommits:
@@ -54,7 +56,9 @@ class OwnTermCommits:
     def leads(self, member: MemberId, life: int, term: Term, commit_index: LogIndex, at: Term | None) -> None:
         """Check the leader of `term`, which has committed up to `commit_index`, an entry of term `at`."""
         if commit_index > self._at_first.setdefault((member, life, term), commit_index) and at != term:
-            raise Violation(f"{member!r} commits {commit_index} of term {at} by counting in term {term}")
+            raise Violation(
+                f"{member!r} commits entry {commit_index} of term {at} by counting replicas in term {term}"
+            )
 
 
 class OrderOfMemberships:
@@ -78,20 +82,24 @@ class OrderOfMemberships:
     def _follows(self, entry: Entry, after: Membership) -> None:
         before = self._at[-1][1]
         if entry.term != self._last_term:
-            raise Violation(f"{entry} is the first of its term: what is committed was not known yet")
+            raise Violation(
+                f"membership change {entry} is the first of its term, so the commit index was not known yet"
+            )
         if before.outgoing:
             is_right = not after.outgoing and after.voters == before.voters
         else:
             is_right = after.outgoing == before.voters or (not after.outgoing and after.voters == before.voters)
         if not is_right:
-            raise Violation(f"{after} at {entry.index} follows {before}")
+            raise Violation(f"invalid membership change: {after} at index {entry.index} follows {before}")
         self._at.append((entry.index, after))
 
     def snapshot(self, member: MemberId, meta: SnapshotMeta) -> None:
         """Check that a snapshot that `member` takes or receives holds the membership committed at its index."""
         index, membership = next(at for at in reversed(self._at) if at[0] <= meta.last_index)
         if meta.last_index <= self._seen and (meta.membership_index, meta.membership) != (index, membership):
-            raise Violation(f"{member!r} has {meta}, committed was {membership} at {index}")
+            raise Violation(
+                f"{member!r} has snapshot {meta}, but the committed membership is {membership} at index {index}"
+            )
 
 
 class Reads:
@@ -100,7 +108,9 @@ class Reads:
     def answered(self, member: MemberId, index: LogIndex, done_at_asking: int) -> None:
         """Check a read index against the highest index that any member had applied when the read began."""
         if index < done_at_asking:
-            raise Violation(f"{member!r} reads at {index} what had come to {done_at_asking} before it was asked")
+            raise Violation(
+                f"{member!r} serves a stale read at index {index}; {done_at_asking} was applied before it began"
+            )
 
 
 class Sizes:

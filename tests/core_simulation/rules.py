@@ -95,7 +95,10 @@ class CoreRules:
             return
         term = core.log.term_at(message.index)
         if term is not None and not member.disk.holds(message.index, term):
-            raise Violation(f"{member.me!r} says to {leader.me!r} that it holds {message.index} of term {term}")
+            raise Violation(
+                f"{member.me!r} acknowledges entry {message.index} of term {term} to {leader.me!r}, but it is "
+                "not durable"
+            )
 
     def _promises(self, member: SimulatedMember, messages: Iterable[tuple[MemberId, Message]], now: float) -> None:
         for to, message in messages:
@@ -111,14 +114,14 @@ class CoreRules:
         if disk.hard_state.term > member.core.term:
             return  # the target is in a later term, whose leader may have overwritten its entries
         if not disk.holds(log.last_index, log.last_term):
-            raise Violation(f"{member.me!r} hands over to {to!r}, which does not hold {log.last_index}")
+            raise Violation(f"{member.me!r} hands over to {to!r}, which lacks entry {log.last_index}")
 
     def _takes_snapshot(self, member: SimulatedMember) -> None:
         core = member.core
         index = core.applied_index
         term = core.log.term_at(index)
         if term is None or not member.disk.holds(index, term):
-            raise Violation(f"{member.me!r} takes a snapshot at {index}, which is not durable here")
+            raise Violation(f"{member.me!r} takes a snapshot at index {index}, which is not durable on its disk")
 
     def _lease(self, member: SimulatedMember) -> None:
         core = member.core

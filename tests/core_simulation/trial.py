@@ -185,13 +185,15 @@ class Trial:
         tenures, sent = simulation.one_host.tenures, Counter(simulation.sent)
         host = simulation.host()
         if not self._is_still_quorum():  # the host depends on faulty members, so it may not last
-            raise NoProgress("a member that is sick was given a vote that is needed")
+            raise NoProgress("the quorum depends on a faulty member")
         simulation.run(CALM_S)
         if simulation.one_host.tenures != tenures or host is None or simulation.host() is not host:
-            raise NoProgress(f"the host changed without a reason: {simulation.picture()}")
+            raise NoProgress(f"unexpected host migration in an idle cluster: {simulation.picture()}")
         for me, number in simulation.sent.items():
             if number - sent[me] > MESSAGES_PER_S_MAX * CALM_S:
-                raise Violation(f"{me!r} sent {number - sent[me]} messages in {CALM_S} calm seconds")
+                raise Violation(
+                    f"{me!r} sent {number - sent[me]} messages in {CALM_S} s while the cluster was idle"
+                )
 
 
 def has_settled(core: Core) -> bool:
