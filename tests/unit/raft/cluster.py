@@ -1,7 +1,7 @@
-"""Several benches that talk to each other: every message takes a millisecond, unless its link is cut.
+"""A deterministic cluster of `Bench` objects, in which a message takes one millisecond unless its link is cut.
 
-For stories that need more than one real core and no chance: no dice, no loss, no clocks that differ. The storms
-are in `failover.testing`; this is for what must happen every time.
+Use it for scenarios that need several real cores and must behave the same way every time: there is no randomness,
+packet loss or clock drift. Randomized fault injection is in `failover.testing`.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ STEPS_MAX = 100_000
 
 
 class Said(NamedTuple):
-    """One message on its way."""
+    """A record of one sent message."""
 
     at: float
     sender: MemberId
@@ -32,7 +32,7 @@ class Said(NamedTuple):
 
 
 class Cluster:
-    """Benches by name, and what is under way between them."""
+    """A set of benches, indexed by member ID, and the messages in flight between them."""
 
     def __init__(self, *benches: Bench) -> None:
         self.benches = {bench.core.me: bench for bench in benches}
@@ -40,11 +40,11 @@ class Cluster:
             bench.handles_snapshots = True
         self.now = max((bench.now for bench in benches), default=0.0)
         self.cut: set[tuple[MemberId, MemberId]] = set()
-        """Links (from, to) that carry nothing."""
+        """The (sender, recipient) links that drop all messages."""
         self.delay_s = DELAY_S
         self.down: set[MemberId] = set()
         self.said: list[Said] = []
-        """All that was ever sent, arrived or not."""
+        """Every message sent so far, whether or not it was delivered."""
         self._under_way: list[tuple[float, int, MemberId, MemberId, Message]] = []
         self._sent = 0
 
@@ -54,13 +54,13 @@ class Cluster:
     # --- faults ---
 
     def isolate(self, *names: MemberId) -> None:
-        """These hear each other still, and nobody else."""
+        """Partition the given members from the rest. They can still reach each other."""
         for one in names:
             for other in self.benches.keys() - set(names):
                 self.cut |= {(one, other), (other, one)}
 
     def crash(self, name: MemberId) -> None:
-        """It is gone, with what was under way to it."""
+        """Crash a member, and drop the messages in flight to it."""
         self.down.add(name)
         self._under_way = [item for item in self._under_way if item[3] != name]
         heapq.heapify(self._under_way)
@@ -70,18 +70,18 @@ class Cluster:
         bench = self.benches[name].oversleep(self.now).start()
         self.down.discard(name)
         for other in self.benches.values():
-            other.core.on_member_restarted(name)  # the net tells a new process from an old one
+            other.core.on_member_restarted(name)  # in production, the network layer detects the restart
         return bench
 
     # --- time ---
 
     def run(self, seconds: float) -> Cluster:
-        """Let time pass."""
+        """Advance virtual time by `seconds`."""
         self._run(self.now + seconds, lambda: False)
         return self
 
     def until(self, condition: Callable[[], object], within_s: float = 5.0) -> Cluster:
-        """Let time pass until something holds; it is a mistake if it never does."""
+        """Advance time until `condition` holds. Fails the test if that takes longer than `within_s`."""
         assert self._run(self.now + within_s, condition), "it never came to that"
         return self
 
@@ -126,34 +126,36 @@ class Cluster:
     def _up(self) -> Iterable[Bench]:
         return (bench for name, bench in self.benches.items() if name not in self.down)
 
-    # --- looking on ---
+    # --- observation ---
 
     @property
     def leaders(self) -> list[Bench]:
-        """Who leads, as far as it knows itself."""
+        """The running members that believe they are the leader."""
         return [bench for bench in self._up() if bench.core.role is Role.LEADER]
 
     @property
     def host(self) -> Bench | None:
-        """The member whose tenure runs."""
+        """The member that is currently hosting, if any. Fails the test if there is more than one."""
         hosts = [bench for bench in self._up() if bench.core.host_term is not None]
         assert len(hosts) <= 1
         return hosts[0] if hosts else None
 
     def with_host(self, within_s: float = 5.0) -> Bench:
-        """Let time pass until a tenure runs."""
+        """Advance time until there is a host, and return it."""
         host = self.until(lambda: self.host, within_s).host
         assert host is not None
         return host
 
     def entries(self, name: MemberId) -> list[Entry]:
-        """What a member's log holds."""
+        """Return the entries in a member's log."""
         log = self.benches[name].core.log
         return list(log.between(log.base_index, log.last_index))
 
 
 def cluster_of(*names: MemberId, logs: dict[MemberId, list[Entry]] | None = None, **options: object) -> Cluster:
-    """These are the voters, with these logs, or all with the founding entry alone."""
+    """Create a cluster of the given voters. A member without a log in `logs` starts with only the bootstrap
+    entry.
+    """
     membership = Membership(frozenset(names))
     given = logs or {}
     founding = log_of(1, membership=membership)

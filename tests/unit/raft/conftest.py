@@ -1,4 +1,4 @@
-"""Makes the helpers beside the tests importable: pytest's importlib mode leaves `sys.path` alone."""
+"""Adds this directory to `sys.path` so that tests can import the helpers; pytest's importlib mode does not."""
 
 import sys
 from pathlib import Path

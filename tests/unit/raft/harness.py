@@ -1,7 +1,8 @@
-"""One core with explicit messages: nothing happens by chance, and nothing by itself.
+"""A deterministic harness for a single Raft core, in which the test supplies every message and timer tick.
 
-A `Bench` holds one real core. Disk and state machine are done at once unless told otherwise; time moves only
-with `at`. What the core decided is in `sent`, `stops`, `hosted`, and so on.
+A `Bench` holds one real core. By default, disk writes complete and entries are applied immediately. Time advances
+only when the test asks for it, usually with `at`. The core's effects are recorded in `sent`, `stops`, `hosted` and
+similar attributes.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ A, B, C, D, E = (MemberId(name) for name in (b"a", b"b", b"c", b"d", b"e"))
 THREE = Membership(frozenset((A, B, C)))
 TIMING = Settings.wired().timing
 FAR = 10.0
-"""Long after every promise of a start."""
+"""A time, in seconds, long after the wait that follows a member's start has expired."""
 
 M = TypeVar("M")
 
@@ -44,7 +45,7 @@ def entry(index: int, term: int, command: bytes | str = b"", membership: Members
 
 
 def log_of(*terms: int, membership: Membership = THREE) -> list[Entry]:
-    """A log with these terms, the first entry founding the cluster."""
+    """Return a log with entries of the given terms. The first entry holds the cluster's initial membership."""
     return [entry(i, term, membership=membership if i == 1 else None) for i, term in enumerate(terms, 1)]
 
 
@@ -96,7 +97,7 @@ class Bench(Driver):
     # --- inputs ---
 
     def at(self, now: float) -> Bench:
-        """Let time pass, calling `tick` at each deadline as a driver does."""
+        """Advance the clock to `now`, calling `tick` at each deadline as a real driver does."""
         while (due := self.effects.deadline) <= now:
             self.now = max(self.now, due)
             self.tick()
@@ -104,7 +105,7 @@ class Bench(Driver):
         return self
 
     def oversleep(self, now: float) -> Bench:
-        """Let time pass without a call: a pause of the process."""
+        """Advance the clock to `now` without calling the core, as if the process had been paused."""
         self.now = now
         return self
 
@@ -154,10 +155,10 @@ class Bench(Driver):
             return False
         return super().submit(job)
 
-    # --- what came out ---
+    # --- outputs ---
 
     def take(self, kind: type[M], to: MemberId | None = None) -> list[M]:
-        """The messages of a kind sent since the last look (of any kind: the rest is forgotten)."""
+        """Return the sent messages of type `kind`, and clear the record of all sent messages, of any type."""
         found = [m for receiver, m in self.sent if isinstance(m, kind) and to in (None, receiver)]
         self.sent.clear()
         return found
@@ -173,13 +174,13 @@ class Bench(Driver):
     # --- shortcuts ---
 
     def stand(self) -> Bench:
-        """Wait until it asks for pre-votes."""
+        """Advance time until the member starts to campaign by requesting pre-votes."""
         while not any(isinstance(m, PreVoteRequest) for _, m in self.sent):
             self.at(self.effects.deadline)
         return self
 
     def win(self, voters: Iterable[MemberId] = (B, C)) -> Bench:
-        """Have it elected by these."""
+        """Make the member win an election with the votes of `voters`."""
         self.at(max(self.now, FAR)).sent.clear()
         self.stand()
         term = Term(self.core.term + 1)
@@ -191,7 +192,7 @@ class Bench(Driver):
         return self
 
     def answer_heartbeats(self, *followers: MemberId, granted: float | None = None) -> Bench:
-        """These answer the newest heartbeat, at once."""
+        """Deliver a response to the latest heartbeat from each of `followers`."""
         beats = [m for _, m in self.sent if isinstance(m, Heartbeat)]
         for follower in followers:
             last = self.core.log.last_index
@@ -200,20 +201,20 @@ class Bench(Driver):
         return self
 
     def answer_appends(self, *followers: MemberId) -> Bench:
-        """These hold all that the leader has."""
+        """Deliver an acknowledgment of the leader's entire log from each of `followers`."""
         for follower in followers:
             self.get(follower, AppendResponse(self.core.term, True, self.core.log.last_index))
         return self
 
     def lead(self, followers: Iterable[MemberId] = (B, C)) -> Bench:
-        """Have it elected, its no-op committed, and its tenure begun."""
+        """Make the member win an election, commit its no-op entry and become the host."""
         followers = tuple(followers)
         self.win(followers).answer_heartbeats(*followers).answer_appends(*followers)
         assert self.hosted, "it hosts"
         return self
 
     def keep_lease(self, seconds: float, *followers: MemberId) -> Bench:
-        """Let time pass while these answer every heartbeat."""
+        """Advance time by `seconds` while `followers` respond to every heartbeat."""
         until = self.now + seconds
         while self.now < until:
             self.at(min(until, self.now + 0.02))
@@ -224,7 +225,7 @@ class Bench(Driver):
 
 
 def append(term: int, prev: tuple[int, int], *terms: int, commit: int = 0) -> AppendEntries:
-    """An append after (index, term) `prev` with entries of these terms."""
+    """Return an append with entries of the given terms that follow `prev`, an (index, term) pair."""
     index, prev_term = prev
     entries = tuple(entry(index + n, t, f"{index + n}/{t}") for n, t in enumerate(terms, 1))
     return AppendEntries(Term(term), LogIndex(index), Term(prev_term), entries, LogIndex(commit))

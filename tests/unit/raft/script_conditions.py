@@ -1,4 +1,6 @@
-"""What a script may expect, or wait for: each condition is a sentence, and reads the world without touching it."""
+"""The conditions that a script can use with `expect` and `until`. Evaluating a condition never changes any
+state.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +17,7 @@ from failover.raft.status import Role
 
 
 class ScriptError(Exception):
-    """The script is wrong: a word that nobody knows, a member that is not there, a command out of place."""
+    """A mistake in the script itself, such as an unknown keyword, an unknown member or a misplaced command."""
 
 
 Condition = Callable[..., bool]
@@ -23,7 +25,7 @@ _SENTENCES: list[tuple[re.Pattern[str], Condition]] = []
 
 
 def says(pattern: str) -> Callable[[Condition], Condition]:
-    """Make a function the meaning of the sentences of this form."""
+    """Return a decorator that registers a function as the condition for sentences that match `pattern`."""
 
     def remember(function: Condition) -> Condition:
         _SENTENCES.append((re.compile(pattern), function))
@@ -33,7 +35,7 @@ def says(pattern: str) -> Callable[[Condition], Condition]:
 
 
 def condition(sentence: str) -> Callable[[World], bool]:
-    """Return what looks whether `sentence` holds. "not" in front turns it round."""
+    """Return a function that evaluates `sentence` against a world. A leading "not" negates the condition."""
     if sentence.startswith("not "):
         opposite = condition(sentence.removeprefix("not "))
         return lambda world: not opposite(world)
@@ -45,28 +47,30 @@ def condition(sentence: str) -> Callable[[World], bool]:
 
 
 def member(world: World, name: str) -> Process:
-    """The process of that name."""
+    """Return the process named `name`."""
     if name not in world.processes:
         raise ScriptError(f"there is no member {name!r}")
     return world.processes[name]
 
 
 def live(world: World, name: str) -> Process:
-    """The process of that name, which must not have crashed."""
+    """Return the process named `name`. Raises ScriptError if it has crashed."""
     if not member(world, name).alive:
         raise ScriptError(f"{name!r} is down")
     return world.processes[name]
 
 
 def everyone(world: World, who: str) -> list[Process]:
-    """Some members by name, or all that are up."""
+    """Return the processes that `who` selects: all live ones for "everywhere", or the named ones for "on a b"."""
     if who == "everywhere":
         return [p for p in world.processes.values() if p.alive]
     return [live(world, name) for name in who.removeprefix("on ").split()]
 
 
 def in_force(world: World) -> Membership:
-    """The membership as the newest leader has it, or else who holds the longest log."""
+    """Return the membership of the newest leader or, without one, of the member with the highest term and longest
+    log.
+    """
     up = [p for p in world.processes.values() if p.alive and p.core.log.membership]
     best = max(up, key=lambda p: (p.core.role is Role.LEADER, p.core.term, p.core.log.last_index))
     assert best.core.log.membership is not None
@@ -101,7 +105,7 @@ def hosts(world: World, a: str, term: str | None) -> bool:
 
 @says(r"tenures (?P<which>.+)")
 def tenures(world: World, which: str) -> bool:
-    """All tenures that there were, in their order: `a2 b3` for a's in term 2 and b's in term 3."""
+    """Check the full sequence of host sessions. `a2 b3` means that a hosted in term 2, then b in term 3."""
     return [f"{name}{term}" for name, term in world.tenures] == which.split()
 
 
@@ -161,7 +165,7 @@ def is_nowhere(world: World, what: str) -> bool:
 
 @says(r"logs equal( on (?P<who>[\w ]+))?")
 def logs_equal(world: World, who: str | None) -> bool:
-    """Equal ends and equal terms, and applied to the same index; what is compacted is equal if what follows is."""
+    """Check that the logs end at the same index and have the same terms. Compacted prefixes are not compared."""
     logs = [p.core.log for p in everyone(world, f"on {who}" if who else "everywhere")]
     base = max(log.base_index for log in logs)
     if len({log.last_index for log in logs}) > 1 or base > min(log.last_index for log in logs):
@@ -171,7 +175,7 @@ def logs_equal(world: World, who: str | None) -> bool:
 
 @says(r"the log of (?P<a>\w+) is (?P<terms>[\d ]+)")
 def log_is(world: World, a: str, terms: str) -> bool:
-    """The terms of what it holds in memory, the oldest first."""
+    """Check the terms of the entries in the member's in-memory log, oldest first."""
     log = live(world, a).core.log
     return [e.term for e in log.between(log.base_index, log.last_index)] == [int(t) for t in terms.split()]
 
@@ -232,20 +236,20 @@ def knows_match(world: World, a: str, b: str, index: str) -> bool:
 
 @says(r"no (?P<kind>[A-Z]\w+)( from (?P<a>\w+))?( to (?P<b>\w+))?")
 def none_sent(world: World, kind: str, a: str | None, b: str | None) -> bool:
-    """Since the last `mark`, or ever, nobody said such a thing."""
+    """Check that no such message has been sent since the last `mark`, or since the start."""
     return not any(x.kind == kind and a in (None, x.sender) and b in (None, x.to) for x in world.sent)
 
 
 @says(r"at most (?P<most>\d+) (?P<kind>[A-Z]\w+)( from (?P<a>\w+))?( to (?P<b>\w+))?")
 def at_most_sent(world: World, most: str, kind: str, a: str | None, b: str | None) -> bool:
-    """Since the last `mark`, or ever."""
+    """Check the number of such messages sent since the last `mark`, or since the start."""
     said = [x for x in world.sent if x.kind == kind and a in (None, x.sender) and b in (None, x.to)]
     return len(said) <= int(most)
 
 
 @says(r"(?P<a>\w+) takes itself for a (?P<what>voter|learner|stranger)")
 def takes_itself_for(world: World, a: str, what: str) -> bool:
-    """By the membership that its own log shows."""
+    """Check the member's role according to the membership in its own log."""
     process = live(world, a)
     it = process.core.log.membership
     is_voter = it is not None and process.me in it.all_voters
@@ -255,12 +259,12 @@ def takes_itself_for(world: World, a: str, what: str) -> bool:
 
 @says(r"the read (is answered as of (?P<index>\d+)|is refused)")
 def read_gave(world: World, index: str | None) -> bool:
-    """The last one that was asked for."""
+    """Check the result of the most recent read."""
     return world.last_read == (int(index) if index else None)
 
 
 @says(r"no entries to (?P<b>\w+)")
 def no_entries_sent(world: World, b: str) -> bool:
-    """Since the last `mark`, or ever, it was sent empty appends at most."""
+    """Check that the member has been sent only empty appends since the last `mark`, or since the start."""
     appends = [x.message for x in world.sent if x.to == member(world, b).name]
     return not any(isinstance(append, AppendEntries) and append.entries for append in appends)

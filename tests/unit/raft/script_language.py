@@ -1,13 +1,14 @@
-"""The language of the scripts: what a story may say, line by line, and how a file of it is read and written.
+"""The Raft scenario script language: its commands, and how script files are parsed, run and written.
 
-A file is a title, a sentence or two that say what it shows, and then commands, each with the trace that it caused:
+A script starts with a title and a sentence or two on its purpose. The rest is a list of commands, each followed by
+the trace that it produced:
 
     > a proposes x
         a           stores 3/2 x
         a -> b c    AppendEntries      term 2, after 2/2: 3/2 x; commit 2
 
-Lines that begin with `#` are for the reader. Time stands still but for `settle`, `wait`, `until`, `elect` and
-`stand`. The commands are the functions of `Story` below; what can be expected is in `script_conditions`.
+Lines that start with `#` are comments. Time advances only during `settle`, `wait`, `until`, `elect` and `stands`.
+The commands are the methods of `Story`, and the conditions are in `script_conditions`.
 """
 
 from __future__ import annotations
@@ -31,11 +32,11 @@ from failover.settings import Settings
 
 INDENT = "    "
 LIMIT_S = 3.0
-"""`until` and `elect` wait no longer than this, unless they say so."""
+"""The default timeout of `until`, and the timeout of `elect` and `stands`, in seconds."""
 
 
 class NotSo(AssertionError):
-    """The story goes otherwise than it says in words."""
+    """A condition that the script expects or waits for does not hold."""
 
 
 Command = Callable[..., None]
@@ -43,7 +44,7 @@ _COMMANDS: list[tuple[re.Pattern[str], Command, bool]] = []
 
 
 def command(pattern: str, *, changes_nothing: bool = False) -> Callable[[Command], Command]:
-    """Make a function the meaning of the lines of this form."""
+    """Return a decorator that registers a method as the command for lines that match `pattern`."""
 
     def remember(function: Command) -> Command:
         _COMMANDS.append((re.compile(pattern), function, changes_nothing))
@@ -54,7 +55,7 @@ def command(pattern: str, *, changes_nothing: bool = False) -> Callable[[Command
 
 @dataclass
 class Part:
-    """A command and the trace that belongs to it, or a line for the reader (then without a command)."""
+    """One part of a script: a command with its trace, a comment or a blank line."""
 
     number: int
     text: str
@@ -67,7 +68,7 @@ class Part:
 
 @dataclass
 class Script:
-    """A file, read."""
+    """A parsed script file."""
 
     head: list[str]
     parts: list[Part]
@@ -81,7 +82,7 @@ class Script:
 
 
 def read(text: str) -> Script:
-    """Read a script; says which line is wrong."""
+    """Parse a script. Raises ScriptError if it is malformed."""
     lines = text.split("\n")
     while lines and not lines[-1]:
         lines.pop()
@@ -104,7 +105,7 @@ def read(text: str) -> Script:
 
 
 def run(script: Script) -> Script:
-    """Return the script with the traces that its commands really cause."""
+    """Run a script, and return a copy with the traces that its commands actually produced."""
     story = Story()
     done = []
     for part in script.parts:
@@ -113,7 +114,7 @@ def run(script: Script) -> Script:
                 trace = story.carry_out(part.text.removeprefix("> "))
             except ScriptError as error:
                 raise ScriptError(f"line {part.number}: {part.text}\n{error}") from None
-            except AssertionError as error:  # of the story, of a checker, or of the core
+            except AssertionError as error:  # raised by an expectation, a safety checker or the core
                 done.append(Part(part.number, part.text, story.world.trace.take()))
                 so_far = str(Script(script.head, done))
                 kind = NotSo if isinstance(error, NotSo) else type(error)
@@ -125,13 +126,13 @@ def run(script: Script) -> Script:
 
 
 class Story:
-    """One script under way."""
+    """The interpreter for one script. Each method decorated with `command` implements a script command."""
 
     def __init__(self) -> None:
         self.world = World(Settings.wired().timing)
 
     def carry_out(self, line: str) -> list[str]:
-        """Do what one line says; returns its trace."""
+        """Execute one command and return its trace."""
         for pattern, function, changes_nothing in _COMMANDS:
             if (match := pattern.fullmatch(line)) is not None:
                 if not changes_nothing:
@@ -140,11 +141,11 @@ class Story:
                 return self.world.trace.take()
         raise ScriptError(f"nobody knows what {line!r} means")
 
-    # --- beginnings ---
+    # --- setup ---
 
     @command(r"settings (?P<pairs>.+)")
     def settings(self, pairs: str) -> None:
-        """`settings snapshot_entries=5 kept_entries=2`: fields of `Timing`; before the cluster."""
+        """`settings snapshot_entries=5 kept_entries=2`: set fields of `Timing`. Must come before `cluster`."""
         known = {f.name: f.type for f in dataclasses.fields(Timing)}
         given = dict(pair.split("=", 1) for pair in pairs.split())
         if (strange := given.keys() - known.keys()) or self.world.processes:
@@ -157,11 +158,12 @@ class Story:
         r"( led by (?P<leader>\w+))?"
     )
     def cluster(self, voters: str, learners: str | None, witness: str | None, leader: str | None) -> None:
-        """`cluster a b c learners d led by a`: new members that hold the founding entry.
+        """`cluster a b c learners d led by a`: create members whose logs hold only the bootstrap entry.
 
-        `cluster a b w witness w`: all three vote, and w never hosts.
+        In `cluster a b w witness w`, all three members vote, but w never hosts.
 
-        With "led by" it is elected, hosts, and all is quiet; how that came is another script's story.
+        With "led by", the named member is elected and becomes the host, and the cluster settles. The trace omits
+        that election.
         """
         if self.world.processes:
             raise ScriptError("one script, one cluster")
@@ -174,7 +176,7 @@ class Story:
 
     @command(r"log (?P<a>\w+) (?P<terms>[\d ]+)(, term (?P<term>\d+))?")
     def log(self, a: str, terms: str, term: str | None) -> None:
-        """`log b 1 1 4, term 7`: b begins with entries of these terms, and has seen term 7."""
+        """`log b 1 1 4, term 7`: start b in term 7, with entries of the given terms in its log."""
         numbers = [int(each) for each in terms.split()]
         old = member(self.world, a).disk.entries[LogIndex(1)]
         entries = [old]
@@ -189,7 +191,7 @@ class Story:
 
     @command(r"newcomer (?P<a>\w+)")
     def newcomer(self, a: str) -> None:
-        """A process with an empty disk."""
+        """Start a new process with an empty disk."""
         if a in self.world.processes:
             raise ScriptError(f"there is a member {a!r}; an id is never used twice")
         self.world.add(a, self.world.new_disk())
@@ -198,17 +200,17 @@ class Story:
 
     @command(r"settle", changes_nothing=True)
     def settle(self) -> None:
-        """Until nothing is under way but heartbeats."""
+        """Advance time until only heartbeats are in flight."""
         self.world.settle()
 
     @command(r"wait (?P<time>\S+)", changes_nothing=True)
     def wait(self, time: str) -> None:
-        """`wait 30ms`, `wait 2s`."""
+        """`wait 30ms` or `wait 2s`: advance time by that duration."""
         self.world.run(seconds(time))
 
     @command(r"until (?P<sentence>.+?)( within (?P<time>\S+))?", changes_nothing=True)
     def until(self, sentence: str, time: str | None) -> None:
-        """`until b hosts within 200ms`: let time pass until it is so; it must become so."""
+        """`until b hosts within 200ms`: advance time until the condition holds, and fail on timeout."""
         holds = condition(sentence)
         limit = seconds(time) if time else LIMIT_S
         if not self.world.reaches(lambda: holds(self.world), limit):
@@ -216,26 +218,26 @@ class Story:
 
     @command(r"elect (?P<a>\w+)")
     def elect(self, a: str) -> None:
-        """Nobody else stands until this member hosts; then all is quiet."""
+        """Let only this member campaign until it is the host, then let the cluster settle."""
         self._only(a, lambda: bool(self.world.hosts) and self.world.hosts[0].name == a)
         self.world.settle()
 
     @command(r"(?P<a>\w+) stands")
     def stand(self, a: str) -> None:
-        """Nobody else stands until this member does."""
+        """Advance time until this member campaigns, and keep the others from campaigning meanwhile."""
         process = live(self.world, a)
         self._only(a, lambda: process.core._candidate_role.election is not None)
 
     @command(r"(only (?P<who>[\w ]+)|everybody) may stand")
     def may_stand(self, who: str | None) -> None:
-        """From now on the others are slow to notice that it is time; until everybody may."""
+        """Suspend the election timers of all members but the named ones, until `everybody may stand`."""
         self._may_stand(who.split() if who else None)
 
     def _may_stand(self, who: list[str] | None) -> None:
         self.world.only_stands = who
         for process in self.world.processes.values():
             if process.is_running:
-                process.round()  # plans its ticks anew
+                process.round()  # reschedules the next tick
 
     def _only(self, a: str, reached: Callable[[], bool]) -> None:
         world = self.world
@@ -245,11 +247,11 @@ class Story:
             raise NotSo(f"{a} did not come so far")
         self._may_stand(before)
 
-    # --- what members are asked to do ---
+    # --- requests to members ---
 
     @command(r"(?P<a>\w+) proposes (?P<what>.+)", changes_nothing=True)
     def propose(self, a: str, what: str) -> None:
-        """`a proposes x y`, or `a proposes 10 entries`, in one round; "one by one" makes it a round for each."""
+        """`a proposes x y` or `a proposes 10 entries`: propose in one round, or in one each with "one by one"."""
         process = live(self.world, a)
         one_by_one = what.endswith(" one by one")
         what = what.removesuffix(" one by one")
@@ -264,7 +266,7 @@ class Story:
 
     @command(r"(?P<a>\w+) changes voters to (?P<voters>[\w ]+?)( and learners to (?P<learners>[\w ]+))?")
     def change(self, a: str, voters: str, learners: str | None) -> None:
-        """`a changes voters to a b d and learners to c`: exactly these."""
+        """`a changes voters to a b d and learners to c`: request exactly this membership."""
         process = live(self.world, a)
         wanted = ids(voters.split()), ids((learners or "").split())
         if process.core.change_membership(*wanted, b"", process.clock()) is None:
@@ -273,7 +275,7 @@ class Story:
 
     @command(r"(?P<a>\w+) hands over( to (?P<b>\w+))?")
     def hand_over(self, a: str, b: str | None) -> None:
-        """To that member, or to whoever is best."""
+        """Transfer leadership to the named member, or to the best candidate if none is named."""
         process = live(self.world, a)
         target = MemberId(b.encode()) if b else None
         agreed = process.core.hand_over(target, process.clock())
@@ -282,19 +284,19 @@ class Story:
 
     @command(r"(?P<a>\w+) resigns")
     def resign(self, a: str) -> None:
-        """It stops leading, with nobody to take over."""
+        """Make the leader step down without choosing a successor."""
         process = live(self.world, a)
         process.core.resign(process.clock())
         process.round()
 
     @command(r"(?P<a>\w+) is about to close")
     def close(self, a: str) -> None:
-        """It says so with its next answers."""
+        """Mark the member as leaving, which it reports in its next responses."""
         live(self.world, a).core.set_leaving(True)
 
     @command(r"(?P<a>\w+) reads", changes_nothing=True)
     def read(self, a: str) -> None:
-        """By its lease."""
+        """Request a lease-based read from the member."""
         process = live(self.world, a)
         index = self.world.last_read = process.core.read_index(process.clock())
         self.world.trace.write(a, "cannot answer a read" if index is None else f"answers a read as of {index}")
@@ -302,7 +304,7 @@ class Story:
 
     @command(r"the server function of (?P<a>\w+) (?P<how>unwinds slowly|has unwound)")
     def unwind(self, a: str, how: str) -> None:
-        """It takes its time to end, or has ended."""
+        """Make the member's server function slow to stop, or report that it has stopped."""
         process = live(self.world, a)
         process.host_is_slow = how == "unwinds slowly"
         if not process.host_is_slow:
@@ -312,13 +314,13 @@ class Story:
 
     @command(r"crash (?P<who>[\w ]+)")
     def crash(self, who: str) -> None:
-        """These processes die at once."""
+        """Kill the named processes immediately."""
         for a in who.split():
             live(self.world, a).crash()
 
     @command(r"restart (?P<who>[\w ]+)")
     def restart(self, who: str) -> None:
-        """These come back with what their disks hold."""
+        """Restart the named processes from their disks."""
         for a in who.split():
             if member(self.world, a).alive:
                 raise ScriptError(f"{a!r} is up")
@@ -326,29 +328,29 @@ class Story:
 
     @command(r"pause (?P<a>\w+)")
     def pause(self, a: str) -> None:
-        """The process stands still."""
+        """Suspend the process."""
         live(self.world, a).pause()
 
     @command(r"resume (?P<a>\w+)")
     def resume(self, a: str) -> None:
-        """It goes on."""
+        """Resume a suspended process."""
         live(self.world, a).resume()
 
     @command(r"the disk of (?P<a>\w+) (?P<how>is fast|is worked by hand|is full|takes \S+)")
     def disk(self, a: str, how: str) -> None:
-        """How long its writes take from now on; a full disk writes nothing until it is fast again."""
+        """Set how long the member's writes take. A full disk completes no writes until it is fast again."""
         takes = seconds(how.removeprefix("takes ")) if how.startswith("takes") else math.inf
         member(self.world, a).use_disk(0.0 if how == "is fast" else takes)
 
     @command(r"stored (?P<a>\w+)( (?P<count>\d+))?")
     def stored(self, a: str, count: str | None) -> None:
-        """By hand: the next so many writes (all, without a number) are durable now."""
+        """Complete the member's next `count` pending writes, or all of them if there is no count."""
         if not live(self.world, a).finish_writes(int(count) if count else None):
             raise ScriptError(f"{a} has nothing to write")
 
     @command(r"the clock of (?P<a>\w+) is (?P<percent>\d+)% (?P<how>fast|slow)")
     def clock(self, a: str, percent: str, how: str) -> None:
-        """Its seconds are so much shorter or longer than true ones."""
+        """Make the member's clock run faster or slower than true time by the given percentage."""
         part = int(percent) / 100
         live(self.world, a).run_at(1 + part if how == "fast" else 1 - part)
 
@@ -356,13 +358,13 @@ class Story:
 
     @command(r"(?P<fate>cut|hold) (?P<links>.+)")
     def break_links(self, fate: str, links: str) -> None:
-        """`cut a -> b`, `cut a <-> all`, `hold b -> a AppendResponse`: lost, or kept until asked for."""
+        """`cut a -> b`, `cut a <-> all`, `hold b -> a AppendResponse`: drop messages, or hold them for later."""
         for a, b, kind in self._links(links):
             self.world.rules.append(Rule(a, b, kind, fate))
 
     @command(r"heal( (?P<links>.+))?")
     def heal(self, links: str | None) -> None:
-        """Links carry everything again; what is held is delivered, in its order."""
+        """Restore the given links, or all links, and deliver their held messages in order."""
         wanted = None if links is None else {(a, b) for a, b, _ in self._links(links)}
         healed = [rule for rule in self.world.rules if wanted is None or (rule.sender, rule.to) in wanted]
         self.world.rules = [rule for rule in self.world.rules if rule not in healed]
@@ -372,7 +374,7 @@ class Story:
 
     @command(r"(?P<how>deliver|drop|repeat) (?P<links>.+?)( (?P<which>first|last))?")
     def held(self, how: str, links: str, which: str | None) -> None:
-        """What is held arrives now; or is lost; or arrives and is held still, to come once more."""
+        """Deliver or drop held messages. `repeat` delivers a copy and keeps holding the original."""
         links_, world = list(self._links(links)), self.world
         found = [
             letter
@@ -395,7 +397,9 @@ class Story:
         self.world.deliver(letter)
 
     def _links(self, text: str) -> Iterator[tuple[str, str, str | None]]:
-        """`a -> b c`, `a <-> all`, `a -> b AppendEntries`: (from, to, kind) for each way."""
+        """Parse `a -> b c`, `a <-> all` or `a -> b AppendEntries` into (sender, recipient, message type)
+        tuples.
+        """
         match = re.fullmatch(r"(\w+) (<?->) ([a-z0-9 ]+?)(?: ([A-Z]\w+))?", text)
         if match is None or not (match[4] is None or hasattr(messages, match[4])):
             raise ScriptError(f"no link: {text!r}")
@@ -409,27 +413,27 @@ class Story:
                     if match[2] == "<->":
                         yield b, a, match[4]
 
-    # --- looking ---
+    # --- observation ---
 
     @command(r"show everything")
     def show_everything(self) -> None:
-        """From now on every heartbeat is in the trace, and what is said again; else only what is news."""
+        """Include all heartbeats and repeated messages in the trace from this point on."""
         self.world.trace.shows_all = True
 
     @command(r"mark", changes_nothing=True)
     def mark(self) -> None:
-        """What is expected to be said, or not to be said, counts from here."""
+        """Reset the record of sent messages that conditions such as `no AppendEntries` check."""
         self.world.sent.clear()
 
     @command(r"status", changes_nothing=True)
     def status(self) -> None:
-        """One line for each member."""
+        """Write one status line per member to the trace."""
         for process in self.world.processes.values():
             self.world.trace.write(process.name, _status(process))
 
     @command(r"expect (?P<sentence>.+)", changes_nothing=True)
     def expect(self, sentence: str) -> None:
-        """It is so; else the script fails, whatever its traces say."""
+        """Fail the script unless the condition holds, regardless of its traces."""
         if not condition(sentence)(self.world):
             self.status()
             raise NotSo(f"it is not so that {sentence}")
@@ -446,7 +450,7 @@ def _status(process: Process) -> str:
 
 
 def seconds(text: str) -> float:
-    """`30ms`, `1.5s`."""
+    """Convert a duration such as `30ms` or `1.5s` to seconds."""
     match = re.fullmatch(r"([\d.]+)(ms|s)", text)
     if match is None:
         raise ScriptError(f"{text!r} is no time: 30ms, 1.5s")

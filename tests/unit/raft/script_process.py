@@ -1,4 +1,6 @@
-"""A process in a script: its disk works as the script says, and it writes what it does to the trace."""
+"""A member's process in a scenario script. The script controls its disk, and its actions are written to the
+trace.
+"""
 
 from __future__ import annotations
 
@@ -112,7 +114,7 @@ class Process(shared.Process):
         schedule(self.disk_takes_s, end)
 
     def finish_writes(self, count: int | None = None) -> int:
-        """Complete the first `count` disk jobs, or all of them, and return how many that were."""
+        """Complete the first `count` disk jobs, or all of them, and return the number completed."""
         done = self._jobs[:count]
         self._jobs = self._jobs[len(done) :]
         for job, text in done:
@@ -177,7 +179,7 @@ class Process(shared.Process):
         return text
 
     def describe_role(self) -> str:
-        """What this member is, in words."""
+        """Describe the member's role and term for the trace."""
         core = self.core
         match core.role:
             case Role.LEADER:

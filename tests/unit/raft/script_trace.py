@@ -1,7 +1,7 @@
-"""How what the members of a script say and do is written down: one line each, without what tuning changes.
+"""Formats the messages and actions of a script's members as trace lines.
 
-Durations and round numbers are left out, entries stand as index/term, equal words to several members share a line,
-and what is said again is shown once.
+A trace omits durations and round numbers, so that it does not change when a timeout is tuned. Entries appear as
+index/term, identical messages to several members share a line, and a repeated message is shown only once.
 """
 
 from __future__ import annotations
@@ -32,30 +32,30 @@ from failover.raft.messages import (
 WHO_WIDTH = 12
 KIND_WIDTH = 18
 ENTRIES_IN_FULL = 4
-"""More entries than this in one message are given by their first and last."""
+"""The longest list of entries that is shown in full. Longer lists show only their first and last entry."""
 
 
 class Trace:
-    """The lines that one command caused. What was shown before is left out until the script changes something."""
+    """Collects the trace lines of one command. Repeated lines are omitted until the script changes something."""
 
     def __init__(self) -> None:
         self._lines: list[str] = []
         self._shown: set[tuple[str, str]] = set()
         self.shows_all = False
-        """Heartbeats and repetitions, too."""
+        """If True, heartbeats and repeated lines are shown too."""
 
     def is_news(self, who: str, what: str) -> bool:
-        """Whether this was not shown yet; it counts as shown then."""
+        """Return whether this line should be shown, and remember it as shown."""
         is_news = self.shows_all or (who, what) not in self._shown
         self._shown.add((who, what))
         return is_news
 
     def write(self, who: str, what: str) -> None:
-        """Write a line."""
+        """Append a line to the trace."""
         self._lines.append(f"{who:<{WHO_WIDTH}} {what}".rstrip())
 
     def forget(self) -> None:
-        """Something has changed: who repeats a message now may be heard, or has a new reason."""
+        """Allow repeated lines to be shown again, because the script has changed what they may cause or mean."""
         self._shown.clear()
 
     def take(self) -> list[str]:
@@ -65,17 +65,17 @@ class Trace:
 
 
 def name(member: MemberId | None) -> str:
-    """A member's name in the script."""
+    """Return the name that scripts use for a member."""
     return "nobody" if member is None else member.decode()
 
 
 def names(members: Iterable[MemberId]) -> str:
-    """Several members, in order."""
+    """Format the names of several members in sorted order."""
     return " ".join(sorted(map(name, members))) or "nobody"
 
 
 def membership(it: Membership) -> str:
-    """Who is what, in words."""
+    """Format a membership as its voters, learners and witnesses."""
     text = f"voters {names(it.voters)}"
     if it.is_joint:
         text += f", joint with {names(it.outgoing)}"
@@ -89,7 +89,7 @@ def membership(it: Membership) -> str:
 
 
 def entry(it: Entry) -> str:
-    """One entry: index/term and what is in it."""
+    """Format an entry as index/term, followed by its contents."""
     words = it.command.decode()
     if it.membership is not None:
         words = f"({membership(it.membership)})"
@@ -97,14 +97,14 @@ def entry(it: Entry) -> str:
 
 
 def entries(them: Sequence[Entry]) -> str:
-    """Some entries; many are given by their ends."""
+    """Format a list of entries, abbreviating a long list to its first and last entry."""
     if len(them) > ENTRIES_IN_FULL:
         return f"{entry(them[0])} .. {entry(them[-1])}"
     return ", ".join(map(entry, them))
 
 
 def write(it: Write, before: tuple[Term, MemberId | None]) -> str:
-    """What one write makes durable; empty if it is a promise ceiling alone, which tuning changes."""
+    """Describe what a write makes durable. The promise ceiling is omitted, because it depends on tuning."""
     parts = []
     if it.hard_state is not None and (it.hard_state.term, it.hard_state.voted_for) != before:
         vote = f", vote for {name(it.hard_state.voted_for)}" if it.hard_state.voted_for else ""
@@ -119,12 +119,12 @@ def write(it: Write, before: tuple[Term, MemberId | None]) -> str:
 
 
 def snapshot(it: SnapshotMeta | InstallSnapshot) -> str:
-    """Where a snapshot stands."""
+    """Format a snapshot's last index, term and membership."""
     return f"{it.last_index}/{it.last_term} ({membership(it.membership)})"
 
 
 def message(it: Message) -> str:
-    """A message: its kind, and the fields that matter to a story."""
+    """Format a message as its type, followed by the fields that matter to a scenario."""
     return f"{type(it).__name__:<{KIND_WIDTH}} {_said(it)}".rstrip()
 
 
@@ -156,7 +156,7 @@ def _said(it: Message) -> str:
             return f"term {it.term}, {snapshot(it)}"
         case HandOver():
             return f"term {it.term}, {_release(it.release)}"
-        case _:  # kinds that the scripts know no words for: their fields, as they are
+        case _:  # other message types show all their fields
             fields = (f"{f.name} {getattr(it, f.name)!r}" for f in dataclasses.fields(it))
             return ", ".join(fields)
 

@@ -1,7 +1,9 @@
-"""A small world for scripts: real cores, a network and disks that do as they are told, and time that stands still.
+"""The simulated environment for scenario scripts: real cores, with a network, disks and time that the script
+controls.
 
-A message takes a millisecond unless its link is cut or held; a disk is done at once unless it is slow, full or
-worked by hand. Checkers look on at every step: one host, one leader a term, one vote a term, one history.
+A message takes one millisecond unless its link is cut or held. A write completes immediately unless the disk is
+slow, full or controlled manually. Safety checkers run after every step and verify that there is at most one host,
+one leader per term, one vote per member and term, and a single committed history.
 """
 
 from __future__ import annotations
@@ -22,12 +24,12 @@ from failover.testing.simulation.simulated_disk import DurableState
 from tests.core_driver.world import TRANSFER_TIMEOUT_S, CoreWorld
 
 DELAY_S = 0.001
-"""How long a message takes."""
+"""The network latency of every message, in seconds."""
 
 
 @dataclass(eq=False)
 class Letter:
-    """A message on its way."""
+    """A message in flight, with its sender and recipient."""
 
     sender: str
     to: str
@@ -40,7 +42,7 @@ class Letter:
 
 @dataclass(frozen=True)
 class Rule:
-    """What becomes of letters on a link: "cut" or "hold"."""
+    """A rule that either drops ("cut") or holds back ("hold") matching messages on one link."""
 
     sender: str
     to: str
@@ -61,20 +63,20 @@ class World(CoreWorld[Process]):
         self.rules: list[Rule] = []
         self.held: list[Letter] = []
         self.sent: list[Letter] = []
-        """All that was said, for those who ask afterwards."""
+        """Every message sent since the last `mark`, for conditions to inspect."""
         self.last_read: LogIndex | None = None
-        """What the last member that was asked for a read has answered."""
+        """The read index from the most recent read, or None if it was refused."""
         self.tenures: list[tuple[str, Term]] = []
         self.trace = words.Trace()
         self.only_stands: list[str] | None = None
-        """While set, the clocks of all others do not make them stand."""
+        """If set, only the named members can campaign; the other non-leaders get no timer ticks."""
         self._busy = 0
-        """How many things are under way that `settle` waits for."""
+        """The number of pending actions that `settle` waits for."""
 
-    # --- beginnings ---
+    # --- setup ---
 
     def start_cluster(self, voters: Iterable[str], learners: Iterable[str], witnesses: Iterable[str] = ()) -> None:
-        """Members that all hold the founding entry and nothing else."""
+        """Start the initial members, each with only the bootstrap entry in its log."""
         voters, learners = list(voters), list(learners)
         membership = Membership(voters=ids(voters), learners=ids(learners), witnesses=ids(witnesses))
         founding = self.found(membership)
@@ -100,7 +102,7 @@ class World(CoreWorld[Process]):
         self.after(seconds, counted)
 
     def reaches(self, condition: Callable[[], bool], within_s: float) -> bool:
-        """Let time pass until `condition` holds or the time is up, and return whether it holds."""
+        """Advance time until `condition` holds or `within_s` has passed, and return whether it holds."""
         end = self.now + within_s
         try:
             self.run_until(condition, within_s)
@@ -110,9 +112,9 @@ class World(CoreWorld[Process]):
         return True
 
     def settle(self) -> None:
-        """Let time pass until nothing is under way but heartbeats, and everybody knows what is committed.
+        """Advance time until only heartbeats are in flight and no commit notice is pending.
 
-        What is sent again because it was lost is not waited for: that would be a matter of tuning.
+        This does not wait for retransmissions of lost messages, because their timing depends on tuning.
         """
         self.reaches(lambda: not self._busy and not self._somebody_is_to_hear_of_a_commit(), 1.0)
 
@@ -150,7 +152,7 @@ class World(CoreWorld[Process]):
             (self.after if is_routine else self.after_work)(DELAY_S, lambda: self.deliver(letter))
 
     def deliver(self, letter: Letter) -> None:
-        """Hand a message to its receiver, now."""
+        """Deliver a message to its recipient immediately."""
         process = self.processes.get(letter.to)
         if process is None or not process.alive:
             self.lost(letter)
@@ -159,13 +161,17 @@ class World(CoreWorld[Process]):
             process.run_when_awake(lambda: process.receive(sender, letter.message), process.life)
 
     def lost(self, letter: Letter) -> None:
-        """A message is gone; the sender of a snapshot learns it in the end."""
+        """Handle a lost message. If it was a snapshot, its sender is notified after the transfer timeout."""
         if isinstance(letter.message, InstallSnapshot):
             sender, to = self.processes[letter.sender], MemberId(letter.to.encode())
             sender.later(TRANSFER_TIMEOUT_S, lambda: sender.transfer_ended(to, arrived=False))
 
     def _is_shown(self, letter: Letter) -> bool:
-        """Heartbeats are left out unless they carry news: a higher term, or a commit index. Advice always is."""
+        """Return whether a message appears in the trace.
+
+        By default, ranking notices never do. Heartbeats and their responses appear only if they carry new
+        information: a higher commit index, a higher term or a request to leave.
+        """
         if self.trace.shows_all:
             return True
         receiver = self.processes.get(letter.to)
@@ -178,24 +184,24 @@ class World(CoreWorld[Process]):
                 return is_leaving or (receiver is not None and receiver.alive and receiver.core.term < term)
         return True
 
-    # --- looking on ---
+    # --- observation ---
 
     @property
     def history(self) -> list[str]:
-        """The commands that are committed, as somebody applied them."""
+        """The committed commands, in the order in which they were applied."""
         return [command.decode() for _, command, _ in self.one_history.committed]
 
     @property
     def hosts(self) -> list[Process]:
-        """Who hosts now: a tenure that runs, and whose lease has not run out, process paused or not."""
+        """The live processes, paused or not, that hold an unexpired lease."""
         return [p for p in self.processes.values() if p.alive and p.core.lease_until > p.clock()]
 
     @property
     def leaders(self) -> list[Process]:
-        """Who leads, as far as itself knows."""
+        """The live processes that believe they are the leader."""
         return [p for p in self.processes.values() if p.alive and p.core._leader_role is not None]
 
 
 def ids(them: Iterable[str]) -> frozenset[MemberId]:
-    """The ids of these members."""
+    """Convert member names to member IDs."""
     return frozenset(MemberId(each.encode()) for each in them)
