@@ -82,7 +82,7 @@ class Cluster:
 
     def until(self, condition: Callable[[], object], within_s: float = 5.0) -> Cluster:
         """Advance time until `condition` holds. Fails the test if that takes longer than `within_s`."""
-        assert self._run(self.now + within_s, condition), "it never came to that"
+        assert self._run(self.now + within_s, condition), f"the condition did not hold within {within_s} s"
         return self
 
     def _run(self, end: float, condition: Callable[[], object]) -> bool:
@@ -100,7 +100,7 @@ class Cluster:
                 _, _, sender, to, message = heapq.heappop(self._under_way)
                 if to not in self.down:
                     self.benches[to].receive(sender, message)
-        raise AssertionError("a busy loop")
+        raise AssertionError(f"busy loop: the cluster is still running after {STEPS_MAX} steps")
 
     def _pass_to(self, now: float) -> None:
         self.now = now

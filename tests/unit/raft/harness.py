@@ -210,7 +210,7 @@ class Bench(Driver):
         """Make the member win an election, commit its no-op entry and become the host."""
         followers = tuple(followers)
         self.win(followers).answer_heartbeats(*followers).answer_appends(*followers)
-        assert self.hosted, "it hosts"
+        assert self.hosted, "the leader did not become the host"
         return self
 
     def keep_lease(self, seconds: float, *followers: MemberId) -> Bench:

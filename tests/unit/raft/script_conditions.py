@@ -43,7 +43,7 @@ def condition(sentence: str) -> Callable[[World], bool]:
         if (match := pattern.fullmatch(sentence)) is not None:
             given = match.groupdict()
             return lambda world: function(world, **given)
-    raise ScriptError(f"nobody knows what {sentence!r} means")
+    raise ScriptError(f"unknown condition {sentence!r}")
 
 
 def member(world: World, name: str) -> Process:

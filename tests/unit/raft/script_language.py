@@ -87,10 +87,10 @@ def read(text: str) -> Script:
     while lines and not lines[-1]:
         lines.pop()
     if "" not in lines:
-        raise ScriptError("line 1: a title and a sentence that says what is shown, then an empty line")
+        raise ScriptError("line 1: a script must start with a title, a sentence on its purpose and a blank line")
     end = lines.index("")
     if end < 2:
-        raise ScriptError("line 1: a title, and below it a sentence that says what is shown")
+        raise ScriptError("line 1: the title must be followed by a sentence on the script's purpose")
     parts: list[Part] = []
     for number, line in enumerate(lines[end + 1 :], end + 2):
         if line == "" or line.startswith(("> ", "#")):
@@ -98,9 +98,9 @@ def read(text: str) -> Script:
         elif line.startswith(INDENT) and parts and parts[-1].is_command:
             parts[-1].trace.append(line[len(INDENT) :])
         else:
-            raise ScriptError(f"line {number}: neither a command (>), nor a trace below one, nor a comment (#)")
+            raise ScriptError(f"line {number}: expected a command (>), a trace below a command, or a comment (#)")
     if not any(part.text.startswith("> expect ") for part in parts):
-        raise ScriptError("a script without any `expect` shows nothing")
+        raise ScriptError("a script must have at least one `expect` command")
     return Script(lines[:end], parts)
 
 
@@ -139,7 +139,7 @@ class Story:
                     self.world.trace.forget()
                 function(self, **match.groupdict())
                 return self.world.trace.take()
-        raise ScriptError(f"nobody knows what {line!r} means")
+        raise ScriptError(f"unknown command {line!r}")
 
     # --- setup ---
 
@@ -149,7 +149,9 @@ class Story:
         known = {f.name: f.type for f in dataclasses.fields(Timing)}
         given = dict(pair.split("=", 1) for pair in pairs.split())
         if (strange := given.keys() - known.keys()) or self.world.processes:
-            raise ScriptError(f"no such setting: {strange}" if strange else "settings come before the cluster")
+            raise ScriptError(
+                f"no such setting: {strange}" if strange else "`settings` must come before `cluster`"
+            )
         numbers = {key: int(value) if known[key] == "int" else float(value) for key, value in given.items()}
         self.world = World(dataclasses.replace(self.world.timing, **numbers))  # type: ignore[arg-type]
 
@@ -166,7 +168,7 @@ class Story:
         that election.
         """
         if self.world.processes:
-            raise ScriptError("one script, one cluster")
+            raise ScriptError("a script can create only one cluster")
         self.world.start_cluster(voters.split(), (learners or "").split(), (witness or "").split())
         if leader:
             self.elect(leader)
@@ -183,7 +185,7 @@ class Story:
         for index, each in enumerate(numbers[1:], 2):
             entries.append(Entry(LogIndex(index), Term(each), f"{chr(95 + index)}{each}".encode()))
         if self.world.now or numbers[0] != old.term:
-            raise ScriptError("a log is given at the beginning, and begins with the founding entry of term 1")
+            raise ScriptError("`log` must come before time advances, and its first entry must have term 1")
         process = member(self.world, a)
         process.crash()
         process.disk = self.world.new_disk(int(term or numbers[-1]), *entries)
@@ -193,7 +195,7 @@ class Story:
     def newcomer(self, a: str) -> None:
         """Start a new process with an empty disk."""
         if a in self.world.processes:
-            raise ScriptError(f"there is a member {a!r}; an id is never used twice")
+            raise ScriptError(f"member {a!r} already exists; IDs cannot be reused")
         self.world.add(a, self.world.new_disk())
 
     # --- time ---
@@ -214,7 +216,7 @@ class Story:
         holds = condition(sentence)
         limit = seconds(time) if time else LIMIT_S
         if not self.world.reaches(lambda: holds(self.world), limit):
-            raise NotSo(f"waited {limit} s in vain")
+            raise NotSo(f"the condition did not hold within {limit} s")
 
     @command(r"elect (?P<a>\w+)")
     def elect(self, a: str) -> None:
@@ -244,7 +246,7 @@ class Story:
         live(world, a)
         before, world.only_stands = world.only_stands, [a]
         if not world.reaches(reached, LIMIT_S):
-            raise NotSo(f"{a} did not come so far")
+            raise NotSo(f"{a} did not get far enough in its election within {LIMIT_S} s")
         self._may_stand(before)
 
     # --- requests to members ---
@@ -323,7 +325,7 @@ class Story:
         """Restart the named processes from their disks."""
         for a in who.split():
             if member(self.world, a).alive:
-                raise ScriptError(f"{a!r} is up")
+                raise ScriptError(f"cannot restart {a!r}: it has not crashed")
             member(self.world, a).start()
 
     @command(r"pause (?P<a>\w+)")
@@ -346,7 +348,7 @@ class Story:
     def stored(self, a: str, count: str | None) -> None:
         """Complete the member's next `count` pending writes, or all of them if there is no count."""
         if not live(self.world, a).finish_writes(int(count) if count else None):
-            raise ScriptError(f"{a} has nothing to write")
+            raise ScriptError(f"{a} has no pending writes")
 
     @command(r"the clock of (?P<a>\w+) is (?P<percent>\d+)% (?P<how>fast|slow)")
     def clock(self, a: str, percent: str, how: str) -> None:
@@ -402,7 +404,9 @@ class Story:
         """
         match = re.fullmatch(r"(\w+) (<?->) ([a-z0-9 ]+?)(?: ([A-Z]\w+))?", text)
         if match is None or not (match[4] is None or hasattr(messages, match[4])):
-            raise ScriptError(f"no link: {text!r}")
+            raise ScriptError(
+                f"invalid link {text!r}; write it like `a -> b`, `a <-> all` or `a -> b AppendEntries`"
+            )
         everybody = list(self.world.processes)
         from_ = everybody if match[1] == "all" else [match[1]]
         to = everybody if match[3] == "all" else match[3].split()
@@ -436,7 +440,7 @@ class Story:
         """Fail the script unless the condition holds, regardless of its traces."""
         if not condition(sentence)(self.world):
             self.status()
-            raise NotSo(f"it is not so that {sentence}")
+            raise NotSo(f"expectation failed: {sentence}")
 
 
 def _status(process: Process) -> str:
@@ -453,5 +457,5 @@ def seconds(text: str) -> float:
     """Convert a duration such as `30ms` or `1.5s` to seconds."""
     match = re.fullmatch(r"([\d.]+)(ms|s)", text)
     if match is None:
-        raise ScriptError(f"{text!r} is no time: 30ms, 1.5s")
+        raise ScriptError(f"invalid duration {text!r}; write it like 30ms or 1.5s")
     return float(match[1]) / (1000 if match[2] == "ms" else 1)
