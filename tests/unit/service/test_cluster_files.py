@@ -114,7 +114,7 @@ def test_run_exits_if_its_command_could_never_start(tmp_path):
 
 
 def test_a_mistyped_variable_is_named(raw):
-    with pytest.raises(failover.BadSettings, match="FAILOVER_HEARTBEAT_S must be a value such as .*, got 'fast'"):
+    with pytest.raises(failover.BadSettings, match=r"FAILOVER_HEARTBEAT_S must be a value such as .*, got 'fast'"):
         ClusterFile.parse(raw, {"FAILOVER_HEARTBEAT_S": "fast"})
 
 
