@@ -35,7 +35,7 @@ VARIABLES = {
 
 
 def page() -> str:
-    """All commands with their arguments and options."""
+    """Return the Markdown page that lists every command with its arguments and options."""
     context = click.Context(main, info_name="failover")
     sections = [section for name in main.list_commands(context) for section in _command(name, context)]
     tables = (_table(("Exit status", "Meaning"), STATUSES), _table(("Environment variable", "Meaning"), VARIABLES))
@@ -63,7 +63,9 @@ def _command(name: str, above: click.Context) -> Iterator[str]:
 
 
 def _row(option: click.Option, context: click.Context) -> str:
-    """A line of the table, from that of `--help`, which ends with [default: 3.0; 0<=x<=3600]."""
+    """Build a table row from an option's `--help` line, which may end with a note like [default: 3.0;
+    0<=x<=3600].
+    """
     record = option.get_help_record(context)
     assert record is not None
     names, text = record

@@ -37,7 +37,7 @@ def pytest_configure() -> None:
     """Set up the process-wide state that the tests' child processes inherit."""
     # Members must not contact this computer's logind. The tests that need one start a private bus.
     os.environ["DBUS_SYSTEM_BUS_ADDRESS"] = "unix:path=/nonexistent"
-    # Handle Ctrl+C even in a background job, whose children would otherwise inherit that it is ignored.
+    # Restore the Ctrl+C handler. A background job ignores SIGINT, and child processes would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
@@ -56,7 +56,7 @@ def _asks_for_virtual_time(item: pytest.Item) -> bool:
 
 
 def pytest_collection_finish() -> None:
-    """Keep thousands of collected tests out of every garbage collection to come."""
+    """Exclude the thousands of collected tests from all later garbage collections."""
     gc.collect()
     gc.freeze()
 
@@ -82,9 +82,9 @@ def seeded(request: pytest.FixtureRequest) -> None:
 
 @pytest.fixture(scope="session")
 def require() -> Require:
-    """Return a function that skips the test, with a reason, where the machine cannot run it.
+    """Return a function that skips the test, with a reason, if this computer cannot run it.
 
-    With CI=true such a skip is a failure: there the machine is ours, and a test that never runs proves nothing.
+    With CI=true the test fails instead: we control the CI environment, and a test that never runs proves nothing.
     """
 
     def check(condition: bool, reason: str) -> None:
@@ -99,7 +99,7 @@ def require() -> Require:
 
 @pytest.fixture
 def observer(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> Observer:
-    """Instrument the Python processes that the test starts, and return what reads their status."""
+    """Instrument the Python processes that the test starts, and return an `Observer` that reads their status."""
     folder = tmp_path_factory.mktemp("status")
     for name, value in instrument(folder).items():
         monkeypatch.setenv(name, value)

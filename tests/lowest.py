@@ -1,4 +1,4 @@
-"""`python -m tests.lowest`: tries the oldest libraries that pyproject.toml allows."""
+"""`python -m tests.lowest` tests the oldest dependency versions that pyproject.toml allows."""
 
 from __future__ import annotations
 
@@ -14,19 +14,19 @@ from tempfile import TemporaryDirectory
 from tests.__main__ import ROOT
 
 NOT_NEEDED = ("atheris", "ruff", "mypy", "types-")
-"""Tools that run beside the tests chosen here."""
+"""Prefixes of the development tools that this check does not need to install."""
 PIP_INSTALL = ("pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile")
 SHOWCASE = ("demo_game", "showcase", "--headless", "--plain", "--kills", "1", "--rounds", "6")
 TESTS = ("pytest", "-q", "-m", "not slow and not long", "tests/unit/node/test_membership.py")
 
 
 def oldest(requirements: Iterable[str]) -> list[str]:
-    """Return each requirement with its lower bound as the version, and the conditions as they are."""
+    """Pin each requirement to its lower bound, keeping its environment markers."""
     return [re.sub(r"^([\w-]+)>=([\w.]+)[^;]*", r"\1==\2", each) for each in requirements]
 
 
 def main() -> int:
-    """Install them, play, and test; return the exit status of what failed, else 0."""
+    """Install the oldest versions, then run the showcase and the tests; return the first nonzero status, or 0."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     extras = project["optional-dependencies"]
     tools = [each for each in extras["test"] if not each.startswith(NOT_NEEDED)]

@@ -1,4 +1,4 @@
-"""Services of members in one process: the helpers of the tests of members, and those beside this file."""
+"""Fixtures for the service tests, which run members in one process with the helpers of the API tests."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-# pytest's importlib mode leaves `sys.path` alone
+# pytest's importlib mode does not add test folders to `sys.path`.
 sys.path.extend(str(Path(__file__).parents[1] / folder) for folder in ("service", "api", "api/machines"))
 
 from world import Air, World

@@ -1,4 +1,6 @@
-"""Speaks HTTP with a member over a stream in memory, so that time may be virtual and no port is used."""
+"""An HTTP client that talks to a member over in-memory streams, so that tests need no port and can use virtual
+time.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +38,7 @@ class Reply:
 
 
 class Client:
-    """One connection to a member."""
+    """One HTTP connection to a member."""
 
     def __init__(self, stream: trio.abc.Stream) -> None:
         self.stream = stream
@@ -44,7 +46,7 @@ class Client:
         self._events: deque[Any] = deque()
 
     async def ask(self, method: str, path: str, body: bytes | str = b"", **headers: str) -> Reply:
-        """Names of headers with _ for -."""
+        """Send a request and return the complete response. Underscores in header names become hyphens."""
         await self.send(method, path, body, **headers)
         reply = await self.head()
         while isinstance(event := await self._next(), h11.Data):
@@ -67,7 +69,7 @@ class Client:
         return Reply(event.status_code, {name.decode(): value.decode() for name, value in event.headers})
 
     async def event(self) -> Any:
-        """The next event of a stream: what its data say, or its name; comments are left out."""
+        """Return the next server-sent event: its parsed JSON data, or its `event:` line. Comments are skipped."""
         while not self._events:
             piece = await self._next()
             if isinstance(piece, h11.Response):
@@ -88,7 +90,7 @@ class Client:
 
 
 class ServedMember:
-    """A member's HTTP, without a socket."""
+    """A member's HTTP server, reached through in-memory streams instead of a socket."""
 
     def __init__(self, nursery: trio.Nursery, served: AppState, guard: Auth) -> None:
         self._nursery = nursery
@@ -103,7 +105,7 @@ class ServedMember:
 
 @asynccontextmanager
 async def opened(player: Any, *, bind: str = "127.0.0.1", token: str | None = TOKEN, stop: Any = None):
-    """The HTTP of a member for the length of a block."""
+    """Serve a member's HTTP API until the block exits."""
     with open_log() as logs:
         async with trio.open_nursery() as nursery:
             served = AppState(player.member, logs, stop)
@@ -113,7 +115,7 @@ async def opened(player: Any, *, bind: str = "127.0.0.1", token: str | None = TO
 
 
 async def services(world: Any, size: int = 1, **options: Any) -> list[Any]:
-    """Members with the state of a service; the first one hosts."""
+    """Start a cluster of `size` members that run `ServiceMachine`. The first member is the host."""
     players = [await world.open(found=True, machine=ServiceMachine(), name="ann", **options)]
     await until(lambda: players[0].member.is_host)
     for name in ("ben", "cleo")[: size - 1]:

@@ -1,4 +1,4 @@
-"""The cluster file: one for all machines, as people copy and save it."""
+"""Creating and parsing the cluster file, including copies that an editor has re-encoded or a user has mistyped."""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""What the host does with its command: keeps it running, starts it again if it is not well, and gives up."""
+"""`CommandRunner` keeps the host's command running, restarts it when a health check fails, and eventually gives
+up.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,7 @@ pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="a guard needs P
 
 
 class FakeHost:
-    """Hosts for ever, and nobody asks it anything."""
+    """A host that never loses its role and receives no requests."""
 
     epoch = SimpleNamespace(term=7)
     lease_s = 5.0

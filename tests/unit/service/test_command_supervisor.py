@@ -1,4 +1,4 @@
-"""The guard ends a command with all that it left: when it is asked to, and when the lease ends."""
+"""The supervisor kills a command and all its descendants, on request or when the lease expires."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ time.sleep(float(sys.argv[2]))
 
 
 class Guarded:
-    """A guard with a command that leaves a daemon."""
+    """A supervisor process whose command spawns a daemon that ignores SIGTERM."""
 
     def __init__(self, folder: Path, lives_s: float = 600) -> None:
         ours, its = socket.socketpair()

@@ -1,4 +1,4 @@
-"""`/kv`: what is written through one member is read through another, and a condition holds where it is judged."""
+"""The `/kv` endpoints: reads and writes through different members, conditional writes, listing and watching."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 @pytest.fixture
 async def two(world):
-    """Connections to the host and to another member."""
+    """Return one connection to the host and one to another member."""
     ann, ben = await services(world, 2)
     async with opened(ann) as at_ann, opened(ben) as at_ben:
         yield at_ann.connect(), at_ben.connect()
@@ -130,7 +130,7 @@ async def test_without_a_host_reads_wait_and_then_say_what_can_be_had(world):
         client = at_ann.connect()
         await client.ask("PUT", "/kv/a", "1")
         world.air.cut.add(ben.address)
-        await trio.sleep(5)  # until the host's lease is over
+        await trio.sleep(5)  # until the host's lease has expired
         reply = await client.ask("GET", "/kv/a")
         assert reply.status == 503
         assert "stale" in reply.json()["error"]

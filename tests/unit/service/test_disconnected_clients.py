@@ -1,4 +1,4 @@
-"""A client that disconnects takes no message with it; one that only half-closes still gets its responses."""
+"""No message is lost when a client disconnects, and a client that only half-closes still gets its responses."""
 
 from __future__ import annotations
 

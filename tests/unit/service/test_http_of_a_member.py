@@ -1,4 +1,4 @@
-"""How a member looks over HTTP, and what its server does with connections that do not keep to the rules."""
+"""A member's HTTP API: status, metrics and log endpoints, and the handling of clients that misbehave."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ virtual = pytest.mark.trio(run=in_virtual_time)
 
 @pytest.fixture
 async def client(world):
-    """A connection to a cluster of one."""
+    """Return a connection to a single-member cluster."""
     (ann,) = await services(world)
     async with opened(ann) as door:
         yield door.connect()

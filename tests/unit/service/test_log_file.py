@@ -1,4 +1,4 @@
-"""The log file of a service: what matters is in it at once, details wait until something does."""
+"""A service's log file buffers debug lines and flushes them with the next important line."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who reads the log over HTTP changes nothing for the program whose log it is."""
+"""Streaming the log over HTTP does not affect the application's own logging."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class Kept(logging.Handler):
 
 @pytest.fixture
 def program():
-    """A logger at info, with the program's own handler."""
+    """Yield a logger at INFO level and the application's own handler on it."""
     logger, handler = logging.getLogger("test of readers"), Kept()
     logger.propagate = False
     logger.setLevel(logging.INFO)

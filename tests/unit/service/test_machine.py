@@ -1,4 +1,4 @@
-"""The settings with which a service's computer opens its member."""
+"""The settings that `run_machine` uses to open a service's member."""
 
 from dataclasses import replace
 

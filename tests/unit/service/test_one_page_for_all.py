@@ -1,4 +1,4 @@
-"""The monitor passes on what its page asks, to the members that it was given, and adds no rights."""
+"""The monitor proxies its page's requests to the configured members, and grants no additional permissions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`/topic`, `/message`, `/taken`: each message to one client, and again if that one says nothing more."""
+"""The queue endpoints deliver each message to one consumer, and redeliver it unless it is acknowledged in time."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 @pytest.fixture
 async def two(world):
-    """Connections to the host and to another member."""
+    """Return one connection to the host and one to another member."""
     ann, ben = await services(world, 2)
     async with opened(ann) as at_ann, opened(ben) as at_ben:
         yield at_ann.connect(), at_ben.connect()

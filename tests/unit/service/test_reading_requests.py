@@ -1,4 +1,4 @@
-"""Requests from bytes: however they are cut, within their bounds, and nothing that proxies may read otherwise."""
+"""The HTTP request parser handles any fragmentation, enforces size limits, and rejects ambiguous requests."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ BEFORE_TRAILER = b"PUT / HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r
 
 
 def read(*pieces):
-    """All requests, and the status with which the reading ended, if it did."""
+    """Parse the chunks, and return the requests and the status of the error that ended parsing (or None)."""
     reader, found = RequestReader(), []
     try:
         for piece in pieces:

@@ -1,4 +1,4 @@
-"""The dictionary and the queue of one cluster: each as if it were alone, and nothing done twice."""
+"""`ServiceMachine` combines an independent dictionary and queue, and deduplicates writes by idempotency key."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from failover.service.receipts import FINISH, GIVE_BACK, KEEP, pop, receive, set
 from failover.service.state import DICTIONARY, ONCE, QUEUE, many, split_batch_reply
 
 STORED = [json.loads(path.read_text("utf-8")) for path in sorted((Path(__file__).parent / "data").glob("*.json"))]
-"""Commands as they were written into logs once, the replies to them, and the snapshot that was taken then."""
+"""Golden data: commands as earlier versions logged them, their replies, and the resulting snapshot."""
 
 
 def write(key, value, expected=None):
@@ -43,7 +43,7 @@ def code_of(reply):
 
 
 def item_of(reply):
-    """Its loan, its number and its bytes."""
+    """Return the receipt, number and body of the item in a reply, or the result code if there is no item."""
     code, index, rest = read_reply(reply)
     return (index, rest.number_untrusted(), rest.rest()) if code == DONE else code
 

@@ -1,4 +1,6 @@
-"""On loopback no token is needed, but pages of other sites may not ask; everywhere else the token is."""
+"""HTTP authorization: loopback needs no token but rejects cross-site requests; other addresses require the
+token.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +14,7 @@ from failover.service.http.messages import HttpError, Request
 
 
 def status(access=Access.USERS, bind="127.0.0.1", token=TOKEN, **headers):
-    """What a request with these headers gets; 200 if it may ask."""
+    """Return the HTTP status for a request with these headers, which is 200 if it is authorized."""
     named = {name.replace("_", "-").encode(): value.encode() for name, value in headers.items()}
     try:
         Auth(bind, token).check(Request("GET", b"/kv", named), access)
@@ -31,12 +33,12 @@ def test_this_machine_needs_no_token(host):
 @pytest.mark.parametrize(
     "headers",
     [
-        {"host": "evil.example:7701"},  # its name was made to point here
+        {"host": "evil.example:7701"},  # DNS rebinding
         {"host": "localhost.evil.example"},
         {"host": "localhost:7701", "origin": "https://evil.example"},
         {"host": "localhost:7701", "origin": "null"},
-        {"host": "localhost:7701", "origin": "http://localhost:8000"},  # another program of this machine
-        {"host": "localhost:7701", "sec_fetch_site": "cross-site"},  # an image in a page sends no Origin
+        {"host": "localhost:7701", "origin": "http://localhost:8000"},  # another local web server
+        {"host": "localhost:7701", "sec_fetch_site": "cross-site"},  # an <img> request has no Origin header
         {"host": "localhost:7701", "sec_fetch_site": "same-site"},
     ],
 )

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-# pytest's importlib mode leaves `sys.path` alone
+# pytest's importlib mode does not add test folders to `sys.path`.
 sys.path.extend(
     str(Path(__file__).parents[1] / folder) for folder in ("sidecar", "service", "api", "api/machines")
 )

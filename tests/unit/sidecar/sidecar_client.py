@@ -1,4 +1,4 @@
-"""Sidecars of members in virtual time, and games that speak with them over streams in memory."""
+"""Sidecars that run in virtual time, and fake games that connect to them over in-memory streams."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ NONCES = itertools.count()
 
 
 class GameClient:
-    """A game: it answers to `ping`, unless it is frozen, and keeps all else that it hears."""
+    """A fake game. It answers pings unless `is_frozen` is set, and records all other messages in `heard`."""
 
     def __init__(self, stream: trio.abc.Stream) -> None:
         self.heard: list[dict[str, Any]] = []
@@ -34,7 +34,7 @@ class GameClient:
         self._last = 100
 
     async def listen(self) -> None:
-        """Until the end."""
+        """Receive messages until the stream closes or `scope` is canceled."""
         rest = b""
         with self.scope:
             while data := await self._stream.receive_some():
@@ -47,33 +47,33 @@ class GameClient:
                         await self.say("pong")
 
     async def say(self, kind: str, **fields: Any) -> None:
-        """One message."""
+        """Send a message without waiting for a response."""
         await self.send(json.dumps({"type": kind, **fields}).encode())
 
     async def send(self, line: bytes) -> None:
-        """Whatever it is."""
+        """Send a raw line, which need not be valid JSON."""
         await self._stream.send_all(line + b"\n")
 
     async def ask(self, kind: str, **fields: Any) -> dict[str, Any]:
-        """One message, and its answer."""
+        """Send a message with a new ID, and return the response that has that ID."""
         self._last += 1
         mine = self._last
         await self.say(kind, id=mine, **fields)
         return await self.hear(lambda message: message.get("id") == mine)
 
     async def hear(self, wanted: Any) -> dict[str, Any]:
-        """The first such message, by its type or a condition."""
+        """Wait for the first message that matches `wanted`, a message type or a predicate, and return it."""
         is_it = wanted if callable(wanted) else lambda message: message["type"] == wanted
         await until(lambda: any(map(is_it, self.heard)), 60)
         return next(filter(is_it, self.heard))
 
     def all(self, kind: str) -> list[dict[str, Any]]:
-        """What it has heard of this type."""
+        """Return all received messages of the given type."""
         return [message for message in self.heard if message["type"] == kind]
 
 
 class VirtualSidecar:
-    """What `failover sidecar` puts around a member, but for its process and its port."""
+    """The components of `failover sidecar`, without its process and its TCP port."""
 
     def __init__(self, nursery: trio.Nursery) -> None:
         self.nursery = nursery
@@ -81,12 +81,12 @@ class VirtualSidecar:
         self.player: Any = None
 
     async def open(self, world: World, **options: Any) -> None:
-        """Open its member."""
+        """Open the sidecar's member."""
         serve = partial(self.hosting.serve, self.machine.game)
         self.player = await world.open(machine=self.machine, serve=serve, **options)
 
     async def play(self, *, decides: bool = False) -> GameClient:
-        """A game that has said hello."""
+        """Connect a new game, bypassing the `hello` handshake, and return it."""
         mine, its = memory_stream_pair()
         client, game = GameClient(mine), Game(TcpConnection(its), next(NONCES).to_bytes(8, "big"))
         session = Session(self.player.member, self.machine, self.nursery)
@@ -104,7 +104,7 @@ class VirtualSidecar:
 
 
 async def sidecars(world: World, nursery: trio.Nursery, size: int, **options: Any) -> list[VirtualSidecar]:
-    """A cluster of them without games; the first one hosts."""
+    """Start a cluster of `size` sidecars with no games connected. The first sidecar is the host."""
     found = [VirtualSidecar(nursery) for _ in range(size)]
     await found[0].open(world, found=True, name="ann", **options)
     await until(lambda: found[0].player.member.is_host)

@@ -1,4 +1,4 @@
-"""The files that are copied into games."""
+"""The sidecar's client libraries, which users copy into their games."""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""Who comes in to a sidecar: WebSocket from a foreign client, and whoever has not the token; without a network."""
+"""The sidecar's listener, over in-memory streams: WebSocket connections from wsproto's client, and token
+checks.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +19,7 @@ TOKEN = "0123456789abcdef"
 
 
 class Socket:
-    """A client as a browser is one."""
+    """A WebSocket client that stands in for a browser."""
 
     def __init__(self, stream):
         self._stream, self._ws = stream, WSConnection(ConnectionType.CLIENT)

@@ -1,4 +1,4 @@
-"""The task that keeps a game up to date with its sidecar's member."""
+"""`StateStreamer`, the task that keeps a game up to date with its sidecar's member."""
 
 from types import SimpleNamespace
 
@@ -7,7 +7,7 @@ from failover.sidecar.state_streamer import StateStreamer
 
 
 async def test_a_member_that_stops_during_the_first_read_does_not_end_the_sidecar():
-    """A second exception beside `Superseded` would end the process instead of letting it rejoin."""
+    """A second exception alongside `Superseded` would terminate the process instead of letting it rejoin."""
 
     async def read_barrier():
         raise failover.Closed("this member has stopped")

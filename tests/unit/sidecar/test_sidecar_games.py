@@ -1,4 +1,4 @@
-"""What games of any language can rely on, with the parts of a sidecar in virtual time."""
+"""The guarantees that the sidecar protocol gives to games, tested in virtual time."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The state behind a sidecar: what was stored once opens for ever, however its snapshot is cut."""
+"""The sidecar's state machine: a stable storage format, snapshots in chunks of any size, and canonical JSON."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from failover.sidecar.json_text import encode, read_untrusted
 from failover.sidecar.machine import DIGEST, SidecarMachine, command
 
 STEP = bytes.fromhex("1403616461") + b'{"step":1}'
-"""As it stands in logs: the kind, the tag behind its size, the body."""
+"""A command as it is stored in the log: its kind, the length-prefixed tag, and the body."""
 
 
 def filled():
