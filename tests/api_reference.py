@@ -283,7 +283,7 @@ class Reference:
                         self._paragraph(each, page, of) for each in section.value.description.split("\n\n")
                     )
                 case kind:
-                    raise AssertionError(f"{item.path}: a section of the kind {kind}")
+                    raise AssertionError(f"{item.path}: unsupported docstring section: {kind}")
 
     def _names(self, raised: griffe.DocstringRaise) -> str:
         names = re.findall(r"\w+", str(raised.annotation))

@@ -69,7 +69,7 @@ def test_settings_come_from_the_file_and_the_environment_goes_first(raw):
     settings = ClusterFile.parse(text.encode(), environment).settings
     assert (settings.request_timeout_s, settings.reads, settings.rejoins) == (12, "quorum", False)
     assert settings.timing.heartbeat_s == 0.25
-    assert settings.timing.voters_kept == 3, "what nobody says is right for a service"
+    assert settings.timing.voters_kept == 3, "unset options get the defaults for services"
 
 
 @pytest.mark.parametrize(

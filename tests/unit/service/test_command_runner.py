@@ -17,7 +17,7 @@ import trio
 from failover.service import command_runner, command_supervisor
 from failover.service.command_runner import CommandFails, CommandRunner
 
-pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="a guard needs POSIX")
+pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="the supervisor requires POSIX")
 
 
 class FakeHost:

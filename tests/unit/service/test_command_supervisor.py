@@ -14,7 +14,7 @@ import pytest
 from failover.service import command_supervisor
 from tests.waiting import DEADLINE_S, wait_for
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="elsewhere it ends the command's own group alone")
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only on Linux can the supervisor kill daemons")
 
 LEAVES_A_DAEMON = """
 import os, signal, sys, time

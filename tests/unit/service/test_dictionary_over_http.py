@@ -24,7 +24,7 @@ async def test_a_write_through_one_member_is_read_through_another_at_once(two):
         assert (await other.ask("PUT", "/kv/a%2Fb/%C3%BC", f"{turn}")).status == 204
         reply = await host.ask("GET", "/kv/a%2Fb/%C3%BC")
         assert (reply.status, reply.body) == (200, b"%d" % turn)
-        assert (await other.ask("GET", "/kv/a%2Fb/%C3%BC?stale")).body == b"%d" % turn, "its own write"
+        assert (await other.ask("GET", "/kv/a%2Fb/%C3%BC?stale")).body == b"%d" % turn, "sees its own write"
     assert (await other.ask("DELETE", "/kv/a%2Fb/%C3%BC")).status == 204
     assert (await host.ask("GET", "/kv/a%2Fb/%C3%BC")).status == 404
 
@@ -121,7 +121,7 @@ async def test_what_is_out_of_bounds_is_refused_in_words(two, method, path, body
     reply = await two[0].ask(method, path, body, **headers)
     assert reply.status == status
     assert len(reply.json()["error"]) > 10
-    assert (await two[0].ask("GET", "/live")).status == 200, "the connection is as good as before"
+    assert (await two[0].ask("GET", "/live")).status == 200, "the connection is still usable"
 
 
 async def test_without_a_host_reads_wait_and_then_say_what_can_be_had(world):

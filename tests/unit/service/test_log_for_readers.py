@@ -43,7 +43,7 @@ async def test_details_for_a_reader_do_not_reach_the_programs_own_handlers(progr
         assert [line.text for line in await anext(news)] == ["news"]
         assert own.texts == ["news"]
         await details.aclose()
-        assert not logger.isEnabledFor(logging.DEBUG), "details cost nothing when nobody reads them"
+        assert not logger.isEnabledFor(logging.DEBUG), "debug is off once its last reader has closed"
         await news.aclose()
     assert (logger.level, logger.handlers, own.level) == (logging.INFO, before, logging.NOTSET)
 

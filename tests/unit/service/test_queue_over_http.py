@@ -64,7 +64,7 @@ async def test_what_was_taken_is_done_through_any_member_or_comes_back_in_time(t
     assert (await host.ask("POST", f"/taken/{taken['id']}/keep")).status == 200
     await trio.sleep(4)
     again = (await host.ask("POST", "/message/jobs?wait=10")).json()
-    assert again["message"] == 1, "its time was up"
+    assert again["message"] == 1, "the visibility timeout has expired"
     assert (await other.ask("POST", f"/taken/{taken['id']}/done")).status == 409
     assert (await other.ask("POST", f"/taken/{again['id']}/back")).status == 200
     last = (await host.ask("POST", "/message/jobs")).json()

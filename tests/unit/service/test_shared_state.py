@@ -67,7 +67,7 @@ def test_a_write_with_a_key_happens_once_and_gets_the_same_answer_from_whoever_i
     assert code_of(log(write(b"size", b"8", b"7"))) == UNMET
     refused = log(once(b"k3", write(b"size", b"9", b"7")))
     log(write(b"size", b"7"))
-    assert log(once(b"k3", write(b"size", b"9", b"7"))) == refused, "it was said that this did not happen"
+    assert log(once(b"k3", write(b"size", b"9", b"7"))) == refused, "a retry fails like the original"
     assert machine.view().dictionary["size"] == b"7"
 
 
@@ -101,7 +101,7 @@ def test_each_of_many_writes_is_judged_by_itself():
     answers = split_batch_reply(log(command))
     assert [answer[0] for answer in answers] == [DONE, UNMET, DONE, KEY_REUSED, MALFORMED, MALFORMED, MALFORMED]
     assert (machine.view().dictionary["colour"], machine.view().dictionary["size"]) == (b"red", b"8")
-    assert log(command[:-1])[0] == MALFORMED, "cut off: nothing of it happens"
+    assert log(command[:-1])[0] == MALFORMED, "a truncated batch is rejected as a whole"
 
 
 def test_an_item_is_lent_once_and_comes_back_when_its_time_is_up():
@@ -110,12 +110,12 @@ def test_an_item_is_lent_once_and_comes_back_when_its_time_is_up():
     assert body == b'"to ben"'
     assert item_of(log(receive(b"mail", 30.0))) == EMPTY
     log.time = 20.0
-    assert code_of(log(settle(KEEP, loan, item), BEN)) == DONE, "any member speaks for it"
+    assert code_of(log(settle(KEEP, loan, item), BEN)) == DONE, "any member may extend the timeout"
     log.time = 45.0
-    assert item_of(log(receive(b"mail", 30.0)))[2] == b'"to ann"', "its time was up at 30"
+    assert item_of(log(receive(b"mail", 30.0)))[2] == b'"to ann"', "its timeout expired at 30 s"
     log.time = 50.0
     assert item_of(log(receive(b"mail", 30.0)))[1:] == (item, body)
-    assert code_of(log(settle(FINISH, loan, item))) == NOT_HELD, "it is somebody else's by now"
+    assert code_of(log(settle(FINISH, loan, item))) == NOT_HELD, "another consumer holds the item"
 
 
 def test_what_is_given_back_is_lent_again_and_what_is_finished_is_gone():
@@ -127,7 +127,7 @@ def test_what_is_given_back_is_lent_again_and_what_is_finished_is_gone():
     assert code_of(log(settle(FINISH, loan, item))) == DONE
     assert code_of(log(settle(FINISH, loan, item))) == NOT_HELD
     assert item_of(log(receive(b"mail", 30.0))) == EMPTY
-    assert len(machine.view().queue.takers) == 1, "nobody is left but the first"
+    assert len(machine.view().queue.takers) == 1, "only the first consumer remains"
 
 
 def test_what_is_popped_is_gone_and_leaves_nobody_behind():
