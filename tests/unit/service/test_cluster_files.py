@@ -27,11 +27,11 @@ def raw(tmp_path):
 
 @pytest.mark.skipif(os.name != "posix", reason="Windows has no file modes; the folder's permissions apply")
 @pytest.mark.usefixtures("raw")
-def test_only_its_owner_can_read_it(tmp_path):
+def test_only_the_owner_can_read_the_cluster_file(tmp_path):
     assert (tmp_path / "office.toml").stat().st_mode & 0o077 == 0
 
 
-def test_it_says_who_belongs_together(raw):
+def test_the_cluster_file_lists_the_members_and_its_repr_hides_the_secrets(raw):
     cluster = ClusterFile.parse(raw, {})
     assert cluster.name == "office"
     assert cluster.group.addresses == tuple(MEMBERS.split(","))
@@ -39,7 +39,7 @@ def test_it_says_who_belongs_together(raw):
     assert cluster.group.secret.hex() not in repr(cluster) and cluster.token not in repr(cluster)
 
 
-def test_it_is_the_same_however_an_editor_has_saved_it(raw):
+def test_the_cluster_file_parses_the_same_in_any_encoding_and_line_ending(raw):
     plain = ClusterFile.parse(raw, {})
     text = raw.decode().replace("\r\n", "\n")
     for saved in (
@@ -51,19 +51,19 @@ def test_it_is_the_same_however_an_editor_has_saved_it(raw):
         assert ClusterFile.parse(saved, {}) == plain
 
 
-def test_two_files_are_two_clusters(raw, tmp_path):
+def test_each_new_cluster_file_gets_its_own_secret(raw, tmp_path):
     CliRunner().invoke(main, ["init", str(tmp_path / "other.toml"), "--members", MEMBERS])
     other = ClusterFile.parse((tmp_path / "other.toml").read_bytes(), {})
     assert other.group.secret != ClusterFile.parse(raw, {}).group.secret
 
 
-def test_a_file_that_is_there_is_never_written_over(raw, tmp_path):
+def test_init_never_overwrites_an_existing_file(raw, tmp_path):
     again = CliRunner().invoke(main, ["init", str(tmp_path / "office.toml"), "--members", MEMBERS])
     assert again.exit_code == 1 and "already exists" in again.output
     assert (tmp_path / "office.toml").read_bytes() == raw
 
 
-def test_settings_come_from_the_file_and_the_environment_goes_first(raw):
+def test_environment_variables_override_the_settings_in_the_file(raw):
     text = raw.decode() + 'request_timeout_s = 12\nreads = "quorum"\n[settings.timing]\nheartbeat_s = 0.3\n'
     environment = {"FAILOVER_HEARTBEAT_S": "0.25", "FAILOVER_REJOINS": "False"}
     settings = ClusterFile.parse(text.encode(), environment).settings
@@ -85,7 +85,7 @@ def test_settings_come_from_the_file_and_the_environment_goes_first(raw):
         (("[settings]", "[settings]\n[settings.timing]\nheartbeat_s = 100"), "got 100"),
     ],
 )
-def test_a_mistake_is_named_in_one_line(raw, change, words):
+def test_an_invalid_cluster_file_gives_a_one_line_error_that_names_the_problem(raw, change, words):
     with pytest.raises((failover.BadSettings, failover.BadAddress)) as raised:
         ClusterFile.parse(raw.decode().replace(*change, 1).encode(), {})
     assert words in str(raised.value) and "\n" not in str(raised.value)
@@ -113,7 +113,7 @@ def test_run_exits_if_its_command_could_never_start(tmp_path):
     assert done.exit_code == 1 and "promise_s = 0.6 is too short" in done.output
 
 
-def test_a_mistyped_variable_is_named(raw):
+def test_an_invalid_environment_variable_is_named_in_the_error(raw):
     with pytest.raises(failover.BadSettings, match=r"FAILOVER_HEARTBEAT_S must be a value such as .*, got 'fast'"):
         ClusterFile.parse(raw, {"FAILOVER_HEARTBEAT_S": "fast"})
 
@@ -144,6 +144,6 @@ def test_a_mistyped_variable_is_named(raw):
         ),
     ],
 )
-def test_a_wrong_call_gets_a_line_that_says_what_to_do(raw, tmp_path, arguments, words):
+def test_invalid_arguments_give_a_helpful_error_without_a_traceback(raw, tmp_path, arguments, words):
     done = CliRunner().invoke(main, [each.format(tmp_path) for each in arguments])
     assert done.exit_code in (1, 2) and words in done.output and "Traceback" not in done.output

@@ -40,7 +40,7 @@ def without_patience(monkeypatch):
     monkeypatch.setattr(command_runner, "RESTART_DELAY_S", 0.01)
 
 
-async def test_a_command_that_cannot_run_here_is_left_to_another_machine(caplog):
+async def test_the_runner_gives_up_after_the_command_fails_five_times_in_a_row(caplog):
     with pytest.raises(CommandFails, match="failed 5 times"):
         await runner_of("raise SystemExit(3)").serve(FakeHost())
     assert sum("exited (status 3)" in line for line in caplog.messages) == 4
@@ -55,14 +55,14 @@ async def test_a_host_whose_lease_stays_too_short_logs_why_the_command_does_not_
     assert "has not started" in warning and "promise_s" in warning
 
 
-async def test_a_command_that_is_not_there_is_named(capfd, caplog):
+async def test_a_missing_program_is_named_in_the_error(capfd, caplog):
     with pytest.raises(CommandFails):
         await CommandRunner(["/no/such/program"], {}).serve(FakeHost())
     assert "/no/such/program: No such file or directory" in capfd.readouterr().err
     assert "exited (status 127)" in caplog.text
 
 
-async def test_it_knows_its_epoch_and_has_its_time_at_the_end(tmp_path):
+async def test_the_command_receives_its_epoch_and_has_time_to_shut_down_cleanly(tmp_path):
     notes = tmp_path / "notes"
     script = f"""
 import os, signal, sys, time
@@ -84,7 +84,7 @@ time.sleep(60)
         nursery.cancel_scope.cancel()
 
 
-async def test_a_command_that_is_not_well_is_started_again(tmp_path):
+async def test_a_command_that_fails_its_health_check_is_restarted(tmp_path):
     starts, asked = tmp_path / "starts", []
     script = f"import time; open({str(starts)!r}, 'a').write('x'); time.sleep(60)"
 
@@ -101,7 +101,7 @@ async def test_a_command_that_is_not_well_is_started_again(tmp_path):
     assert asked.count(1) >= 3
 
 
-async def test_what_a_killed_guard_has_left_is_gone_before_the_next_start(tmp_path):
+async def test_processes_left_by_a_killed_supervisor_are_gone_before_the_restart(tmp_path):
     notes = tmp_path / "notes"
     script = f"import os, time; open({str(notes)!r}, 'a').write(str(os.getpid()) + ' '); time.sleep(60)"
     command = ["sh", "-c", f'{sys.executable} -c "{script}"; true']
@@ -126,7 +126,7 @@ def cmdline(process: int) -> bytes:
         return b""
 
 
-async def test_nothing_begins_in_the_last_moments_of_a_lease(tmp_path):
+async def test_the_command_does_not_start_when_the_lease_is_about_to_expire(tmp_path):
     notes, host = tmp_path / "notes", FakeHost()
     host.lease_s = 0.1
     runner = runner_of(f"import time; open({str(notes)!r}, 'w').write('x'); time.sleep(60)")

@@ -70,13 +70,13 @@ def guarded(tmp_path):
     guarded.process.wait(DEADLINE_S)
 
 
-def test_it_ends_all_when_it_is_asked(guarded):
+def test_a_stop_request_kills_the_command_and_its_daemon(guarded):
     guarded.say("stop 5")
     assert guarded.has_left_nothing()
     assert guarded.line.readlines()[-1] == f"ended {-signal.SIGTERM}\n"
 
 
-def test_it_ends_all_when_the_lease_is_not_renewed(guarded):
+def test_an_expired_lease_kills_the_command_and_its_daemon(guarded):
     until = command_supervisor.now() + 0.6
     guarded.say(f"until {until}")
     assert guarded.has_left_nothing()
@@ -105,19 +105,19 @@ print(first_sent[signal.SIGTERM], first_sent[signal.SIGKILL])
 """
 
 
-def test_it_asks_and_then_kills_just_before_the_lease_ends():
+def test_sigterm_and_then_sigkill_are_sent_just_before_the_lease_expires():
     folder = Path(command_supervisor.__file__).parent
     printed = subprocess.check_output([sys.executable, "-c", ON_A_SIMULATED_CLOCK, folder], timeout=DEADLINE_S)
     asked_at, killed_at = map(float, printed.split())
     assert 4.8 < asked_at < killed_at < 5.0
 
 
-def test_it_ends_all_when_its_starter_is_gone(guarded):
+def test_losing_the_parent_process_kills_the_command_and_its_daemon(guarded):
     guarded.close()
     assert guarded.has_left_nothing()
 
 
-def test_it_ends_what_a_command_leaves_that_ended_by_itself(tmp_path):
+def test_the_daemon_is_killed_when_the_command_exits_by_itself(tmp_path):
     guarded = Guarded(tmp_path, lives_s=0)
     assert guarded.has_left_nothing()
     assert guarded.line.readlines()[-1] == "ended 0\n"

@@ -29,7 +29,7 @@ async def test_a_write_through_one_member_is_read_through_another_at_once(two):
     assert (await host.ask("GET", "/kv/a%2Fb/%C3%BC")).status == 404
 
 
-async def test_a_condition_lets_one_of_two_writers_through(two):
+async def test_only_one_of_two_competing_conditional_writes_succeeds(two):
     host, other = two
     assert (await host.ask("PUT", "/kv/seat", "ann", if_none_match="*")).status == 204
     assert (await other.ask("PUT", "/kv/seat", "ben", if_none_match="*")).status == 412
@@ -42,7 +42,7 @@ async def test_a_condition_lets_one_of_two_writers_through(two):
     assert (await other.ask("DELETE", "/kv/seat", if_match=changed.headers["etag"])).status == 204
 
 
-async def test_a_write_that_is_sent_again_through_another_member_happens_once(two):
+async def test_a_write_retried_through_another_member_is_applied_once(two):
     host, other = two
     tag = (await host.ask("PUT", "/kv/coins", "5")).headers["etag"]
     for client in (host, other, host):
@@ -51,7 +51,7 @@ async def test_a_write_that_is_sent_again_through_another_member_happens_once(tw
     assert (await host.ask("GET", "/kv/coins")).body == b"4"
 
 
-async def test_writes_that_come_together_share_entries_of_the_log_and_not_their_fate(world, nursery):
+async def test_concurrent_writes_share_log_entries_but_succeed_or_fail_independently(world, nursery):
     (ann,) = await services(world)
     async with opened(ann) as door:
         tag = (await door.connect().ask("PUT", "/kv/seat", "free")).headers["etag"]
@@ -71,7 +71,7 @@ async def test_writes_that_come_together_share_entries_of_the_log_and_not_their_
         assert ann.member.status().commit_index - before < 20
 
 
-async def test_keys_are_listed_by_their_beginning_page_by_page(two):
+async def test_keys_are_listed_by_prefix_with_pagination(two):
     host, _ = two
     for key in ("b/2", "a", "b/1", "b/3", "c"):
         await host.ask("PUT", f"/kv/{key}", key)
@@ -83,7 +83,7 @@ async def test_keys_are_listed_by_their_beginning_page_by_page(two):
     assert (rest["entries"][1]["base64"], rest["next"]) == ("/w==", None)
 
 
-async def test_who_watches_gets_the_present_and_then_each_change(world):
+async def test_a_watcher_gets_the_current_entries_and_then_each_change(world):
     ann, ben = await services(world, 2)
     async with opened(ann) as at_ann, opened(ben) as at_ben:
         writer, watcher = at_ann.connect(), at_ben.connect()
@@ -117,14 +117,14 @@ async def test_who_watches_gets_the_present_and_then_each_change(world):
         ("GET", "/else", b"", {}, 404),
     ],
 )
-async def test_what_is_out_of_bounds_is_refused_in_words(two, method, path, body, headers, status):
+async def test_an_invalid_request_is_rejected_with_an_explanation(two, method, path, body, headers, status):
     reply = await two[0].ask(method, path, body, **headers)
     assert reply.status == status
     assert len(reply.json()["error"]) > 10
     assert (await two[0].ask("GET", "/live")).status == 200, "the connection is still usable"
 
 
-async def test_without_a_host_reads_wait_and_then_say_what_can_be_had(world):
+async def test_without_a_host_reads_time_out_and_suggest_a_stale_read(world):
     ann, ben = await services(world, 2)
     async with opened(ann) as at_ann:
         client = at_ann.connect()

@@ -33,7 +33,7 @@ async def client(world):
 
 
 @virtual
-async def test_health_checks_are_short_and_the_status_has_it_all(client):
+async def test_health_checks_return_200_and_status_returns_the_details(client):
     for path in ("/host", "/ready", "/live"):
         assert (await client.ask("GET", path)).status == 200
         head = await client.ask("HEAD", path)
@@ -53,7 +53,7 @@ async def test_a_head_request_for_a_stream_gets_no_body(client):
 
 
 @virtual
-async def test_prometheus_gets_the_figures(client):
+async def test_metrics_are_served_in_prometheus_format(client):
     text = (await client.ask("GET", "/metrics")).body.decode()
     assert "failover_is_host 1.0" in text
     text = (await client.ask("GET", "/metrics")).body.decode()
@@ -61,7 +61,7 @@ async def test_prometheus_gets_the_figures(client):
 
 
 @virtual
-async def test_every_route_is_described_and_the_pages_load_nothing_from_elsewhere(client):
+async def test_openapi_lists_every_route_and_the_pages_load_no_external_resources(client):
     paths = (await client.ask("GET", "/openapi.json")).json()["paths"]
     assert {(route.method.lower(), route.path) for route in ROUTES} == {
         (method, path) for path, methods in paths.items() for method in methods
@@ -73,7 +73,7 @@ async def test_every_route_is_described_and_the_pages_load_nothing_from_elsewher
         assert not re.search(rb"""(src|href|url|import|fetch)\b[\s=(]*["']?(https?:)?//""", reply.body)
 
 
-def test_the_reference_names_every_call():
+def test_the_http_reference_lists_every_route():
     page = (Path(__file__).parents[3] / "docs" / "reference" / "http.md").read_text(encoding="utf-8")
     for route in ROUTES:
         if route.path.startswith("/taken/"):
@@ -83,7 +83,7 @@ def test_the_reference_names_every_call():
 
 
 @virtual
-async def test_the_log_comes_as_it_is_written_at_the_level_that_is_asked_for(world):
+async def test_the_log_is_streamed_live_at_the_requested_level(world):
     (ann,) = await services(world)
     log = logging.getLogger("failover")
     before = log.level
@@ -102,21 +102,21 @@ async def test_the_log_comes_as_it_is_written_at_the_level_that_is_asked_for(wor
 
 
 @virtual
-async def test_a_request_that_is_too_large_hears_why_before_all_of_it_is_sent(client):
+async def test_an_oversized_request_is_rejected_before_its_body_is_sent(client):
     head = f"PUT /kv/a HTTP/1.1\r\nhost: localhost\r\ncontent-length: {BODY_SIZE_MAX + 1}\r\n\r\n"
     await client.stream.send_all(head.encode())
     assert b"413" in await client.stream.receive_some()
 
 
 @virtual
-async def test_endless_headers_are_refused(client):
+async def test_oversized_headers_are_rejected(client):
     await client.stream.send_all(b"GET / HTTP/1.1\r\nhost: localhost\r\na: " + b"a" * (HEADERS_SIZE_MAX + 1))
     assert b"431" in await client.stream.receive_some()
 
 
 @virtual
 @pytest.mark.parametrize("noise", [b"\x16\x03\x01\x02\x00\x01", b"GET / HTTP/1.1\r\n\r\n", b"hello\r\n\r\n"])
-async def test_what_is_no_http_is_refused_and_the_connection_ends(client, noise):
+async def test_malformed_http_is_rejected_and_the_connection_is_closed(client, noise):
     await client.stream.send_all(noise + b"\r\n\r\n")
     assert b"400" in await client.stream.receive_some()
     with trio.fail_after(5):
@@ -128,7 +128,7 @@ async def test_what_is_no_http_is_refused_and_the_connection_ends(client, noise)
 @pytest.mark.parametrize(
     ("begin", "seconds"), [(b"", IDLE_TIMEOUT_S), (b"PUT /kv/a HTTP/1.1\r\n", REQUEST_TIMEOUT_S)]
 )
-async def test_who_sends_nothing_or_too_slowly_is_let_go(client, begin, seconds):
+async def test_idle_and_slow_clients_are_disconnected_after_a_timeout(client, begin, seconds):
     if begin:
         await client.stream.send_all(begin)
     began = trio.current_time()
@@ -137,7 +137,7 @@ async def test_who_sends_nothing_or_too_slowly_is_let_go(client, begin, seconds)
 
 
 @virtual
-async def test_several_requests_sent_at_once_are_answered_in_order(client):
+async def test_pipelined_requests_are_answered_in_order(client):
     one = "GET {} HTTP/1.1\r\nhost: localhost\r\n\r\n"
     await client.stream.send_all((one.format("/live") + one.format("/nothing") + one.format("/host")).encode())
     answers = b""
@@ -147,7 +147,7 @@ async def test_several_requests_sent_at_once_are_answered_in_order(client):
 
 
 @virtual
-async def test_a_stream_ends_with_its_member_and_then_it_is_neither_live_nor_ready(world):
+async def test_closing_a_member_ends_its_streams_and_fails_its_health_checks(world):
     (ann,) = await services(world)
     async with opened(ann) as door:
         watcher, client = door.connect(), door.connect()
@@ -160,7 +160,7 @@ async def test_a_stream_ends_with_its_member_and_then_it_is_neither_live_nor_rea
 
 
 @virtual
-async def test_of_those_who_wait_only_so_many_are_let_in(world):
+async def test_concurrent_streams_and_long_polls_are_limited(world):
     (ann,) = await services(world)
     async with opened(ann) as door:
         client = door.connect()
@@ -174,7 +174,7 @@ async def test_of_those_who_wait_only_so_many_are_let_in(world):
 
 
 @virtual
-async def test_one_connection_too_many_is_told_so_at_once(world, nursery):
+async def test_a_connection_over_the_limit_gets_503_immediately(world, nursery):
     (ann,) = await services(world)
     async with opened(ann) as at_ann:
         door = ConnectionLimiter(at_ann.site.respond, count_max=1)
@@ -186,7 +186,7 @@ async def test_one_connection_too_many_is_told_so_at_once(world, nursery):
         assert (await Client(streams[0][0]).ask("GET", "/live")).status == 200
 
 
-async def test_a_member_listens_on_a_port_of_its_own_and_says_where(nursery):
+async def test_serve_http_reports_its_url_and_raises_if_it_cannot_listen(nursery):
     async with failover.open_member(ServiceMachine(), found=True, bind="127.0.0.1") as member:
         url = await nursery.start(lambda task_status: serve_http(member, port=0, task_status=task_status))
         port = int(url.rpartition(":")[2])

@@ -21,7 +21,7 @@ def library_log():
     log.propagate = before[1]
 
 
-def test_details_are_buffered_until_a_line_that_matters(tmp_path, library_log):
+def test_debug_lines_are_buffered_until_an_error_is_logged(tmp_path, library_log):
     file = tmp_path / "office.log"
     configure_logging("debug", file, as_json=False)
     library_log.debug("a detail")

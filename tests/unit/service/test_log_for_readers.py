@@ -30,7 +30,7 @@ def program():
     logger.removeHandler(handler)
 
 
-async def test_details_for_a_reader_do_not_reach_the_programs_own_handlers(program):
+async def test_debug_lines_for_a_stream_do_not_reach_the_applications_own_handlers(program):
     logger, own = program
     before = list(logger.handlers)
     with open_log(logger.name) as log, open_log(logger.name) as same:
@@ -48,7 +48,7 @@ async def test_details_for_a_reader_do_not_reach_the_programs_own_handlers(progr
     assert (logger.level, logger.handlers, own.level) == (logging.INFO, before, logging.NOTSET)
 
 
-async def test_lines_come_from_any_thread_and_the_newest_are_kept(program):
+async def test_lines_are_collected_from_any_thread_and_only_the_newest_are_kept(program):
     logger, _ = program
     with open_log(logger.name) as log:
         for number in range(LINES_MAX + 1):

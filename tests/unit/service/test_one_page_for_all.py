@@ -16,7 +16,7 @@ async def connect(url):
     return Client(await trio.open_tcp_stream("127.0.0.1", int(url.rpartition(":")[2])))
 
 
-async def test_members_are_asked_through_one_server(nursery):
+async def test_the_monitor_proxies_requests_to_its_members(nursery):
     started = []
     async with failover.open_member(ServiceMachine(), found=True, bind="127.0.0.1") as member:
         url = await nursery.start(partial(serve_http, member, port=0, token=TOKEN))
@@ -56,6 +56,6 @@ async def test_members_are_asked_through_one_server(nursery):
 
 
 @pytest.mark.parametrize("members", [[], ["10.0.0.1:7701"], ["https://10.0.0.1:7701"], ["http://10.0.0.1:x"]])
-async def test_what_is_no_address_of_a_member_is_refused(members):
+async def test_invalid_member_urls_are_rejected(members):
     with pytest.raises(failover.UsageError):
         await serve_monitor(members, port=0)

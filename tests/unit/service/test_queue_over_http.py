@@ -24,7 +24,7 @@ async def put(client, message, topic="mail", **headers):
     return await client.ask("PUT", "/message", f'{{"topic": "{topic}", "message": {message}}}', **headers)
 
 
-async def test_messages_come_out_as_they_went_in_first_the_first(two):
+async def test_messages_are_delivered_unchanged_in_fifo_order(two):
     host, other = two
     assert (await other.ask("PUT", "/topic", '{"topic": "mail"}')).json() == {"success": True}
     assert (await host.ask("PUT", "/topic", '{"topic": "mail"}')).json()["success"] is False
@@ -37,14 +37,14 @@ async def test_messages_come_out_as_they_went_in_first_the_first(two):
     assert (await host.ask("GET", "/message/mail")).json()["success"] is False
 
 
-async def test_a_topic_is_made_before_it_is_used(two):
+async def test_a_topic_must_be_created_before_it_is_used(two):
     assert (await put(two[0], 1)).status == 404
     assert (await two[0].ask("GET", "/message/mail")).status == 404
     assert (await two[0].ask("PUT", "/topic", '{"topic": ""}')).status == 400
     assert (await two[0].ask("PUT", "/topic", "mail")).status == 400
 
 
-async def test_a_message_put_twice_with_one_key_is_there_once(two):
+async def test_a_message_put_twice_with_the_same_idempotency_key_is_queued_once(two):
     host, _ = two
     await host.ask("PUT", "/topic", '{"topic": "mail"}')
     for client in two:
@@ -53,7 +53,7 @@ async def test_a_message_put_twice_with_one_key_is_there_once(two):
     assert (await host.ask("GET", "/topic/else")).status == 404
 
 
-async def test_what_was_taken_is_done_through_any_member_or_comes_back_in_time(two):
+async def test_a_message_is_acknowledged_through_any_member_or_redelivered_after_its_timeout(two):
     host, other = two
     await host.ask("PUT", "/topic", '{"topic": "jobs"}')
     await put(host, 1, "jobs")
@@ -72,7 +72,7 @@ async def test_what_was_taken_is_done_through_any_member_or_comes_back_in_time(t
     assert (await host.ask("POST", "/message/jobs")).status == 404
 
 
-async def test_who_waits_gets_a_message_as_soon_as_there_is_one(two, nursery):
+async def test_a_long_poll_returns_as_soon_as_a_message_arrives(two, nursery):
     host, other = two
     await host.ask("PUT", "/topic", '{"topic": "mail"}')
 
@@ -86,7 +86,7 @@ async def test_who_waits_gets_a_message_as_soon_as_there_is_one(two, nursery):
     assert trio.current_time() - began < 4
 
 
-async def test_programs_in_python_share_the_queue_and_clients_of_http_keep_what_they_hold(world):
+async def test_python_and_http_clients_share_the_queue_and_http_clients_keep_their_messages(world):
     (ann,) = await services(world)
     async with opened(ann) as at_ann, queue_of(ann.member) as queue:
         client = at_ann.connect()
@@ -98,5 +98,5 @@ async def test_programs_in_python_share_the_queue_and_clients_of_http_keep_what_
 
 
 @pytest.mark.parametrize("name", ["", "1", "1-", "-1", "1-2-3", "a-b", "1" * 30 + "-1"])
-async def test_an_id_that_is_none_is_refused(two, name):
+async def test_a_malformed_message_id_is_rejected(two, name):
     assert (await two[0].ask("POST", f"/taken/{name}/done")).status in (400, 404)

@@ -33,7 +33,7 @@ def read(*pieces):
 
 
 @given(st.lists(st.integers(1, len(TWO)), max_size=6))
-def test_requests_are_the_same_however_they_are_cut(cuts):
+def test_parsing_does_not_depend_on_how_the_input_is_split(cuts):
     places = [0, *sorted(cuts), len(TWO)]
     (put, live), end = read(*(TWO[a:b] for a, b in itertools.pairwise(places) if a < b))
     assert (put.method, put.path, put.query, put.body) == ("PUT", "/kv/a%20b", {"x": "1", "y": ""}, b"abcde")
@@ -42,7 +42,7 @@ def test_requests_are_the_same_however_they_are_cut(cuts):
 
 
 @given(st.binary(max_size=200))
-def test_any_bytes_are_a_request_or_are_refused(noise):
+def test_arbitrary_bytes_are_parsed_or_rejected_without_a_crash(noise):
     read(noise)
     read(b"PUT /kv/a HTTP/1.1\r\nhost: a\r\n" + noise)
 
@@ -72,16 +72,16 @@ def test_any_bytes_are_a_request_or_are_refused(noise):
         ([BEFORE_TRAILER + b"x: " + b"y" * HEADERS_SIZE_MAX + b"\r\n\r\n"], 431),
     ],
 )
-def test_what_is_out_of_bounds_or_could_be_read_in_two_ways_is_refused(pieces, status):
+def test_oversized_and_ambiguous_requests_are_rejected(pieces, status):
     assert read(*pieces) == ([], status)
 
 
-def test_what_came_before_a_mistake_is_answered():
+def test_requests_before_a_malformed_one_are_still_returned():
     found, end = read(TWO[: TWO.index(b"GET")] + b"NONSENSE\r\n\r\n")
     assert (len(found), end) == (1, 400)
 
 
-def test_a_client_that_asks_whether_to_send_its_body_is_told_once():
+def test_expect_100_continue_is_answered_once():
     reader = RequestReader()
     reader.feed_untrusted(b"PUT / HTTP/1.1\r\nhost: a\r\nexpect: 100-continue\r\ncontent-length: 2\r\n\r\n")
     assert (reader.next(), reader.should_send_continue(), reader.should_send_continue()) == (None, True, False)

@@ -59,7 +59,7 @@ def filled():
     return machine, log
 
 
-def test_a_write_with_a_key_happens_once_and_gets_the_same_answer_from_whoever_it_comes():
+def test_a_write_with_an_idempotency_key_is_applied_once_whichever_member_sends_it():
     machine, log = filled()
     first = log(once(b"k2", write(b"size", b"8", b"7")), ANN)
     assert code_of(first) == DONE
@@ -71,13 +71,13 @@ def test_a_write_with_a_key_happens_once_and_gets_the_same_answer_from_whoever_i
     assert machine.view().dictionary["size"] == b"7"
 
 
-def test_a_key_stands_for_one_write():
+def test_an_idempotency_key_cannot_be_reused_for_a_different_write():
     machine, log = filled()
     assert log(once(b"k1", write(b"size", b"8")))[0] == KEY_REUSED
     assert machine.view().dictionary["size"] == b"7"
 
 
-def test_the_oldest_keys_are_forgotten_for_new_ones():
+def test_the_oldest_idempotency_keys_are_evicted_first():
     keys = IdempotencyCache(keys_max=100)
     for turn in range(101):
         keys.add(b"%d" % turn, b"write", b"answer")
@@ -85,7 +85,7 @@ def test_the_oldest_keys_are_forgotten_for_new_ones():
     assert keys.find(b"1", b"write", 1) == keys.find(b"100", b"write", 1) == b"answer"
 
 
-def test_each_of_many_writes_is_judged_by_itself():
+def test_each_write_in_a_batch_succeeds_or_fails_independently():
     machine, log = filled()
     command = many(
         [
@@ -104,7 +104,7 @@ def test_each_of_many_writes_is_judged_by_itself():
     assert log(command[:-1])[0] == MALFORMED, "a truncated batch is rejected as a whole"
 
 
-def test_an_item_is_lent_once_and_comes_back_when_its_time_is_up():
+def test_an_item_goes_to_one_consumer_and_is_redelivered_after_its_timeout():
     _, log = filled()
     loan, item, body = item_of(log(receive(b"mail", 30.0)))
     assert body == b'"to ben"'
@@ -118,7 +118,7 @@ def test_an_item_is_lent_once_and_comes_back_when_its_time_is_up():
     assert code_of(log(settle(FINISH, loan, item))) == NOT_HELD, "another consumer holds the item"
 
 
-def test_what_is_given_back_is_lent_again_and_what_is_finished_is_gone():
+def test_a_nacked_item_is_redelivered_and_an_acked_item_is_deleted():
     machine, log = filled()
     loan, item, _ = item_of(log(receive(b"mail", 30.0)))
     assert code_of(log(settle(GIVE_BACK, loan, item))) == DONE
@@ -130,20 +130,20 @@ def test_what_is_given_back_is_lent_again_and_what_is_finished_is_gone():
     assert len(machine.view().queue.takers) == 1, "only the first consumer remains"
 
 
-def test_what_is_popped_is_gone_and_leaves_nobody_behind():
+def test_popping_deletes_the_item_and_leaves_no_consumer_behind():
     machine, log = filled()
     assert item_of(log(pop(b"mail")))[2] == b'"to ben"'
     assert item_of(log(pop(b"mail"))) == EMPTY
     assert len(machine.view().queue.takers) == 1
 
 
-def test_a_snapshot_gives_the_same_state():
+def test_restoring_a_snapshot_gives_the_same_state():
     machine, _ = filled()
     assert copied(machine, ServiceMachine).digest() == machine.digest()
 
 
 @pytest.mark.parametrize("stored", STORED)
-def test_what_was_stored_once_is_read_and_means_the_same(stored):
+def test_stored_commands_and_snapshots_keep_their_meaning(stored):
     machine = ServiceMachine()
     log = Log(machine)
     replies = [log(bytes.fromhex(command)).hex() for command in stored["commands"]]
@@ -163,7 +163,7 @@ def test_a_damaged_snapshot_is_refused(spoil):
 
 @given(st.binary(max_size=60))
 @example(b"\n")
-def test_any_bytes_get_an_answer_and_change_nothing_if_they_are_no_command(command):
+def test_arbitrary_bytes_get_a_reply_and_malformed_commands_change_nothing(command):
     machine, log = filled()
     before = machine.digest()
     if log(command)[0] == MALFORMED and command[:1] not in (b"\1", b"\2", b"\3", b"\x09"):

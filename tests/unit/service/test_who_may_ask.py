@@ -24,7 +24,7 @@ def status(access=Access.USERS, bind="127.0.0.1", token=TOKEN, **headers):
 
 
 @pytest.mark.parametrize("host", ["localhost:7701", "127.0.0.1:7701", "[::1]:7701", "127.0.0.1", "LOCALHOST"])
-def test_this_machine_needs_no_token(host):
+def test_local_requests_need_no_token(host):
     assert status(host=host) == 200
     assert status(host=host, origin=f"http://{host}", sec_fetch_site="same-origin") == 200
     assert status(host=host, token=None) == 200
@@ -42,12 +42,12 @@ def test_this_machine_needs_no_token(host):
         {"host": "localhost:7701", "sec_fetch_site": "same-site"},
     ],
 )
-def test_pages_of_other_sites_are_refused_unless_they_have_the_token(headers):
+def test_cross_site_requests_are_rejected_unless_they_have_the_token(headers):
     assert status(**headers) == 403
     assert status(**headers, **WITH_TOKEN) == 200
 
 
-def test_other_machines_need_the_token():
+def test_a_server_on_a_public_address_requires_the_token():
     for bind in ("0.0.0.0", "::", "10.0.0.1"):
         assert status(bind=bind, host="localhost") == 401
         assert status(bind=bind, host="10.0.0.1", **WITH_TOKEN) == 200
@@ -55,25 +55,25 @@ def test_other_machines_need_the_token():
         assert status(Access.ANYBODY, bind) == 200, "health checks of load balancers"
 
 
-def test_what_ends_members_needs_the_token_everywhere():
+def test_admin_endpoints_require_the_token_even_on_loopback():
     assert status(Access.PROVEN, host="localhost") == 401
     assert status(Access.PROVEN, host="localhost", token=None) == 403
     assert status(Access.PROVEN, host="localhost", **WITH_TOKEN) == 200
 
 
-def test_a_wrong_token_is_refused_where_none_is_needed():
+def test_a_wrong_token_is_rejected_even_where_no_token_is_required():
     assert status(host="localhost", authorization="Bearer wrong") == 401
     assert status(host="localhost", authorization="Basic " + TOKEN) == 401
 
 
 @pytest.mark.parametrize(("bind", "token"), [("0.0.0.0", None), ("127.0.0.1", "short"), ("127.0.0.1", "ä" * 20)])
-def test_a_server_does_not_start_without_a_good_token_where_it_needs_one(bind, token):
+def test_a_server_does_not_start_with_an_invalid_token_or_without_a_required_one(bind, token):
     with pytest.raises(failover.UsageError):
         Auth(bind, token)
 
 
 @pytest.mark.trio(run=in_virtual_time)
-async def test_with_the_token_members_are_told_to_hand_over_and_to_leave(world):
+async def test_the_token_authorizes_hand_over_stop_and_remove(world):
     ann, ben = await services(world, 2)
     stopped = []
     async with opened(ann, stop=lambda: stopped.append("ann")) as at_ann, opened(ben) as at_ben:

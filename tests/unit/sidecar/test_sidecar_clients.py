@@ -17,7 +17,7 @@ FOLDER = Path(package.__file__).parent / "clients"
 
 
 @pytest.mark.parametrize("language", CLIENTS)
-def test_each_file_is_printed_as_it_is_and_can_be_read_in_one_sitting(language):
+def test_each_client_is_printed_verbatim_and_has_fewer_than_300_lines(language):
     text = (FOLDER / CLIENTS[language]).read_bytes()
     assert CliRunner().invoke(sidecar, ["--client", language]).stdout_bytes == text
     assert text.count(b"\n") < 300
@@ -39,7 +39,7 @@ def test_the_released_commands_still_print_each_client(language, name):
     assert (result.exit_code, result.stdout_bytes) == (0, (FOLDER / name).read_bytes())
 
 
-def test_every_file_can_be_had_by_its_language():
+def test_every_client_file_is_available_through_a_language_name():
     assert {path.name for path in FOLDER.iterdir() if path.is_file()} == set(CLIENTS.values())
 
 

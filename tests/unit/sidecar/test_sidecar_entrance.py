@@ -59,7 +59,7 @@ HELLO = json.dumps({"type": "hello", "id": 1, "token": TOKEN})
 WELCOME = {"type": "answer", "id": 1, "value": {"protocol": 1}}
 
 
-async def test_a_message_may_come_in_any_pieces(socket):
+async def test_a_message_may_arrive_one_byte_at_a_time(socket):
     await socket.send(TextMessage(HELLO), pause_every=1)
     assert await socket.hear() == WELCOME
 
@@ -81,19 +81,19 @@ async def test_a_ping_is_answered(socket):
     assert await socket.next() == Pong(b"still there?")
 
 
-async def test_bytes_are_refused_in_words(socket):
+async def test_binary_messages_are_rejected_with_an_explanation(socket):
     await socket.send(BytesMessage(HELLO.encode()))
     assert "text" in (await socket.hear())["words"]
 
 
-async def test_the_end_is_heard(socket):
+async def test_a_close_frame_is_answered(socket):
     await socket.send(CloseConnection(1000))
     assert isinstance(await socket.next(), CloseConnection)
 
 
 @pytest.mark.trio(run=in_virtual_time)
 @pytest.mark.parametrize("said", [b"", b"{", b'{"type": "hello", "token": "guessed-guessed"}\n' * 3])
-async def test_who_has_not_the_token_is_shown_out(nursery, said):
+async def test_a_client_without_the_token_is_disconnected(nursery, said):
     mine, its = memory_stream_pair()
     nursery.start_soon(Listener(TOKEN, None, None).serve, its)
     if said:
@@ -111,7 +111,7 @@ async def test_who_has_not_the_token_is_shown_out(nursery, said):
         "POST /game HTTP/1.1\r\nhost: localhost\r\ncontent-length: 0",
     ],
 )
-async def test_what_asks_for_something_else_is_told_so(nursery, request_lines):
+async def test_an_http_request_that_is_not_a_valid_websocket_upgrade_gets_426(nursery, request_lines):
     mine, its = memory_stream_pair()
     nursery.start_soon(Listener(TOKEN, None, None).serve, its)
     await mine.send_all(f"{request_lines}\r\n\r\n".encode())

@@ -17,7 +17,7 @@ def bodies(game):
     return [command["body"] for command in game.all("command")]
 
 
-async def test_all_games_get_the_same_commands_and_the_asker_knows_its_own(world, nursery):
+async def test_all_games_get_the_same_commands_and_only_the_sender_gets_the_request_id(world, nursery):
     games = [await each.play() for each in await sidecars(world, nursery, 3)]
     for number, game in enumerate(games):
         answer = await game.ask("request", body={"from": number, "half": 0.5, "whole": 2.0})
@@ -28,7 +28,7 @@ async def test_all_games_get_the_same_commands_and_the_asker_knows_its_own(world
     assert [len([each for each in game.all("command") if "id" in each]) for game in games] == [1, 1, 1]
 
 
-async def test_a_game_that_comes_back_gets_its_snapshot_and_the_commands_after_it(world, nursery, monkeypatch):
+async def test_a_reconnecting_game_gets_its_snapshot_and_the_commands_after_it(world, nursery, monkeypatch):
     monkeypatch.setattr(state_streamer, "SNAPSHOT_AFTER", 3)
     beside, other = await sidecars(world, nursery, 2)
     game = await beside.play()
@@ -46,7 +46,7 @@ async def test_a_game_that_comes_back_gets_its_snapshot_and_the_commands_after_i
     assert beside.machine.digest() == other.machine.digest()
 
 
-async def test_a_storage_that_is_opened_again_has_all_that_its_game_needs(world, nursery, monkeypatch):
+async def test_a_reopened_storage_restores_the_games_snapshot_and_later_commands(world, nursery, monkeypatch):
     monkeypatch.setattr(state_streamer, "SNAPSHOT_AFTER", 3)
     storage = failover.MemoryStorage()
     options = {"settings": failover.Settings(timing=failover.Timing(snapshot_entries=8, kept_entries=0))}
@@ -66,7 +66,7 @@ async def test_a_storage_that_is_opened_again_has_all_that_its_game_needs(world,
     assert again.machine.digest() == beside.machine.digest()
 
 
-async def test_the_host_s_game_decides_and_each_request_is_answered_once(world, nursery):
+async def test_the_game_on_the_host_decides_and_each_request_is_answered_once(world, nursery):
     ann, ben = await sidecars(world, nursery, 2)
     host, game = await ann.play(decides=True), await ben.play(decides=True)
     await game.say("request", id=1, body="gold")
@@ -83,7 +83,7 @@ async def test_the_host_s_game_decides_and_each_request_is_answered_once(world, 
     assert bodies(game) == bodies(host) == ["lead"]
 
 
-async def test_a_frozen_game_hosts_no_more_and_what_it_says_later_is_refused(world, nursery):
+async def test_a_frozen_game_loses_the_host_role_and_its_late_proposals_are_rejected(world, nursery):
     sides = await sidecars(world, nursery, 3)
     frozen, *others = [await each.play(decides=True) for each in sides]
     await others[0].say("request", id=1, body="gold")
@@ -100,7 +100,7 @@ async def test_a_frozen_game_hosts_no_more_and_what_it_says_later_is_refused(wor
     assert others[0].all("command")[0]["id"] == 1
 
 
-async def test_the_game_with_another_state_is_named(world, nursery, monkeypatch):
+async def test_a_game_whose_state_has_diverged_is_identified(world, nursery, monkeypatch):
     monkeypatch.setattr(state_streamer, "COMPARE_EVERY", 2)
     sides = await sidecars(world, nursery, 3)
     games = [await each.play() for each in sides]
@@ -148,7 +148,7 @@ async def test_the_game_with_another_state_is_named(world, nursery, monkeypatch)
     ],
     ids=lambda line: line[:60].decode("latin-1"),
 )
-async def test_what_is_malformed_gets_one_clear_error_and_changes_nothing(world, nursery, line):
+async def test_a_malformed_message_gets_one_clear_error_and_changes_nothing(world, nursery, line):
     (beside,) = await sidecars(world, nursery, 1)
     game = await beside.play()
     await game.hear("ready")

@@ -29,7 +29,7 @@ def cut(data, size):
     return [data[at : at + size] for at in range(0, len(data), size)]
 
 
-def test_a_command_is_what_it_was():
+def test_the_encoding_of_a_command_is_stable():
     assert command(b"ada", b'{"step":1}') == STEP
     machine = SidecarMachine()
     Log(machine)(STEP, sender=ANN)
@@ -37,7 +37,7 @@ def test_a_command_is_what_it_was():
 
 
 @pytest.mark.parametrize("size", [1, 7, 100_000])
-def test_a_snapshot_brings_back_the_game_s_own_and_what_came_after(size):
+def test_a_snapshot_restores_the_games_own_snapshot_and_the_later_commands(size):
     machine, again = filled(), SidecarMachine()
     again.restore(cut(b"".join(machine.snapshot()), size))
     assert (again.game.state, again.game.state_index, again.game.first) == ((b"[0,1", b",2]"), 3, 3)
@@ -46,7 +46,7 @@ def test_a_snapshot_brings_back_the_game_s_own_and_what_came_after(size):
     assert again.digest() == machine.digest()
 
 
-def test_members_have_equal_digests_whatever_their_games_gave():
+def test_digests_do_not_depend_on_the_snapshots_that_games_provide():
     machine, other = filled(), filled()
     other.game.compact(5, 5, (b"all",))
     assert other.digest() == machine.digest()
@@ -55,7 +55,7 @@ def test_members_have_equal_digests_whatever_their_games_gave():
 
 
 @given(st.binary(max_size=40))
-def test_any_bytes_are_carried_out_or_refused_and_leave_a_state_that_can_be_restored(data):
+def test_arbitrary_bytes_are_applied_or_rejected_and_leave_a_restorable_state(data):
     machine, again = SidecarMachine(), SidecarMachine()
     for kind in (b"\x14", b"\x15", b""):
         if kind + data:
@@ -64,7 +64,7 @@ def test_any_bytes_are_carried_out_or_refused_and_leave_a_state_that_can_be_rest
     assert again.digest() == machine.digest()
 
 
-def test_a_tag_that_is_cut_off_is_no_command():
+def test_a_command_with_a_truncated_tag_is_rejected():
     machine = SidecarMachine()
     with pytest.raises(Exception, match="could not parse it"):
         read_reply(Log(machine)(b"\x14\x10short", sender=ANN))
@@ -86,13 +86,13 @@ def test_a_tag_that_is_cut_off_is_no_command():
         (b'"a\\nb"', b'"a\\nb"'),
     ],
 )
-def test_equal_values_are_written_as_equal_texts_on_one_line(text, again):
+def test_json_is_encoded_canonically_on_one_line(text, again):
     assert encode(read_untrusted(text)) == again
 
 
 @pytest.mark.parametrize(
     "text", [b"", b"NaN", b"-Infinity", b"1e999", b"[1,]", b'"\\ud83d"', b"\xff", b"1" * 5_000]
 )
-def test_what_not_every_language_reads_is_refused(text):
+def test_json_that_is_invalid_or_not_portable_is_rejected(text):
     with pytest.raises(MalformedBytes):
         read_untrusted(text)
