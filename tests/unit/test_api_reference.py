@@ -1,4 +1,4 @@
-"""The reference is what docstrings and `--help` say today, and leaves out nothing that a program may use."""
+"""The generated reference matches the current docstrings and `--help` texts, and covers the whole public API."""
 
 from __future__ import annotations
 

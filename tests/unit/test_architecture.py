@@ -1,7 +1,7 @@
-"""What each package may use: what is pure, what is public, and how long a file may be.
+"""Architecture rules: which packages must be pure, which may use only the public API, and how long a file may be.
 
-`test_packages.py` holds the order of the packages. The rules read source text, so that they hold for what no test
-ever runs; the last tests plant violations and look whether they are found.
+`test_packages.py` checks the layering of the packages. The rules inspect source code, so they also cover code that
+no test runs. The last tests inject violations to verify that the rules detect them.
 """
 
 from __future__ import annotations
@@ -24,15 +24,15 @@ SOURCES = sorted(
 LINES_MAX = 900
 """A backstop only. Split a file when it gains a second job, not when it reaches a line count."""
 
-# Of the standard library the core may use what computes; what reads a clock, a disk, a socket, the environment
-# or dice is left out, and a new name is added here only on purpose.
+# The standard modules that the Raft core may import. Modules that access clocks, disks, sockets, the environment
+# or random numbers are excluded, so think twice before adding one.
 PURE_LIBRARY = {
     "__future__", "abc", "bisect", "collections", "contextlib", "dataclasses", "enum", "functools", "heapq",
     "hashlib", "itertools", "math", "operator", "struct", "types", "typing",
 }  # fmt: skip
 IMPURE_BUILTINS = {"open", "print", "input", "hash", "id", "exec", "eval", "__import__"}
 WORDS_OF_THE_CORE = {"failover.raft.messages", "failover.raft.effects", "failover.raft.membership"}
-# The net carries messages without knowing what they mean; a storage keeps what the core hands out.
+# `net` carries messages without interpreting them, and `storage` only persists the values that the core emits.
 BELOW = ("failover.ids", "failover.errors", "failover.inherited_files", "failover.encoding")
 MAY_IMPORT = {
     "net": (*BELOW, "failover.net"),
@@ -56,11 +56,12 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.node.runtime.trio_tools",
     ),
 }
-# What a member takes from outside comes from its `Surroundings`, so that a simulation can give all of it.
-# The writer waits before it tries a full disk again, and whoever renames a file that a virus scanner reads; a file
-# that is being made gets a name of its own; and where a file is, on which kind of file system, with a salt so that
-# nobody reads the machine from it, is of the real file. The guard of a service's command and the watchdog are
-# processes without the rest of the library.
+# A member gets time, randomness and system information from its `Surroundings`, so that a simulation can replace
+# them. `KNOW_THE_WORLD` lists the exceptions. The disk writer sleeps before it retries a full disk, and a rename
+# sleeps while a virus scanner has the file open. A file that is being created gets a random name. The location and
+# file system of a storage file are properties of the real file, and are salted so that they do not identify the
+# computer. The command supervisor and the watchdog are separate processes that run without the rest of the
+# library.
 CHANCE_AND_TIME = ("random", "time", "secrets", "uuid", "os.urandom", "psutil")
 KNOW_THE_WORLD = {
     f"failover/{name}.py"
@@ -110,7 +111,7 @@ def package_breaks(tree: ast.AST, package: str) -> Iterator[str]:
 
 
 def surroundings_breaks(tree: ast.AST) -> Iterator[str]:
-    """Nobody but `Surroundings` and what it gives draws chance or looks at a clock."""
+    """Yield each direct use of a clock or of randomness; these must come from `Surroundings`."""
     for name in imported(tree):
         if within(name, *CHANCE_AND_TIME):
             yield f"{name} belongs to `Surroundings`"
@@ -121,7 +122,7 @@ def surroundings_breaks(tree: ast.AST) -> Iterator[str]:
 
 
 def guest_breaks(tree: ast.AST, package: str) -> Iterator[str]:
-    """What is built on the library uses the public names, as a game does."""
+    """Yield each private import in a package that, like a game, must build on the public API."""
     allowed = (*MAY_IMPORT_BESIDE_PUBLIC[package], *(f"failover.{name}" for name in failover.__all__))
     for name in imported(tree):
         if within(name, "failover") and name != "failover" and not within(name, *allowed):
@@ -134,7 +135,7 @@ def game_breaks(tree: ast.AST, path: str) -> Iterator[str]:
             yield f"the game imports {name}, which is not public"
         if path.startswith("demo_game/rules/") and within(name, "failover", "pyglet", "trio"):
             yield f"a pure part of the game imports {name}"
-    for node in ast.walk(tree):  # `failover.net.peers` as an attribute
+    for node in ast.walk(tree):  # attribute access such as `failover.net.peers`
         match node:
             case ast.Attribute(value=ast.Name(id="failover"), attr=name) if name not in failover.__all__:
                 yield f"the game uses failover.{name}, which is not public"
@@ -186,7 +187,9 @@ def test_all_public_names_are_listed_in_order():
 
 
 def undocumented(name: str, thing: object) -> Iterator[str]:
-    """Yield what a reader of `help(name)` would miss. Docstrings that a decorator makes up do not count."""
+    """Yield the names of `thing` and its public members that lack a docstring. Generated docstrings do not
+    count.
+    """
     if not (inspect.isclass(thing) or inspect.isroutine(thing)):
         return
     text = thing.__doc__ or ""

@@ -1,4 +1,4 @@
-"""Chance in `apply` is the same on every member, fair, and different from command to command."""
+"""`context.random` is identical on every member, uniformly distributed, and different for each command."""
 
 from collections import Counter
 

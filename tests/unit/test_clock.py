@@ -1,4 +1,4 @@
-"""Timers go by one clock, which nobody can set (docs/internals/bugs-of-others.md, 92)."""
+"""All timers use one monotonic clock, never the wall clock (docs/internals/bugs-of-others.md, 92)."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ CAN_BE_SET = {
     ("datetime", "today"),
 }
 OUTSIDE = {"cli/ticket.py", "cli/witness_tickets.py", "cli/witness.py", "node/runtime/surroundings.py"}
-"""Until when a ticket is good is a date; so is how old a file is, and what a line for people begins with."""
+"""The files that may read the wall clock: for ticket expiry dates, file ages and the timestamps of log lines."""
 
 
 def readings(source: str) -> set[tuple[str, str]]:
-    """The clocks that a file names."""
+    """Return the (module, name) pair of every attribute access and `from` import in the source."""
     found = set()
     for node in ast.walk(ast.parse(source)):
         if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name):
@@ -51,7 +51,7 @@ def test_no_timer_goes_by_a_clock_that_can_be_set():
 
 @pytest.mark.skipif(sys.platform != "linux", reason="the other systems have other names for it")
 def test_the_clock_counts_suspend():
-    """A promise must run out while a laptop sleeps; CLOCK_MONOTONIC stands still then."""
+    """A promise must expire while a laptop sleeps, but CLOCK_MONOTONIC stops during sleep."""
     assert abs(system_clock() - time.clock_gettime(time.CLOCK_BOOTTIME)) < 1.0
 
 

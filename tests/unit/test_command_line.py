@@ -1,4 +1,4 @@
-"""The commands of `failover`: what they show, and one line for each error."""
+"""The output of `failover inspect`, `ticket` and `--version`, and their one-line errors."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The Raft core has one public class and one owner, and its policy cannot reach the state that safety rests on."""
+"""The Raft core is encapsulated: only the engine holds it, and policy code cannot reach safety-critical state."""
 
 import ast
 from pathlib import Path

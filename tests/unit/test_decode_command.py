@@ -1,4 +1,4 @@
-"""`failover decode`: golden datagrams, captures of our own and of tcpdump, and files that are none."""
+"""`failover decode` on golden datagrams, on captures from the library and from tcpdump, and on invalid files."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def run(*arguments):
 
 
 def golden_keys() -> str:
-    """A key log for the golden datagrams, from the channels that they were sealed with."""
+    """Return a key log for the golden datagrams, by recording the keys of the channels that encrypt them."""
     import importlib.util
 
     path = Path(__file__).parent / "net" / "make_golden.py"
@@ -67,7 +67,7 @@ def ring(keys):
 
 
 def capture_of(datagrams, **options):
-    """A capture of golden datagrams, one a second."""
+    """Return a pcap file that contains the datagrams, one second apart."""
     records = [
         pcap.record(1_000_000_000 + number, PLACES[each["from"]], ALICE, payload)
         for number, (each, payload) in enumerate(datagrams)
@@ -165,7 +165,7 @@ def test_texts_of_peers_do_not_reach_the_terminal_raw(tmp_path):
     assert "[red]bold[/red]" in output
 
 
-# Files that are none.
+# Invalid files.
 
 
 def one_line(result):
@@ -234,7 +234,7 @@ def test_a_file_that_is_not_there_is_one_line(tmp_path):
     assert result.exit_code == 2 and "No such file" in result.output
 
 
-# Other writers' forms.
+# pcap variants that other programs write.
 
 
 @pytest.mark.parametrize("order", "<>")
@@ -283,7 +283,7 @@ def test_tcpdump_reads_what_we_write(tmp_path, unsealed, require):
 
 
 class Counting:
-    """The smallest game."""
+    """A minimal state machine that records its commands."""
 
     def __init__(self):
         self.bodies = []
@@ -306,7 +306,7 @@ class Counting:
 
 
 def started(command):
-    """tcpdump, as soon as it listens."""
+    """Start tcpdump, and return its process once it is listening."""
     tcpdump = subprocess.Popen(command, stderr=subprocess.PIPE, text=True)
     while "listening on" not in tcpdump.stderr.readline():
         assert tcpdump.poll() is None

@@ -1,4 +1,4 @@
-"""Names and titles of others on a screen; titles have more tests in net/test_short_code_list.py."""
+"""Sanitizing untrusted names and titles for display. net/test_short_code_list.py has more tests for titles."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The pages hang together: every link leads somewhere, and docs/README.md leads to every page."""
+"""Every link in the documentation resolves, and every page is reachable from an index."""
 
 from __future__ import annotations
 
@@ -14,19 +14,19 @@ LINK = re.compile(r"(?<!`)\[(?:[^\]\[]|!?\[[^\]]*\]\([^)]*\))*\]\(([^)\s]+)\)")
 
 
 def without_code(text: str) -> str:
-    """A page without its blocks and pieces of code."""
+    """Remove the code blocks from Markdown text, and replace inline code with a placeholder."""
     return re.sub(r"`[^`\n]+`", "code", re.sub(r"^```.*?^```", "", text, flags=re.M | re.S))
 
 
 def anchors(page: Path) -> set[str]:
-    """The names of a page's headings, as code hosts and MkDocs make them."""
+    """Return the anchors of a page's headings, as code hosting sites and MkDocs generate them."""
     text = re.sub(r"^```.*?^```", "", page.read_text(encoding="utf-8"), flags=re.M | re.S)
     titles = re.findall(r"^#+ (.*)$", text, re.M)
     return {re.sub(r"[^\w\- ]", "", title.lower()).strip().replace(" ", "-") for title in titles}
 
 
 def links(page: Path) -> list[tuple[str, Path, str]]:
-    """The links of a page to files: as written, the file, the heading."""
+    """Return a page's links to local files, as (link target, resolved path, anchor)."""
     found = LINK.findall(without_code(page.read_text(encoding="utf-8")))
     parts = [(link, *link.partition("#")[::2]) for link in found if not re.match(r"[a-z]+:", link)]
     return [(link, (page.parent / path).resolve() if path else page, anchor) for link, path, anchor in parts]
@@ -47,7 +47,7 @@ def test_every_page_is_reached_from_the_index():
     while new:
         page = new.pop()
         reached.add(page)
-        if page.name == "README.md":  # indexes, not what pages say in passing
+        if page.name == "README.md":  # only links from index pages count
             new |= {path for _, path, _ in links(page) if path.suffix == ".md"} - reached
     assert {page for page in PAGES if DOCS in page.parents} - reached == set()
 

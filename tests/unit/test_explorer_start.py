@@ -1,4 +1,6 @@
-"""The explorer must be told what each new field of the core means; this says so within the quick tests."""
+"""The state-space explorer must handle every field of the Raft core. This catches a new field in the quick
+tier.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`python -O` leaves out asserts, and many frozen games are built so: what comes from outside is checked still."""
+"""Untrusted input is still validated under `python -O`, which strips asserts and is common in frozen games."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The pages make a site: MkDocs finds every page, link and heading, and nothing on it comes from elsewhere."""
+"""MkDocs builds the documentation without broken links, and the site loads no external resources."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`python -m tests`: what runs when, and that the quick tests reach every module."""
+"""`python -m tests` selects the right tests for each tier, and the quick tier imports every module."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.__main__ import ROOT, TYPES, main, stages
 
 
 def selects(arguments, **marks):
-    """Whether the pytest command for these arguments runs a test with these marks."""
+    """Return whether the pytest command for these arguments selects a test with these marks."""
     (command,) = (command for stage in stages(arguments) for command in stage if command[0] == "pytest")
     return eval(command[command.index("-m") + 1], {"slow": False, "long": False} | marks)
 

@@ -1,4 +1,4 @@
-"""What docs/how-to/troubleshoot-a-game.md quotes, the library says in just these words."""
+"""Every message that docs/how-to/troubleshoot-a-game.md quotes appears verbatim in the library."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ VARIES = re.compile(r"%(?:\.\d)?[dfgs]|…|\b\d[\d.]*\b")
 
 
 def said_by_the_library() -> str:
-    """All texts in its code, each on a line of its own."""
+    """Return all string literals in the library, one per line, with placeholders and numbers replaced by "…"."""
     trees = (ast.parse(path.read_text(encoding="utf-8")) for path in (ROOT / "failover").rglob("*.py"))
     texts = (node.value for tree in trees for node in ast.walk(tree) if isinstance(node, ast.Constant))
     return "\n".join(VARIES.sub("…", text) for text in texts if isinstance(text, str))
 
 
 def quoted() -> list[str]:
-    """Sentences in backticks: four words or more."""
+    """Return the messages that the page quotes: inline code with more than three lowercase words."""
     text = re.sub(r"^```.*?^```", "", PAGE.read_text(encoding="utf-8"), flags=re.M | re.S)
     return [each for each in re.findall(r"`([^`\n]+)`", text) if len(re.findall(r"[a-z]+ ", each)) > 3]
 

@@ -1,4 +1,4 @@
-"""What a type checker knows before a game runs: the state's own type, and a misspelled option."""
+"""A type checker infers the type of a game's state, and catches mistakes such as a misspelled option."""
 
 import subprocess
 import sys

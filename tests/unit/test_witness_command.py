@@ -1,4 +1,4 @@
-"""`failover witness` from inside: many games, and what one of them does to the others (nothing)."""
+"""`failover witness`, tested in-process: it serves many games, and a failure in one does not affect the others."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ async def until(condition: Any, within_s: float = DEADLINE_S) -> None:
 
 
 class Games:
-    """Founders of clusters, each in a task of its own, until the test ends."""
+    """Creates single-member clusters, each of which runs in its own task until the test ends."""
 
     def __init__(self, nursery: trio.Nursery) -> None:
         self._nursery = nursery
@@ -81,7 +81,7 @@ def impatient(monkeypatch: pytest.MonkeyPatch, relaxed_timing: None) -> None:
 
 
 class Served:
-    """A server that runs, and what it said."""
+    """A `WitnessServer` and the lines that it has logged."""
 
     def __init__(self, folder: Path, **options: Any) -> None:
         self.folder = folder
@@ -94,7 +94,7 @@ class Served:
 
     @property
     def open(self) -> int:
-        """How many games it is the witness of now."""
+        """The number of games whose witness is currently open."""
         return sum(game.witness is not None for game in self.server.games.values())
 
     def count(self, text: str) -> int:
@@ -103,7 +103,7 @@ class Served:
 
 @asynccontextmanager
 async def serving(folder: Path, *tickets: str, **options: Any) -> AsyncIterator[Served]:
-    """A server at work until the block ends."""
+    """Run a `WitnessServer` until the block exits."""
     it = Served(folder, **options)
 
     async def run() -> None:
@@ -148,7 +148,7 @@ async def test_a_removed_witness_ends_alone_and_its_storage_is_set_aside(games, 
         await until(lambda: it.count("this witness was removed from the game"))
         assert len(it.server.games) == 1 and has_witness(ben)
         assert len(list(tmp_path.glob("*.removed"))) == len(list(tmp_path.glob("*.db"))) == 1
-        (tmp_path / "tickets" / "again").write_text(await ada.invite())  # a new storage, a new member
+        (tmp_path / "tickets" / "again").write_text(await ada.invite())  # joins as a new member
         await until(lambda: has_witness(ada))
 
 
@@ -211,7 +211,7 @@ async def test_what_is_of_no_use_is_set_aside_and_no_secret_is_ever_said(games, 
         assert not it.has_returned and not it.server.games
         said = "\n".join(it.lines)
         assert used_up[20:40] not in said and "the cluster already has a witness" in said
-    async with serving(tmp_path / "second") as it:  # a storage that never came in is no cluster
+    async with serving(tmp_path / "second") as it:  # a storage file that never joined is not resumed
         await until(lambda: not it.server.games)
         assert it.lines == []
 
@@ -287,7 +287,7 @@ def test_tickets_stand_one_a_line_beside_what_is_for_people():
 
 
 def free_ports(count: int) -> range:
-    """So many in a row that are free now."""
+    """Return a range of `count` consecutive UDP ports that are currently free."""
     for first in range(40_000, 60_000, 17):
         sockets = []
         try:
@@ -331,7 +331,7 @@ async def test_where_no_port_is_left_it_says_so(games, tmp_path):
             await until(lambda: it.count(f"all ports from {ports[0]} to {ports[0]} are in use"))
 
 
-# --- what it says ---
+# --- log output ---
 
 
 def test_however_much_happens_so_many_lines_are_written():
