@@ -8,7 +8,7 @@ import pytest
 
 from tests.api_reference import FOLDER, ROOT, written
 
-ADVICE = "write it again: python -m tests.api_reference"
+ADVICE = "regenerate the pages with: python -m tests.api_reference"
 
 
 @pytest.fixture(scope="module")

@@ -114,11 +114,11 @@ def surroundings_breaks(tree: ast.AST) -> Iterator[str]:
     """Yield each direct use of a clock or of randomness; these must come from `Surroundings`."""
     for name in imported(tree):
         if within(name, *CHANCE_AND_TIME):
-            yield f"{name} belongs to `Surroundings`"
+            yield f"{name} must be accessed through `Surroundings`"
     for node in ast.walk(tree):
         match node:
             case ast.Attribute(value=ast.Name(id="os"), attr="urandom"):
-                yield "os.urandom belongs to `Surroundings`"
+                yield "os.urandom must be accessed through `Surroundings`"
 
 
 def guest_breaks(tree: ast.AST, package: str) -> Iterator[str]:
@@ -146,7 +146,7 @@ def breaks(path: str, source: str) -> list[str]:
     tree, parts = ast.parse(source), PurePosixPath(path).parts
     found = [f"relative import of {name}" for name in imported(tree) if name.startswith(".")]
     if ast.get_docstring(tree) is None:
-        found.append("no docstring that says what this file is for")
+        found.append("missing module docstring")
     if source.count("\n") > LINES_MAX:
         found.append(f"more than {LINES_MAX} lines; check whether the file has more than one job")
     is_window = parts[0] == "demo_game" and parts[1].startswith("window")

@@ -45,11 +45,11 @@ def test_no_timer_goes_by_a_clock_that_can_be_set():
         if readings(path.read_text(encoding="utf-8")) & CAN_BE_SET
     }
     assert users <= OUTSIDE
-    assert readings("import time\nx = time.time()") & CAN_BE_SET, "it would be found"
+    assert readings("import time\nx = time.time()") & CAN_BE_SET, "the check detects a violation"
     assert readings("from time import time") & CAN_BE_SET
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="the other systems have other names for it")
+@pytest.mark.skipif(sys.platform != "linux", reason="CLOCK_BOOTTIME is specific to Linux")
 def test_the_clock_counts_suspend():
     """A promise must expire while a laptop sleeps, but CLOCK_MONOTONIC stops during sleep."""
     assert abs(system_clock() - time.clock_gettime(time.CLOCK_BOOTTIME)) < 1.0

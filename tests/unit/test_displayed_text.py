@@ -16,4 +16,4 @@ def test_the_replicated_state_depends_on_what_a_name_may_hold_so_it_never_change
     replaced = [code for code in range(0x110000) if displayed_name(chr(code)) != chr(code)]
     assert (len(replaced), sum(replaced)) == (210, 117_759_249)
     titles = [displayed_title(f"A{chr(code)}b") for code in replaced]
-    assert [displayed_name(title) for title in titles] == titles, "a title holds nothing that a name may not"
+    assert [displayed_name(title) for title in titles] == titles, "a sanitized title is also a valid name"

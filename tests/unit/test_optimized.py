@@ -9,7 +9,7 @@ PROGRAM = """
 import cbor2
 from failover.errors import MalformedBytes
 from failover.messages import WIRE
-appended = [7, 5, 3, 2, [[4, 5, b"", [[], [], [], [], []]]], 3]  # with a membership of nobody
+appended = [7, 5, 3, 2, [[4, 5, b"", [[], [], [], [], []]]], 3]  # with an empty membership
 try:
     WIRE.decode_untrusted(cbor2.dumps(appended))
 except MalformedBytes as error:

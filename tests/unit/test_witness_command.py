@@ -207,7 +207,7 @@ async def test_what_is_of_no_use_is_set_aside_and_no_secret_is_ever_said(games, 
         (box / "cut off").write_text(used_up[:-5])
         (box / "folder").mkdir()
         await until(lambda: len(list(box.glob("*.refused"))) == 4)
-        assert (box / "empty").exists(), "somebody is about to write it"
+        assert (box / "empty").exists(), "an empty file may still be being written"
         assert not it.has_returned and not it.server.games
         said = "\n".join(it.lines)
         assert used_up[20:40] not in said and "the cluster already has a witness" in said
@@ -224,7 +224,7 @@ async def test_a_folder_full_of_files_is_taken_in_turns(tmp_path):
     box.poll()
     assert len(taken) == witness_tickets.TICKETS_MAX
     box.poll()
-    assert len(taken) == witness_tickets.TICKETS_MAX, "each once"
+    assert len(taken) == witness_tickets.TICKETS_MAX, "no file is read twice"
 
 
 def test_a_file_that_is_still_being_written_is_left_alone(tmp_path, monkeypatch):
@@ -246,7 +246,7 @@ async def test_a_game_that_is_not_there_yet_is_tried_again_until_it_is(games, tm
         await until(lambda: it.count("no response from"))
         ada = await games.found(storage=tmp_path / "ada.db")
         await until(lambda: has_witness(ada))
-        assert it.count("no response from") == 1, "once is enough"
+        assert it.count("no response from") == 1, "the same error is logged only once"
 
 
 async def test_a_ticket_for_a_cluster_that_is_served_changes_nothing(games, tmp_path):
