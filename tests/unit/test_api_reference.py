@@ -16,7 +16,7 @@ def pages():
     return {path.name: text for path, text in written().items()}
 
 
-def test_the_pages_are_as_they_would_be_written_today(pages):
+def test_the_committed_pages_are_up_to_date(pages):
     committed = {
         path.name: path.read_text(encoding="utf-8") for path in [*FOLDER.iterdir(), FOLDER.parent / "commands.md"]
     }
@@ -24,11 +24,11 @@ def test_the_pages_are_as_they_would_be_written_today(pages):
 
 
 @pytest.mark.parametrize("name", ["settings.md", "events.md", "errors.md", "status.md"])
-def test_every_option_field_and_error_has_a_text(pages, name):
+def test_every_option_field_and_error_has_a_description(pages, name):
     assert re.findall(r"^\| `.*\|  \|$", pages[name], re.M) == []
 
 
-def test_every_text_below_a_field_of_the_settings_is_there(pages):
+def test_every_settings_field_docstring_appears_in_the_reference(pages):
     source = (ROOT / "failover" / "settings.py").read_text(encoding="utf-8")
     below = re.findall(r'^    \w+: .* = .*\n    """(\w+ \w+ \w+)', source, re.M)
     assert len(below) > 10

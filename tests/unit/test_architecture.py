@@ -167,7 +167,7 @@ def breaks(path: str, source: str) -> list[str]:
 
 
 @pytest.mark.parametrize("path", SOURCES)
-def test_a_file_keeps_the_rules(path):
+def test_each_file_follows_the_architecture_rules(path):
     assert breaks(path, (ROOT / path).read_text(encoding="utf-8")) == []
 
 
@@ -249,7 +249,7 @@ def test_every_public_name_is_documented():
         ("demo_game/table/table.py", "\n" * LINES_MAX + "x = 1"),
     ],
 )
-def test_a_planted_violation_is_found(path, line):
+def test_an_injected_violation_is_detected(path, line):
     assert breaks(path, f'"""A file."""\n{line}\n') != []
 
 
@@ -270,15 +270,15 @@ def test_a_planted_violation_is_found(path, line):
         ("demo_game/play/session.py", "import failover\nimport trio"),
     ],
 )
-def test_what_is_allowed_passes(path, line):
+def test_allowed_imports_pass(path, line):
     assert breaks(path, f'"""A file."""\n{line}\n') == []
 
 
-def test_a_file_without_docstring_is_found():
+def test_a_missing_module_docstring_is_detected():
     assert breaks("failover/member.py", "x = 1\n") != []
 
 
-def test_a_name_without_docstring_is_found():
+def test_a_public_name_without_a_docstring_is_detected():
     class Bare:
         pass
 
@@ -297,7 +297,7 @@ def test_a_name_without_docstring_is_found():
     assert list(undocumented("sorted", sorted)) == []
 
 
-def test_ci_runs_what_the_readme_tells_a_reader_to_run_and_then_the_rest():
+def test_ci_runs_the_test_command_from_the_readme_with_the_all_option():
     readme = (ROOT / "README.md").read_text(encoding="utf-8").splitlines()
     commands = [line for line in readme if line.startswith("python3 -m venv")]
     assert len(commands) == 2

@@ -37,7 +37,7 @@ def readings(source: str) -> set[tuple[str, str]]:
     return found
 
 
-def test_no_timer_goes_by_a_clock_that_can_be_set():
+def test_no_timer_uses_the_wall_clock():
     """Symptom: timers fire wildly on an NTP step (NuRaft#611, PySyncObj#99, vesoft-inc/nebula#2723)."""
     users = {
         path.relative_to(LIBRARY).as_posix()
@@ -50,18 +50,18 @@ def test_no_timer_goes_by_a_clock_that_can_be_set():
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="CLOCK_BOOTTIME is specific to Linux")
-def test_the_clock_counts_suspend():
+def test_the_clock_includes_time_spent_suspended():
     """A promise must expire while a laptop sleeps, but CLOCK_MONOTONIC stops during sleep."""
     assert abs(system_clock() - time.clock_gettime(time.CLOCK_BOOTTIME)) < 1.0
 
 
-def test_the_clock_never_goes_back():
+def test_the_clock_is_monotonic():
     times = [system_clock() for _ in range(1000)]
     assert times == sorted(times)
 
 
 @pytest.mark.parametrize("platform", ["linux", "darwin"])
-def test_the_command_guard_reads_the_same_clock_as_the_member(monkeypatch, platform):
+def test_the_command_supervisor_reads_the_same_clock_as_the_member(monkeypatch, platform):
     """Otherwise a command could outlive its lease when the computer wakes from sleep."""
     with monkeypatch.context() as patch:
         patch.setattr(sys, "platform", platform)

@@ -36,13 +36,13 @@ def only_line(result) -> str:
     return lines[0]
 
 
-def test_version_is_said(run):
+def test_the_version_is_printed(run):
     result = run("--version")
     assert result.exit_code == 0
     assert only_line(result) == f"failover {failover.__version__}"
 
 
-def test_inspect_shows_what_a_storage_holds_and_no_key(run, tmp_path):
+def test_inspect_shows_the_contents_of_a_storage_file_but_not_its_key(run, tmp_path):
     path = tmp_path / "game [red].db"
     storage = SqliteStorage(path)
     storage.found(Identity(ME, b"\xcd" * 32, ClusterId(b"\x12" * 16)), HardState(Term(3), ME, 0.4))
@@ -57,7 +57,7 @@ def test_inspect_shows_what_a_storage_holds_and_no_key(run, tmp_path):
     assert "cd" * 16 not in result.output
 
 
-def test_inspect_shows_the_notes_but_none_of_their_secrets(run, tmp_path):
+def test_inspect_shows_metadata_records_without_their_secrets(run, tmp_path):
     path = tmp_path / "game.db"
     storage = SqliteStorage(path)
     storage.found(Identity(ME, b"\xcd" * 32, ClusterId(b"\x12" * 16)), HardState(Term(3), ME, 0.4))
@@ -81,7 +81,7 @@ def test_inspect_shows_the_notes_but_none_of_their_secrets(run, tmp_path):
 
 
 @pytest.mark.parametrize("note", ["cluster", "met"])
-def test_inspect_says_which_note_it_cannot_read(run, tmp_path, note):
+def test_inspect_reports_a_corrupt_metadata_record_in_one_line(run, tmp_path, note):
     path = tmp_path / "game.db"
     storage = SqliteStorage(path)
     storage.set_note(note, b"rubbish")
@@ -99,7 +99,7 @@ def test_inspect_says_which_note_it_cannot_read(run, tmp_path, note):
         (lambda path: path.write_bytes(b""), "empty"),
     ],
 )
-def test_inspect_says_in_one_line_what_is_wrong(run, tmp_path, make, says):
+def test_inspect_reports_an_unusable_file_in_one_line(run, tmp_path, make, says):
     path = tmp_path / "game.db"
     make(path)
     result = run("inspect", path)
@@ -114,7 +114,7 @@ def make_ticket(expires_at: int) -> Ticket:
 
 
 @pytest.mark.parametrize(("expires_at", "says"), [(0, "never"), (1, "(expired)"), (2**63, "far future")])
-def test_ticket_shows_what_is_in_it_and_no_secret(run, tmp_path, expires_at, says):
+def test_ticket_shows_the_contents_of_a_ticket_without_its_secrets(run, tmp_path, expires_at, says):
     ticket = make_ticket(expires_at)
     (tmp_path / "ticket.txt").write_text(ticket.text())
     for result in (run("ticket", typed=ticket.text() + "\n"), run("ticket", tmp_path / "ticket.txt")):
@@ -127,13 +127,13 @@ def test_ticket_shows_what_is_in_it_and_no_secret(run, tmp_path, expires_at, say
 @pytest.mark.parametrize(
     "text", ["", "hello", "failover1-", "failover1-abc", "x" * 100_000, "failover1-" + "a" * 300]
 )
-def test_a_wrong_ticket_gets_one_line(run, text):
+def test_an_invalid_ticket_gives_a_one_line_error(run, text):
     result = run("ticket", typed=text)
     assert result.exit_code == 1
     assert "ticket" in only_line(result)
 
 
-def test_a_picture_is_no_ticket(run, tmp_path):
+def test_a_binary_file_is_rejected_as_a_ticket(run, tmp_path):
     (tmp_path / "ticket.png").write_bytes(b"\x89PNG\xff\xfe" * 100)
     result = run("ticket", tmp_path / "ticket.png")
     assert result.exit_code == 1

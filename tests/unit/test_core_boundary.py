@@ -76,5 +76,5 @@ def test_the_core_has_no_public_fields():
         ("raft/policy/ranking.py", "from failover.raft.log import Log"),
     ],
 )
-def test_a_planted_violation_is_found(path, source):
+def test_an_injected_violation_is_detected(path, source):
     assert violations(path, source)

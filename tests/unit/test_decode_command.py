@@ -100,7 +100,7 @@ def written(tmp_path, content, name="file.pcap"):
     return path
 
 
-def test_with_the_keys_all_golden_datagrams_are_read(tmp_path, sealed, keys):
+def test_all_golden_datagrams_are_decoded_with_the_key_log(tmp_path, sealed, keys):
     result = run(written(tmp_path, sealed), "--keys", written(tmp_path, keys, "keys"), "--json")
     assert result.exit_code == 0, result.output
     lines = [json.loads(line) for line in result.output.splitlines()]
@@ -118,14 +118,14 @@ def test_with_the_keys_all_golden_datagrams_are_read(tmp_path, sealed, keys):
                 assert frame["message"] == {"kind": name, "fields": as_printed(values)}
 
 
-def test_our_own_capture_needs_no_keys_and_says_the_same(tmp_path, sealed, unsealed, keys):
+def test_the_librarys_own_capture_decodes_the_same_without_keys(tmp_path, sealed, unsealed, keys):
     with_keys = run(written(tmp_path, sealed), "--keys", written(tmp_path, keys, "keys"))
     without = run(written(tmp_path, unsealed, "own.pcap"))
     assert without.exit_code == 0
     assert without.output == with_keys.output
 
 
-def test_for_people_it_is_lines_with_times_ends_frames_and_fields(tmp_path, unsealed):
+def test_text_output_shows_times_endpoints_frames_and_fields(tmp_path, unsealed):
     output = run(written(tmp_path, unsealed)).output
     assert "\x1b" not in output, "plain when piped"
     lines = output.splitlines()
@@ -136,14 +136,14 @@ def test_for_people_it_is_lines_with_times_ends_frames_and_fields(tmp_path, unse
     assert lines[-1] == f"{len(GOLDEN['datagrams']):,} datagrams"
 
 
-def test_without_keys_it_says_what_can_be_seen(tmp_path, sealed):
+def test_without_keys_data_datagrams_are_reported_as_sealed(tmp_path, sealed):
     output = run(written(tmp_path, sealed)).output
     data = sum(each["type"] == "DATA" for each in GOLDEN["datagrams"])
     assert output.count("(sealed: no matching decryption key)") == data
     assert output.splitlines()[-1] == f"{len(GOLDEN['datagrams'])} datagrams, {data} not readable"
 
 
-def test_other_traffic_is_foreign_and_does_no_harm(tmp_path, keys):
+def test_unrelated_traffic_is_labeled_foreign_and_does_not_crash(tmp_path, keys):
     dice = random.Random(1)
     heads = [bytes([dice.choice([0x84, 4, 1, 99]), 1, 0, 0])[: dice.randint(0, 4)] for _ in range(300)]
     strange = [head + dice.randbytes(dice.randint(0, 2000)) for head in heads]
@@ -154,7 +154,7 @@ def test_other_traffic_is_foreign_and_does_no_harm(tmp_path, keys):
     assert "foreign" in kinds and kinds <= {"foreign", "DATA", "INITIATION", "RESPONSE", "COOKIE"}
 
 
-def test_texts_of_peers_do_not_reach_the_terminal_raw(tmp_path):
+def test_strings_from_peers_are_escaped_before_they_are_printed(tmp_path):
     from failover.messages import WIRE, JoinRefused
     from failover.net import frames
 
@@ -189,18 +189,18 @@ def one_line(result):
         (pcap.file_header() + struct.pack("<IIII", 0, 2**31, 10, 10) + bytes(10), "corrupt at packet 1"),
     ],
 )
-def test_a_file_that_is_no_capture_is_one_line(tmp_path, content, says):
+def test_an_invalid_capture_gives_a_one_line_error(tmp_path, content, says):
     line = one_line(run(written(tmp_path, content)))
     assert says in line and "file.pcap" in line
 
 
-def test_what_was_read_before_the_damage_is_shown(tmp_path, unsealed):
+def test_packets_before_a_truncation_are_still_shown(tmp_path, unsealed):
     result = run(written(tmp_path, unsealed[:-5]))
     assert "truncated in packet" in one_line(result)
     assert "    PING  token=" in result.output
 
 
-def test_every_cut_and_every_flipped_byte_is_survived(tmp_path, unsealed):
+def test_truncated_and_corrupted_captures_never_cause_a_crash(tmp_path, unsealed):
     short, dice = unsealed[:6000], random.Random(2)
     path = tmp_path / "file.pcap"
     for _ in range(60):
@@ -224,12 +224,12 @@ def test_every_cut_and_every_flipped_byte_is_survived(tmp_path, unsealed):
         (b"\xff\xfe\xfd", "the file is not text"),
     ],
 )
-def test_a_file_that_is_no_key_log_is_one_line(tmp_path, sealed, content, says):
+def test_an_invalid_key_log_gives_a_one_line_error(tmp_path, sealed, content, says):
     line = one_line(run(written(tmp_path, sealed), "--keys", written(tmp_path, content, "keys")))
     assert says in line and "keys" in line
 
 
-def test_a_file_that_is_not_there_is_one_line(tmp_path):
+def test_a_missing_file_is_reported(tmp_path):
     result = run(tmp_path / "nowhere.pcap")
     assert result.exit_code == 2 and "No such file" in result.output
 
@@ -251,7 +251,9 @@ def test_a_file_that_is_not_there_is_one_line(tmp_path):
         (12, b""),
     ],
 )
-def test_captures_of_other_networks_and_machines_are_read(tmp_path, order, magic, per_second, link, before):
+def test_captures_with_other_link_types_byte_orders_and_time_units_are_read(
+    tmp_path, order, magic, per_second, link, before
+):
     ours = pcap.record(0.0, ALICE, Address("192.0.2.9", 9), b"payload")[16:]
     packet = before + ours
     content = struct.pack(order + "IHHiIII", magic, 2, 4, 0, 0, 65535, link)
@@ -262,7 +264,7 @@ def test_captures_of_other_networks_and_machines_are_read(tmp_path, order, magic
     assert found == (1_000_000_000.5, ALICE, Address("192.0.2.9", 9), b"payload", True)
 
 
-def test_a_datagram_that_was_captured_in_part_is_no_riddle(sealed, keys):
+def test_a_partially_captured_datagram_is_reported_as_truncated(sealed, keys):
     payload = next(bytes.fromhex(each["hex"]) for each in GOLDEN["datagrams"] if each["type"] == "DATA")
     said = describe_untrusted(payload[:40], ring(keys), is_whole=False)
     assert said["frames"] is None and "beginning" in said["why"]
@@ -274,7 +276,7 @@ NOT_ON_WINDOWS = pytest.mark.skipif(sys.platform == "win32", reason="tcpdump doe
 
 
 @NOT_ON_WINDOWS
-def test_tcpdump_reads_what_we_write(tmp_path, unsealed, require):
+def test_tcpdump_can_read_the_librarys_captures(tmp_path, unsealed, require):
     require(shutil.which("tcpdump") is not None, "tcpdump is not installed")
     command = ["tcpdump", "-n", "-vv", "-r", str(written(tmp_path, unsealed))]
     told = subprocess.run(command, capture_output=True, text=True, timeout=30, check=True)
@@ -314,7 +316,7 @@ def started(command):
 
 
 @NOT_ON_WINDOWS
-async def test_tcpdump_and_a_key_log_show_what_members_said(tmp_path, require):
+async def test_a_tcpdump_capture_and_a_key_log_reveal_the_members_messages(tmp_path, require):
     require(shutil.which("tcpdump") is not None, "tcpdump is not installed")
     require(hasattr(os, "geteuid") and os.geteuid() == 0, "only root may capture")
     transport, path, log = failover.UdpTransport("127.0.0.1"), tmp_path / "net.pcap", tmp_path / "keys.txt"

@@ -33,7 +33,7 @@ def links(page: Path) -> list[tuple[str, Path, str]]:
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.relative_to(ROOT).as_posix())
-def test_every_link_leads_to_a_file_and_a_heading(page):
+def test_every_link_points_to_an_existing_file_and_heading(page):
     broken = [
         link
         for link, path, anchor in links(page)
@@ -42,7 +42,7 @@ def test_every_link_leads_to_a_file_and_a_heading(page):
     assert broken == []
 
 
-def test_every_page_is_reached_from_the_index():
+def test_every_page_is_reachable_from_the_index():
     reached, new = set(), {DOCS / "README.md", DOCS / "internals" / "README.md"}
     while new:
         page = new.pop()
@@ -52,7 +52,7 @@ def test_every_page_is_reached_from_the_index():
     assert {page for page in PAGES if DOCS in page.parents} - reached == set()
 
 
-def test_no_page_says_where_a_link_leads_by_the_name_of_a_file_that_is_gone():
+def test_every_docs_path_mentioned_in_code_or_pages_exists():
     named = re.compile(r"\bdocs/[\w/-]+\.md\b")
     texts = [path for folder in ("failover", "demo_game", "tests") for path in (ROOT / folder).rglob("*.py")]
     gone = [

@@ -61,7 +61,7 @@ def test_an_in_memory_member_does_not_load_optional_features():
     assert loaded & LAZY_MODULES == set()
 
 
-def test_what_a_failover_may_need_is_loaded_right_after_opening():
+def test_code_needed_for_a_failover_is_loaded_right_after_opening():
     run_in_member("""
         assert 'failover.node.status' not in sys.modules
 

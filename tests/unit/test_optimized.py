@@ -17,6 +17,6 @@ except MalformedBytes as error:
 """
 
 
-def test_a_membership_of_nobody_is_refused():
+def test_an_empty_membership_is_rejected_without_asserts():
     done = subprocess.run([sys.executable, "-O", "-c", PROGRAM], capture_output=True, text=True, check=True)
     assert "at least one voter" in done.stdout

@@ -123,7 +123,7 @@ def test_put_stores_wildcards_and_variables_literally(tmp_path, monkeypatch):
     assert bodies == [b"*", b"~", b"$PATH"]
 
 
-def test_a_log_that_a_viewer_has_open_loses_neither_lines_nor_backups(tmp_path, monkeypatch):
+def test_log_rotation_loses_nothing_while_another_program_has_the_log_open(tmp_path, monkeypatch):
     log, backup = tmp_path / "log", tmp_path / "log.1"
     backup.write_text("older\n", encoding="utf-8")
     viewer = log.open("a", encoding="utf-8")

@@ -24,7 +24,7 @@ def quoted() -> list[str]:
     return [each for each in re.findall(r"`([^`\n]+)`", text) if len(re.findall(r"[a-z]+ ", each)) > 3]
 
 
-def test_every_line_that_is_quoted_is_one_of_the_library():
+def test_every_quoted_message_exists_in_the_library():
     said, lines = said_by_the_library(), quoted()
     assert len(lines) > 10
     parts = {line: [each.strip() for each in VARIES.split(line)] for line in lines}

@@ -53,7 +53,7 @@ failover.start_member(TextReply(), found=True)
 
 
 @pytest.mark.slow  # mypy reads the whole library
-def test_a_type_checker_knows_the_state_and_finds_slips(tmp_path):
+def test_mypy_infers_the_state_type_and_reports_mistakes(tmp_path):
     game = tmp_path / "game.py"
     game.write_text(GAME, encoding="utf-8")
     root = Path(__file__).parents[2]

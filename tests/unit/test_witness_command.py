@@ -123,7 +123,7 @@ def has_witness(member: failover.Member) -> bool:
 # --- many clusters ---
 
 
-async def test_one_process_serves_many_and_goes_on_with_all_of_them(games, tmp_path):
+async def test_one_process_serves_many_games_and_resumes_them_all_after_a_restart(games, tmp_path):
     members = [await games.found() for _ in range(4)]
     tickets = [await member.invite() for member in members]
     async with serving(tmp_path, *tickets) as it:
@@ -139,7 +139,7 @@ async def test_one_process_serves_many_and_goes_on_with_all_of_them(games, tmp_p
         await until(lambda: it.count("ada is now the host") == 4)
 
 
-async def test_a_removed_witness_ends_alone_and_its_storage_is_set_aside(games, tmp_path):
+async def test_removing_one_witness_sets_its_storage_aside_and_leaves_the_others_running(games, tmp_path):
     ada, ben = await games.found(), await games.found()
     async with serving(tmp_path, await ada.invite(), await ben.invite()) as it:
         await until(lambda: it.open == 2 and has_witness(ada) and has_witness(ben))
@@ -152,7 +152,7 @@ async def test_a_removed_witness_ends_alone_and_its_storage_is_set_aside(games, 
         await until(lambda: has_witness(ada))
 
 
-async def test_a_damaged_storage_is_said_and_left_alone(games, tmp_path):
+async def test_a_corrupt_storage_file_is_reported_and_not_modified(games, tmp_path):
     ada, ben = await games.found(), await games.found()
     async with serving(tmp_path, await ada.invite(), await ben.invite()) as it:
         await until(lambda: it.open == 2 and has_witness(ada) and has_witness(ben))
@@ -170,7 +170,7 @@ def _members(game: Any) -> set[failover.MemberId]:
     return {info.member for info in game.witness.status().members}
 
 
-async def test_a_mistake_in_one_cluster_is_nothing_to_the_others(games, tmp_path, monkeypatch):
+async def test_an_exception_in_one_game_does_not_affect_the_others(games, tmp_path, monkeypatch):
     ada, ben = await games.found(), await games.found()
     async with serving(tmp_path, await ada.invite(), await ben.invite()) as it:
         await until(lambda: it.open == 2 and has_witness(ada) and has_witness(ben))
@@ -184,7 +184,7 @@ async def test_a_mistake_in_one_cluster_is_nothing_to_the_others(games, tmp_path
 # --- tickets ---
 
 
-async def test_a_file_with_a_ticket_is_taken_while_it_runs_and_deleted_when_it_was_of_use(games, tmp_path):
+async def test_a_ticket_file_is_picked_up_at_run_time_and_deleted_after_joining(games, tmp_path):
     ada = await games.found()
     async with serving(tmp_path):
         post = tmp_path / "tickets" / "ada.txt"
@@ -193,7 +193,7 @@ async def test_a_file_with_a_ticket_is_taken_while_it_runs_and_deleted_when_it_w
         await until(lambda: not post.exists())
 
 
-async def test_what_is_of_no_use_is_set_aside_and_no_secret_is_ever_said(games, tmp_path):
+async def test_unusable_ticket_files_are_set_aside_and_no_secret_is_logged(games, tmp_path):
     ada = await games.found()
     used_up = await ada.invite()
     async with serving(tmp_path / "first", used_up):
@@ -216,7 +216,7 @@ async def test_what_is_of_no_use_is_set_aside_and_no_secret_is_ever_said(games, 
         assert it.lines == []
 
 
-async def test_a_folder_full_of_files_is_taken_in_turns(tmp_path):
+async def test_a_full_ticket_folder_is_processed_in_limited_batches(tmp_path):
     taken = []
     box = TicketFolder(tmp_path, lambda ticket, done: taken.append(ticket))
     for number in range(200):
@@ -236,7 +236,7 @@ def test_a_file_that_is_still_being_written_is_left_alone(tmp_path, monkeypatch)
     assert taken == []
 
 
-async def test_a_game_that_is_not_there_yet_is_tried_again_until_it_is(games, tmp_path, monkeypatch):
+async def test_an_unreachable_game_is_retried_until_it_is_online(games, tmp_path, monkeypatch):
     monkeypatch.setattr("failover.node.bootstrap.join_client.UNREACHABLE_AFTER_S", 0.2)
     monkeypatch.setattr("failover.cli.witness_game.RETRY_FIRST_S", 0.05)
     async with failover.open_member(Nothing(), found=True, bind=HERE, storage=tmp_path / "ada.db") as ada:
@@ -249,7 +249,7 @@ async def test_a_game_that_is_not_there_yet_is_tried_again_until_it_is(games, tm
         assert it.count("no response from") == 1, "the same error is logged only once"
 
 
-async def test_a_ticket_for_a_cluster_that_is_served_changes_nothing(games, tmp_path):
+async def test_a_second_ticket_for_the_same_game_changes_nothing(games, tmp_path):
     ada = await games.found()
     async with serving(tmp_path, await ada.invite()) as it:
         await until(lambda: it.open == 1 and has_witness(ada))
@@ -258,19 +258,19 @@ async def test_a_ticket_for_a_cluster_that_is_served_changes_nothing(games, tmp_
         assert judged == [True] and len(it.server.games) == 1
 
 
-async def test_a_short_code_is_as_good_as_a_ticket_on_the_same_network(games, tmp_path):
+async def test_a_short_code_works_like_a_ticket_on_the_same_network(games, tmp_path):
     ada = await games.found()
     async with serving(tmp_path, await ada.short_code()):
         await until(lambda: has_witness(ada))
 
 
-async def test_tickets_that_are_all_of_no_use_end_it(tmp_path):
+async def test_the_server_exits_if_no_ticket_is_usable(tmp_path):
     async with serving(tmp_path, "failover1-abc", "hello world, this is no ticket") as it:
         await until(lambda: it.has_returned)
         assert len(it.lines) == 2
 
 
-async def test_there_is_room_for_so_many_and_no_more(games, tmp_path, monkeypatch):
+async def test_the_number_of_games_is_limited(games, tmp_path, monkeypatch):
     monkeypatch.setattr(witness_server, "GAMES_MAX", 1)
     ada, ben = await games.found(), await games.found()
     async with serving(tmp_path, await ada.invite(), await ben.invite()) as it:
@@ -279,7 +279,7 @@ async def test_there_is_room_for_so_many_and_no_more(games, tmp_path, monkeypatc
         assert len(it.server.games) == 1
 
 
-def test_tickets_stand_one_a_line_beside_what_is_for_people():
+def test_a_ticket_list_ignores_comments_and_blank_lines():
     assert tickets_in("# of Ada\nfailover1-a  # until May\n\n  failover1-b\r\n") == ["failover1-a", "failover1-b"]
 
 
@@ -303,7 +303,7 @@ def free_ports(count: int) -> range:
     raise AssertionError("no free ports")
 
 
-async def test_each_cluster_has_a_port_of_the_range_and_keeps_it(games, tmp_path):
+async def test_each_game_gets_a_port_from_the_range_and_keeps_it_after_a_restart(games, tmp_path):
     ports = free_ports(3)
     members = [await games.found() for _ in range(2)]
     tickets = [await member.invite() for member in members]
@@ -322,7 +322,7 @@ async def test_each_cluster_has_a_port_of_the_range_and_keeps_it(games, tmp_path
     )
 
 
-async def test_where_no_port_is_left_it_says_so(games, tmp_path):
+async def test_an_exhausted_port_range_is_reported(games, tmp_path):
     ports = free_ports(1)
     ada = await games.found()
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as taken:
@@ -334,7 +334,7 @@ async def test_where_no_port_is_left_it_says_so(games, tmp_path):
 # --- log output ---
 
 
-def test_however_much_happens_so_many_lines_are_written():
+def test_log_lines_are_rate_limited():
     said, now = [], [0.0]
     log = GameLog(said.append, lambda: now[0])
     for number in range(1_000):
@@ -345,7 +345,7 @@ def test_however_much_happens_so_many_lines_are_written():
     assert said[-2:] == ["(970 lines suppressed)", "later"]
 
 
-async def test_a_full_disk_is_said_and_its_end_too(games, tmp_path, monkeypatch):
+async def test_a_storage_error_and_the_recovery_from_it_are_logged(games, tmp_path, monkeypatch):
     monkeypatch.setattr("failover.cli.witness_log.POLL_INTERVAL_S", 0.02)
     ada = await games.found()
     async with serving(tmp_path, await ada.invite()) as it:
@@ -358,7 +358,7 @@ async def test_a_full_disk_is_said_and_its_end_too(games, tmp_path, monkeypatch)
         await until(lambda: it.count("storage recovered") == 1)
 
 
-async def test_who_waits_to_be_let_in_says_by_what_it_is_known(games, tmp_path, caplog):
+async def test_a_witness_awaiting_approval_logs_its_fingerprint(games, tmp_path, caplog):
     caplog.set_level("INFO", "failover")
     ada = await games.found(settings=failover.Settings(confirm_identity=True))
     async with serving(tmp_path, await ada.invite()):
@@ -370,7 +370,7 @@ async def test_who_waits_to_be_let_in_says_by_what_it_is_known(games, tmp_path, 
         await until(lambda: has_witness(ada))
 
 
-def test_what_cannot_be_written_does_not_end_it(tmp_path):
+def test_characters_that_the_terminal_cannot_encode_do_not_cause_a_crash(tmp_path):
     folder = tmp_path / "Zoë 🎲"
     result = CliRunner(charset="ascii").invoke(main, ["witness", "--folder", str(folder), "failover1-abc"])
     assert result.exit_code == 1 and "no games to witness" in result.output
@@ -387,19 +387,19 @@ def test_what_cannot_be_written_does_not_end_it(tmp_path):
         (["--tickets-from", "/nowhere/at/all"], "No such file"),
     ],
 )
-def test_a_wrong_call_gets_one_line(tmp_path, arguments, says):
+def test_invalid_arguments_give_a_one_line_error(tmp_path, arguments, says):
     result = CliRunner().invoke(main, ["witness", "--folder", str(tmp_path), *arguments])
     assert result.exit_code == 2 and says in result.output.splitlines()[-1]
 
 
-def test_a_wrong_ticket_is_an_error_of_one_line(tmp_path):
+def test_an_invalid_ticket_gives_a_one_line_error(tmp_path):
     result = CliRunner().invoke(main, ["witness", "--folder", str(tmp_path), "failover1-abc"])
     assert result.exit_code == 1
     assert result.output.splitlines()[-1].startswith("Error: no games to witness")
     assert "cut off" in result.output or "mistyped" in result.output
 
 
-def test_settings_that_are_none_are_an_error_of_one_line(tmp_path):
+def test_invalid_settings_give_a_one_line_error(tmp_path):
     (tmp_path / "settings.toml").write_text("hearbeat_s = 3")
     options = ["--folder", str(tmp_path), "--settings", str(tmp_path / "settings.toml")]
     result = CliRunner().invoke(main, ["witness", *options])
