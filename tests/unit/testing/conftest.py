@@ -1,4 +1,4 @@
-"""Makes the helpers beside the tests importable: pytest's importlib mode leaves `sys.path` alone."""
+"""Makes this folder's helpers importable, because pytest's importlib mode does not add it to `sys.path`."""
 
 import sys
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Commands for `check_deterministic`, drawn from dice: of the ready machines, and of whole games of Hexhold."""
+"""Random command generators for `check_deterministic`, for the built-in state machines and for Hexhold."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def queue_commands(dice: random.Random):
 
 
 def hexhold_commands(dice: random.Random) -> Iterator[Command]:
-    """Three players, game after game; a machine of its own shows what makes sense next."""
+    """Yield commands for consecutive three-player games, using a local state machine to choose sensible moves."""
     machine, index, now = Hexhold(), 0, 0.0
     players = [Player(fake_member_id(seat), f"player {seat}", secret=dice.randbytes(32)) for seat in range(3)]
     for turn in range(500):
@@ -88,5 +88,5 @@ def hexhold_commands(dice: random.Random) -> Iterator[Command]:
 
 
 def table_member(table) -> int:
-    """Whoever sits there."""
+    """Return the number of the first member that has a seat at the table."""
     return next(number for number in range(3) if table.seat_of(fake_member_id(number), 0) >= 0)

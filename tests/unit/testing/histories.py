@@ -1,4 +1,4 @@
-"""Histories for tests: written as intervals, drawn at random, and judged by brute force."""
+"""Builds operation histories from intervals or at random, and checks their linearizability by brute force."""
 
 from __future__ import annotations
 
@@ -14,7 +14,9 @@ INTERNAL = object()
 
 @dataclass(frozen=True)
 class Span:
-    """One operation as an interval. Without a reply it is known to have ended so."""
+    """One operation as a time interval. `heard` is its reply, or else `UNKNOWN`, `REFUSED` or `SILENT`
+    (unanswered).
+    """
 
     begins: float
     ends: float
@@ -25,7 +27,9 @@ class Span:
 
 
 def history_of(*spans: Span) -> History:
-    """Tell a history its moments in their order; of equal times, beginnings come first: they overlap."""
+    """Record the spans in a `History` in time order. At equal times invocations come first, so those spans
+    overlap.
+    """
     history = History()
     moments = [(span.begins, 0, position) for position, span in enumerate(spans)]
     moments += [(span.ends, 1, position) for position, span in enumerate(spans) if span.heard is not SILENT]
@@ -48,10 +52,10 @@ def history_of(*spans: Span) -> History:
 def random_spans(
     seed: int, model: Model, asks: list[object], number: int, *, width: float = 3.0, with_places: bool = False
 ) -> list[Span]:
-    """Draw what really happened, one operation after the other, and then widen the instants to intervals.
+    """Generate a random sequential execution, then widen the instant of each operation to an interval.
 
-    Such a history is linearizable by construction. Some that happened are only unknown to their callers; some that
-    did not happen are refused, unknown, or never answered.
+    The result is linearizable by construction. Some operations that took effect have an unknown outcome or no
+    response. Those that did not take effect are refused, unknown or unanswered.
     """
     dice = random.Random(seed)
     spans, state = [], model.initial()
@@ -59,14 +63,14 @@ def random_spans(
         asked = dice.choice(asks)
         begins, ends = instant - dice.uniform(0, width), instant + dice.uniform(0, width)
         fate = dice.random()
-        if fate < 0.15:  # it never happened
+        if fate < 0.15:  # the operation never takes effect
             spans.append(Span(begins, ends, asked, dice.choice((UNKNOWN, REFUSED, SILENT))))
             continue
         state, reply = model.apply(state, asked)
         heard = reply
         if fate < 0.3:
             heard, begins = dice.choice((UNKNOWN, SILENT)), begins - dice.uniform(0, 5 * width)
-            ends = dice.uniform(begins, ends)  # it may have given up before it happened
+            ends = dice.uniform(begins, ends)  # the caller may give up before the operation takes effect
         elif fate < 0.35:
             heard = ANY_REPLY
         spans.append(Span(begins, ends, asked, heard, instant if with_places else None, f"p{instant % 5}"))
@@ -75,7 +79,7 @@ def random_spans(
 
 
 def is_linearizable_by_brute_force(operations: list[Operation], model: Model) -> bool:
-    """Try every order of every subset that can have happened. Slow and obvious."""
+    """Try every order of every subset of operations that may have taken effect. Slow, but obviously correct."""
     certain = [each for each in operations if each.outcome is Outcome.REPLIED]
     optional = [each for each in operations if each.outcome in (UNKNOWN, SILENT)]
     for choice in range(1 << len(optional)):
@@ -86,7 +90,7 @@ def is_linearizable_by_brute_force(operations: list[Operation], model: Model) ->
 
 
 def fits(order: tuple[Operation, ...], model: Model) -> bool:
-    """Whether these can have happened in this order, and no other operation at all."""
+    """Return whether running exactly these operations in this order is consistent with real time and the model."""
     state = model.initial()
     for position, each in enumerate(order):
         if any(

@@ -1,4 +1,4 @@
-"""State machines with one mistake each, for the tests of `check_deterministic`; other processes import them."""
+"""State machines for testing `check_deterministic`, most with one injected bug. Worker processes import them."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import time
 
 
 class Words:
-    """Has no mistake: remembers words, and replies how often it was told each."""
+    """A correct state machine that counts words and replies with the new count."""
 
     def __init__(self):
         self.words: dict[str, int] = {}
@@ -33,7 +33,7 @@ class Words:
 
 
 class SecondEdition(Words):
-    """Has no mistake either: from version 2 on it knows a word when it begins, and replies with the version."""
+    """A correct, versioned state machine. `apply` asserts that it has been migrated to the newest version."""
 
     version, oldest_version = 3, 1
 
@@ -46,6 +46,8 @@ class SecondEdition(Words):
 
 
 class GoesThroughASet(Words):
+    """Replies in the iteration order of a set."""
+
     def apply(self, command, context):
         super().apply(command, context)
         return ",".join(set(self.words)).encode()
@@ -58,6 +60,8 @@ class Hashes(Words):
 
 
 class LooksAtAddresses(Words):
+    """Replies with a memory address."""
+
     def apply(self, command, context):
         return b"%d" % id(command)
 
@@ -74,6 +78,8 @@ class ForgetsInSnapshots(Words):
 
 
 class ForgetsWhatNoDigestShows(Words):
+    """Has a counter that is missing from both the snapshot and the digest."""
+
     def __init__(self):
         super().__init__()
         self.told = 0
@@ -91,6 +97,8 @@ class AddsInRestore(Words):
 
 
 class ThawsInSnapshots(Words):
+    """Reads the live state while its snapshot is being consumed, instead of freezing a copy."""
+
     def snapshot(self):
         for word in list(self.words):
             yield json.dumps([word, self.words[word]]).encode() + b"\n"
@@ -120,6 +128,8 @@ class RaisesInSnapshots(Words):
 
 
 class PiecesOfText(Words):
+    """Yields strings instead of bytes as snapshot chunks."""
+
     def snapshot(self):
         return iter(["text"])
 
@@ -143,7 +153,7 @@ class Dies(Words):
 
 
 class Counts:
-    """Shows its contexts in its replies."""
+    """Echoes each command's context in its reply."""
 
     def __init__(self):
         self.seen = 0
@@ -167,5 +177,5 @@ class Counts:
 
 
 def configured():
-    """A factory, such as for a machine that takes options."""
+    """Create a state machine, like a factory function for a class that takes options."""
     return Counts()

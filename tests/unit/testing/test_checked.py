@@ -1,4 +1,4 @@
-"""`Checked` stops a game at the first command that would make its members differ, and names the field."""
+"""`Checked` raises at the first command that would make replicas diverge, and names the field that differs."""
 
 import itertools
 import json
@@ -12,7 +12,7 @@ RUNS = itertools.count()
 
 
 class Board:
-    """Right; each class below has one mistake."""
+    """A correct state machine. Each subclass below, except `Dice`, has one bug."""
 
     def __init__(self):
         self.pieces = {"ada": [1, 2]}

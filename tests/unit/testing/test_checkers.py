@@ -1,4 +1,4 @@
-"""Each oracle accepts what is allowed and raises at what is not, at the first step."""
+"""Each invariant checker accepts legal behavior and raises at the first illegal step."""
 
 from __future__ import annotations
 
@@ -198,7 +198,7 @@ class TestStoredBeforeSaid:
 
 def test_a_leader_commits_in_its_own_term():
     own = OwnTermCommits()
-    own.leads(A, 1, Term(4), LogIndex(7), Term(3))  # known before it led
+    own.leads(A, 1, Term(4), LogIndex(7), Term(3))  # committed before A became leader
     own.leads(A, 1, Term(4), LogIndex(7), Term(3))
     own.leads(A, 1, Term(4), LogIndex(9), Term(4))
     with pytest.raises(Violation):
@@ -252,7 +252,7 @@ def test_a_read_sees_what_was_done():
 
 
 class TestPromises:
-    """A promises one second to B, leader of term 2, at true time 10; its clock is right."""
+    """At true time 10, member A promises one second to B, the leader of term 2. A's clock is accurate."""
 
     def kept(self) -> PromisesKept:
         kept = PromisesKept()
@@ -274,7 +274,7 @@ class TestPromises:
         with pytest.raises(Violation, match="promised to"):
             self.decides(self.kept(), A, C, message, 10.99)
         self.decides(self.kept(), A, C, message, 11.01)
-        self.decides(self.kept(), C, A, message, 10.5)  # it has promised nothing
+        self.decides(self.kept(), C, A, message, 10.5)  # C has made no promise
 
     @pytest.mark.parametrize("message", HELP, ids=lambda message: type(message).__name__)
     def test_a_release_makes_free_from_its_leader_alone(self, message):
@@ -294,7 +294,7 @@ class TestPromises:
         kept = self.kept()
         with pytest.raises(Violation):
             self.decides(kept, A, C, self.HELP[3], 10.9, life=2)
-        self.decides(kept, A, C, self.HELP[3], 10.92, life=2)  # a fast clock may show that it is over
+        self.decides(kept, A, C, self.HELP[3], 10.92, life=2)  # on a fast clock, the promise may have expired
 
     def test_nobody_stands_with_a_release_that_was_never_given(self):
         request = VoteRequest(Term(3), LogIndex(0), Term(0), Release(B, Term(2)))
@@ -311,7 +311,7 @@ class TestPromises:
 
 
 class Lease:
-    """Named as one of the core's."""
+    """A stub that has the name of a class in the Raft core, so that `Sizes` applies that class's limits."""
 
     def __init__(self, size: int) -> None:
         self._sent = dict.fromkeys(range(size))

@@ -1,4 +1,4 @@
-"""`check_deterministic`, in real processes: finds each planted mistake, and says where and what."""
+"""`check_deterministic` detects each injected bug in real processes, and reports what went wrong and where."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The record of what clients asked and heard, and exactly-once."""
+"""`History`, which records client operations and their outcomes, and `check_exactly_once`."""
 
 from __future__ import annotations
 

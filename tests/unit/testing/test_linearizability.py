@@ -1,4 +1,4 @@
-"""The judge is judged: wrong histories are refused with a reason, right ones accepted, and brute force agrees."""
+"""The linearizability checker accepts valid histories, explains invalid ones, and agrees with brute force."""
 
 from __future__ import annotations
 
@@ -212,18 +212,18 @@ def test_brute_force_agrees_about_tiny_histories(model, seed, number, changes):
 
 
 def spoilt(spans: list[Span], dice: random.Random) -> list[Span]:
-    """Change something that matters, or may."""
+    """Apply one random mutation that may make the history non-linearizable."""
     at, other = dice.randrange(len(spans)), dice.randrange(len(spans))
     one = spans[at]
     match dice.randrange(5):
-        case 0:  # the reply of another
+        case 0:  # use another operation's reply
             one = replace(one, heard=spans[other].heard)
-        case 1:  # another time
+        case 1:  # shift the operation in time
             shift = dice.uniform(-5, 5)
             one = replace(one, begins=one.begins + shift, ends=one.ends + shift)
-        case 2:  # it is said that it did not happen
+        case 2:  # claim that the operation was refused
             one = replace(one, heard=REFUSED)
-        case 3:  # never asked for
+        case 3:  # drop the operation
             return spans[:at] + spans[at + 1 :] if len(spans) > 1 else spans
         case 4:
             one = replace(one, ends=one.begins + (one.ends - one.begins) / 4)
@@ -231,7 +231,7 @@ def spoilt(spans: list[Span], dice: random.Random) -> list[Span]:
 
 
 def test_spoiling_spoils():
-    """Else the comparison with brute force would compare little."""
+    """Otherwise the comparison with brute force would prove little."""
     wrong = 0
     for seed in range(200):
         dice = random.Random(seed)
@@ -282,7 +282,7 @@ def test_too_much_work_is_undecided_and_no_success():
 
 
 def test_parts_are_judged_alone():
-    """Together these would be 2**40 sets of operations."""
+    """Checked together, these operations would have 2**40 subsets."""
     spans = [Span(0, 100, Put(f"key {key}", value), ANY_REPLY) for key in range(20) for value in range(2)]
     spans += [Span(101, 102, Get(f"key {key}"), 1) for key in range(19)]
     assert check_linearizable(history_of(*spans), MAP).is_linearizable

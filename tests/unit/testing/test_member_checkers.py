@@ -1,4 +1,4 @@
-"""Each checker accepts what may happen, and objects to what may not."""
+"""Each of the simulator's member-level checkers accepts legal behavior and rejects violations."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def vote(granted=True):
 
 
 def promised(seconds=1.0):
-    """Ben has promised Ada, counted from 10.0."""
+    """Return a checker in which Ben has made a promise to Ada that runs from time 10.0."""
     checker = PromisesKept()
     checker.on_send(ADA, BEN, heartbeat(1), 10.0)
     checker.on_send(BEN, ADA, promise(1, seconds), 10.2)
@@ -73,7 +73,7 @@ def test_who_promised_does_not_stand_itself():
 
 
 def test_what_left_for_the_disk_before_the_leader_won_may_come_late():
-    """A vote, or a request for votes, of the leader's own term or of an earlier one elects nobody any more."""
+    """A vote or vote request for the leader's term, or for an earlier term, can no longer elect another leader."""
     late = VoteResponse(Term(1), Term(1), granted=True)
     promised().on_send(BEN, EVE, late, 10.5)
     promised().on_send(BEN, EVE, VoteRequest(Term(1), LogIndex(0), Term(0)), 10.5)

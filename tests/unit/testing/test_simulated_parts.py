@@ -1,4 +1,4 @@
-"""The simulated clock, network, disk and writer, one by one."""
+"""Unit tests for the simulated clock, network, disk and disk writer."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def test_a_new_rate_holds_from_now_on_and_a_sleep_is_seen_by_the_members_clock_a
 
 
 class Ends:
-    """Two sockets and what they got."""
+    """Two sockets on a simulated network."""
 
     def __init__(self, **link) -> None:
         self.time, self.happened = VirtualTime(), Counter()
@@ -140,7 +140,7 @@ def writes(count):
 
 
 class Machine:
-    """A disk, and a process's writer on it."""
+    """A simulated disk and one process's writer for it."""
 
     def __init__(self, directory, seed=1, takes_s=(0.1, 0.1)) -> None:
         self.time, self.happened = VirtualTime(), Counter()
@@ -204,7 +204,7 @@ def test_a_crash_leaves_a_beginning_of_what_was_being_written(machine):
         m.writer.write(first)
         for write in others:
             m.writer.write(write)
-        m.time.run(0.15)  # the first is durable, the others are on their way
+        m.time.run(0.15)  # the first write is durable, the others are in flight
         assert m.said == [1]
         found = m.crash_and_load()
         assert found == list(range(1, len(found) + 1))

@@ -1,4 +1,4 @@
-"""Several trio runs in one thread, stepped by hand."""
+"""`SteppedRun` lets several trio runs share one thread and be stepped explicitly."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from failover.testing.simulation.trio_runs import SteppedRun, Stuck, Unsupported
 
 
 def in_steps(main, now, until):
-    """Run alone, its clock jumping from deadline to deadline; returns when it had something to do."""
+    """Step one run, advancing its clock from deadline to deadline; return the run and the times of its steps."""
     run, times = SteppedRun(main, lambda: now[0]), []
     while not run.is_over and now[0] <= until:
         run.step()
@@ -169,10 +169,10 @@ def test_the_async_generators_of_one_run_are_not_closed_by_another():
 
 
 def test_what_a_run_held_can_be_forgotten():
-    """Found by a long simulation: each run of a member stayed in memory for good."""
+    """Regression test: long simulations leaked every trio run of every member."""
 
     class Clock(list):
-        """Known to the run, and knows the run."""
+        """A clock that forms a reference cycle with its run."""
 
     async def main():
         await trio.sleep(1.0)

@@ -1,4 +1,4 @@
-"""A simulation may run inside a trio run of the caller's."""
+"""A simulation can run inside the caller's own trio run."""
 
 from __future__ import annotations
 
