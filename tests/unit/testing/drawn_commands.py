@@ -84,7 +84,7 @@ def hexhold_commands(dice: random.Random) -> Iterator[Command]:
         member = None if sender is None else fake_member_id(sender)
         machine.apply(body, failover.Context(LogIndex(index), Epoch(Generation(b""), Term(1)), member, now))
         yield Command(body=body, sender=sender, after_s=0.5)
-    assert machine.view().game > 0, "a game was played"
+    assert machine.view().game > 0, "at least one game must have been played"
 
 
 def table_member(table) -> int:

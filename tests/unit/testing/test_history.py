@@ -22,7 +22,7 @@ def test_an_operation_has_a_beginning_and_an_end():
     assert (one.caller, one.invoked_s, one.answered_s, one.outcome) == ("ann", 1.0, 2.5, Outcome.UNKNOWN)
     assert (two.reply, two.place, two.outcome) == (1, 7, Outcome.REPLIED)
     assert one.invoked_event < two.invoked_event < two.answered_event < one.answered_event
-    assert one.ends_event == math.inf, "it may happen after its caller gave up"
+    assert one.ends_event == math.inf, "the operation may take effect after its caller gave up"
     assert len(history) == 2
 
 

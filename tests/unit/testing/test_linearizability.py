@@ -42,7 +42,7 @@ MODELS = pytest.mark.parametrize("model", ASKS, ids=lambda model: type(model).__
 
 WRONG = {
     "a stale read": (REGISTER, Span(0, 1, Write(1), None), Span(2, 3, Write(2), None), Span(4, 5, Read(), 1)),
-    "a read of what nobody wrote": (REGISTER, Span(0, 1, Write(1), None), Span(2, 3, Read(), 7)),
+    "a read of a value that was never written": (REGISTER, Span(0, 1, Write(1), None), Span(2, 3, Read(), 7)),
     "an old value after the new one was seen": (
         REGISTER,
         Span(0, 9, Write(1), None),
@@ -50,7 +50,7 @@ WRONG = {
         Span(3, 4, Read(), 0),
     ),
     "a lost update": (COUNTER, Span(0, 1, Add(1), 1), Span(2, 3, Add(1), 2), Span(4, 5, Read(), 1)),
-    "two that both won": (
+    "two conflicting compare-and-sets that both succeeded": (
         REGISTER,
         Span(0, 3, CompareAndSet(0, 1), True),
         Span(1, 4, CompareAndSet(0, 2), True),
@@ -86,27 +86,27 @@ WRONG = {
         Span(10, 11, Read(), ("a", "b")),
         Span(10, 11, Read(), ("b", "a")),
     ),
-    "an unknown that happened twice": (
+    "an unknown outcome that took effect twice": (
         LIST,
         Span(0, 1, Append("a"), UNKNOWN),
         Span(2, 3, Read(), ("a",)),
         Span(4, 5, Read(), ("a", "a")),
     ),
-    "an unknown that happened twice, around another": (
+    "an unknown outcome that took effect twice, around another operation": (
         COUNTER,
         Span(0, 1, Add(5), UNKNOWN),
         Span(2, 3, Add(1), 6),
         Span(4, 5, Add(1), 12),
     ),
-    "an unknown that happened and did not": (
+    "an unknown outcome that took effect and was undone": (
         REGISTER,
         Span(0, 1, Write(1), UNKNOWN),
         Span(2, 3, Read(), 1),
         Span(4, 5, Read(), 0),
     ),
-    "an effect before it was asked for": (REGISTER, Span(0, 1, Read(), 1), Span(2, 3, Write(1), UNKNOWN)),
-    "an acknowledged one that never happened": (LIST, Span(0, 1, Append("a"), 1), Span(2, 3, Read(), ())),
-    "an acknowledged one of nobody's knowledge": (
+    "an effect before its invocation": (REGISTER, Span(0, 1, Read(), 1), Span(2, 3, Write(1), UNKNOWN)),
+    "an acknowledged operation without effect": (LIST, Span(0, 1, Append("a"), 1), Span(2, 3, Read(), ())),
+    "an acknowledged operation with any reply and no effect": (
         LIST,
         Span(0, 1, Append("a"), ANY_REPLY),
         Span(2, 3, Read(), ()),
@@ -120,16 +120,16 @@ WRONG = {
 }
 
 RIGHT = {
-    "nothing": (REGISTER,),
-    "a read between two writes at the same time": (
+    "an empty history": (REGISTER,),
+    "a read between two concurrent writes": (
         REGISTER,
         Span(0, 9, Write(1), None),
         Span(0, 9, Write(2), None),
         Span(1, 2, Read(), 1),
         Span(3, 4, Read(), 2),
     ),
-    "an unknown that never happened": (REGISTER, Span(0, 1, Write(1), UNKNOWN), Span(2, 3, Read(), 0)),
-    "an unknown that happened much later": (
+    "an unknown outcome without effect": (REGISTER, Span(0, 1, Write(1), UNKNOWN), Span(2, 3, Read(), 0)),
+    "an unknown outcome that took effect much later": (
         REGISTER,
         Span(0, 1, Write(1), UNKNOWN),
         Span(2, 3, Read(), 0),
@@ -137,27 +137,27 @@ RIGHT = {
         Span(6, 7, Read(), 2),
         Span(8, 9, Read(), 1),
     ),
-    "one that was never answered, and happened": (
+    "an unanswered operation that took effect": (
         LIST,
         Span(0, 1, Append("a"), SILENT),
         Span(2, 3, Append("b"), 2),
         Span(4, 5, Read(), ("a", "b")),
     ),
-    "a refused one without effect": (LIST, Span(0, 1, Append("a"), REFUSED), Span(2, 3, Read(), ())),
-    "two equal unknowns, both happened": (
+    "a refused operation without effect": (LIST, Span(0, 1, Append("a"), REFUSED), Span(2, 3, Read(), ())),
+    "two equal unknown outcomes that both took effect": (
         COUNTER,
         Span(0, 1, Add(5), UNKNOWN),
         Span(0, 1, Add(5), UNKNOWN),
         Span(4, 5, Read(), 10),
     ),
-    "an end and a beginning of the same time": (REGISTER, Span(0, 1, Write(1), None), Span(1, 2, Read(), 0)),
-    "a write of what is there already, which must happen later": (
+    "a response and an invocation at the same time": (REGISTER, Span(0, 1, Write(1), None), Span(1, 2, Read(), 0)),
+    "a write of the initial value that must be ordered last": (
         REGISTER,
         Span(0, 9, Write(1), None),
         Span(0, 9, Write(0), None),
         Span(10, 11, Read(), 0),
     ),
-    "a wrong claim of places": (
+    "misleading place hints": (
         REGISTER,
         Span(0, 1, Write(1), None, place=9),
         Span(2, 3, Write(2), None, place=1),

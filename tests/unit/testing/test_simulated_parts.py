@@ -87,7 +87,7 @@ def test_datagrams_are_lost_doubled_and_late_as_often_as_asked():
         ends.ada.send(b"%d" % number, ends.ben.address)
     ends.time.run(10.0)
     got = [ends.ben.receive_nowait()[0] for _ in range(100)]
-    assert sorted(got, key=int) != got, "some are overtaken"
+    assert sorted(got, key=int) != got, "some datagrams are reordered"
 
 
 def test_a_cut_holds_in_one_direction_and_what_moved_is_found_at_its_new_address_alone():
@@ -99,7 +99,7 @@ def test_a_cut_holds_in_one_direction_and_what_moved_is_found_at_its_new_address
     ends.network.cut.clear()
     new = ends.network.new_address()
     ends.network.move(ends.ben, new)
-    assert ends.send() == [], "nobody is at the old one"
+    assert ends.send() == [], "the old address is unreachable"
     ends.ada.send(b"there", new)
     ends.time.run(1.0)
     assert ends.ben.receive_nowait() == (b"there", ends.ada.address)
@@ -209,7 +209,7 @@ def test_a_crash_leaves_a_beginning_of_what_was_being_written(machine):
         found = m.crash_and_load()
         assert found == list(range(1, len(found) + 1))
         left.add(len(found))
-    assert {1, 5} <= left and left & {2, 3, 4}, "nothing more, all, and some of it"
+    assert {1, 5} <= left and left & {2, 3, 4}, "crashes must keep none, some and all of the writes"
 
 
 def test_a_full_disk_says_so_and_goes_on_when_there_is_room(machine):

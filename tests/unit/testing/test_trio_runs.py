@@ -29,7 +29,7 @@ def room():
     threads = set(threading.enumerate())
     with deterministic_runs(random.Random(1)):
         yield
-    assert set(threading.enumerate()) <= threads, "no new thread; those of earlier tests may have ended"
+    assert set(threading.enumerate()) <= threads, "a stepped run must not leave threads behind"
 
 
 def test_a_run_does_something_only_when_it_is_stepped_and_says_when_it_wants_to_be():
