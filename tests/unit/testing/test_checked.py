@@ -77,13 +77,13 @@ def play(machine, count=20):
         machine.apply(b"ben", Context(index, Epoch(bytes(16), 1), None, float(index)))
 
 
-def test_a_game_without_mistakes_plays_on():
+def test_a_correct_state_machine_passes():
     machine = Checked(Board)
     play(machine)
     assert machine.view() == ("ada", "ben")
 
 
-def test_the_dice_of_the_context_are_no_mistake():
+def test_using_context_random_is_allowed():
     play(Checked(Dice))
 
 
@@ -96,12 +96,12 @@ def test_the_dice_of_the_context_are_no_mistake():
         (NumbersAsKeys, r"does not contain the whole state: pieces\[7\] is a list, then a _Missing"),
     ],
 )
-def test_a_mistake_is_named_with_its_field(machine, says):
+def test_a_bug_is_reported_with_the_field_that_differs(machine, says):
     with pytest.raises(Violation, match=says):
         play(Checked(machine))
 
 
-def test_who_changes_a_picture_is_found_out():
+def test_modifying_the_state_through_a_view_is_detected():
     machine = Checked(OwnState)
     play(machine, 1)
     machine.view()["ada"].append("a move that my program only thinks of")

@@ -46,7 +46,7 @@ THREE = Membership(voters=frozenset({A, B, C}))
 JOINT = Membership(voters=frozenset({A, D, E}), outgoing=frozenset({A, B, C}))
 
 
-def test_a_quorum_is_more_than_half_of_each_half():
+def test_a_quorum_is_a_majority_of_each_voter_set():
     assert quorum_of(THREE, {A, B})
     assert not quorum_of(THREE, {A, D, E})
     assert not quorum_of(Membership(voters=frozenset({A, B})), {A})
@@ -56,32 +56,32 @@ def test_a_quorum_is_more_than_half_of_each_half():
 
 
 class TestOneHost:
-    def test_a_tenure_may_begin_when_the_lease_of_the_other_has_ended(self):
+    def test_a_new_host_may_start_after_the_old_lease_has_expired(self):
         one = OneHost()
         one.begins(A, Term(2), 1.0, 2.0)
         one.begins(B, Term(3), 2.1, 3.0)
         assert one.tenures == 2
 
-    def test_a_tenure_may_begin_when_the_other_has_ended(self):
+    def test_a_new_host_may_start_after_the_old_host_has_stepped_down(self):
         one = OneHost()
         one.begins(A, Term(2), 1.0, 2.0)
         one.ends(A)
         one.begins(B, Term(3), 1.5, 3.0)
 
-    def test_a_tenure_may_not_begin_while_another_lease_runs(self):
+    def test_a_new_host_may_not_start_during_another_hosts_lease(self):
         one = OneHost()
         one.begins(A, Term(2), 1.0, 2.0)
         with pytest.raises(TwoHosts):
             one.begins(B, Term(3), 1.9, 3.0)
 
-    def test_a_lease_may_not_grow_over_another_tenure(self):
+    def test_an_expired_lease_may_not_be_renewed_once_another_host_has_started(self):
         one = OneHost()
         one.begins(A, Term(2), 1.0, 2.0)
         one.begins(B, Term(3), 2.1, 3.0)
         with pytest.raises(Violation):
             one.lease_moved(A, 2.2, 4.0)
 
-    def test_a_term_has_one_tenure(self):
+    def test_a_term_has_at_most_one_host_session(self):
         one = OneHost()
         one.begins(A, Term(2), 1.0, 2.0)
         one.ends(A)
@@ -107,13 +107,13 @@ class TestVotes:
         with pytest.raises(Violation):
             one.on_send(A, C, VoteResponse(Term(2), Term(2), granted=True))
 
-    def test_who_leads_has_voted_for_itself(self):
+    def test_a_leader_must_have_voted_for_itself(self):
         one = OneVotePerTerm()
         one.on_send(A, B, VoteResponse(Term(2), Term(2), granted=True))
         with pytest.raises(Violation):
             one.leads(A, Term(2))
 
-    def test_who_leads_was_elected_by_a_quorum(self):
+    def test_a_leader_must_have_been_elected_by_a_quorum(self):
         one = OneVotePerTerm()
         one.on_send(B, A, VoteResponse(Term(2), Term(2), granted=True))
         one.leads(A, Term(2))
@@ -127,18 +127,18 @@ def entry(index: int, term: int, membership: Membership | None = None) -> Entry:
 
 
 class TestOneHistory:
-    def test_what_is_committed_stays(self):
+    def test_a_committed_entry_never_changes(self):
         one = OneHistory()
         one.applies(A, [entry(1, 1), entry(2, 1)])
         one.applies(B, [entry(1, 1)])
         with pytest.raises(Violation):
             one.applies(B, [entry(2, 2)])
 
-    def test_nothing_is_left_out(self):
+    def test_no_index_may_be_skipped(self):
         with pytest.raises(Violation):
             OneHistory().applies(A, [entry(2, 1)])
 
-    def test_a_leader_lacks_nothing_of_earlier_terms(self):
+    def test_a_leader_has_all_entries_committed_in_earlier_terms(self):
         one = OneHistory()
         one.applies(A, [entry(1, 1), entry(2, 2)])
         one.leads(B, Term(3), LogIndex(2), [entry(1, 1), entry(2, 2)])
@@ -148,7 +148,7 @@ class TestOneHistory:
         with pytest.raises(Violation, match="entry at index 2 that conflicts"):
             one.leads(B, Term(3), LogIndex(2), [entry(1, 1), entry(2, 1)])
 
-    def test_a_host_has_applied_what_earlier_hosts_accepted(self):
+    def test_a_host_has_applied_all_entries_that_earlier_hosts_committed(self):
         one = OneHistory()
         one.applies(A, [entry(1, 1), entry(2, 2)])
         one.hosts(B, Term(3), LogIndex(2))
@@ -156,7 +156,7 @@ class TestOneHistory:
             one.hosts(B, Term(3), LogIndex(1))
 
 
-def test_terms_and_indexes_go_forwards_in_one_life():
+def test_terms_and_indexes_never_decrease_within_an_incarnation():
     only = MonotonicIndexes()
     only.observe(A, 1, Term(2), LogIndex(5), LogIndex(5))
     only.observe(A, 2, Term(2), LogIndex(1), LogIndex(1))
@@ -164,7 +164,7 @@ def test_terms_and_indexes_go_forwards_in_one_life():
         only.observe(A, 1, Term(2), LogIndex(4), LogIndex(5))
 
 
-def test_what_counts_as_committed_is_held_by_a_quorum():
+def test_a_committed_entry_must_be_durable_on_a_quorum():
     held = DurableOnQuorum()
     held.commits(A, LogIndex(3), [THREE], [A, B])
     assert not held.is_unchecked(LogIndex(3)) and held.is_unchecked(LogIndex(4))
@@ -173,7 +173,7 @@ def test_what_counts_as_committed_is_held_by_a_quorum():
 
 
 class TestStoredBeforeSaid:
-    def test_a_vote(self):
+    def test_a_vote_is_persisted_before_it_is_sent(self):
         vote = VoteResponse(Term(4), Term(4), granted=True)
         stored_before_said(A, B, vote, HardState(Term(4), B))
         stored_before_said(A, B, vote, HardState(Term(5), None))
@@ -182,7 +182,7 @@ class TestStoredBeforeSaid:
             with pytest.raises(Violation):
                 stored_before_said(A, B, vote, disk)
 
-    def test_a_promise_and_its_term(self):
+    def test_a_promise_and_its_term_are_persisted_before_it_is_sent(self):
         promise = HeartbeatResponse(Term(4), 1, 0.2, LogIndex(0))
         stored_before_said(A, B, promise, HardState(Term(4), None, 0.2))
         with pytest.raises(Violation, match=r"promises 0\.200 s"):
@@ -190,13 +190,13 @@ class TestStoredBeforeSaid:
         with pytest.raises(Violation, match="in term 4"):
             stored_before_said(A, B, promise, HardState(Term(3), None, 0.2))
 
-    def test_the_term_of_an_answer(self):
+    def test_the_term_is_persisted_before_an_append_is_acknowledged(self):
         stored_before_said(A, B, AppendResponse(Term(4), False, LogIndex(1)), HardState(Term(3)))
         with pytest.raises(Violation):
             stored_before_said(A, B, AppendResponse(Term(4), True, LogIndex(1)), HardState(Term(3)))
 
 
-def test_a_leader_commits_in_its_own_term():
+def test_a_leader_commits_only_entries_of_its_own_term_directly():
     own = OwnTermCommits()
     own.leads(A, 1, Term(4), LogIndex(7), Term(3))  # committed before A became leader
     own.leads(A, 1, Term(4), LogIndex(7), Term(3))
@@ -216,7 +216,7 @@ class TestMemberships:
         rules.applied([entry(3, 2, JOINT)])  # by another member
         rules.snapshot(A, SnapshotMeta(LogIndex(3), Term(2), JOINT, LogIndex(3)))
 
-    def test_learners_come_and_go(self):
+    def test_learners_are_added_and_removed_without_joint_consensus(self):
         self.rules(entry(3, 2, THREE.with_learners({D})), entry(4, 2, THREE))
 
     @pytest.mark.parametrize(
@@ -226,26 +226,26 @@ class TestMemberships:
             Membership(voters=frozenset({A, B}), outgoing=frozenset({A, B, C, D})),
         ],
     )
-    def test_voters_do_not_change_otherwise(self, wrong):
+    def test_voters_cannot_change_without_a_valid_joint_membership(self, wrong):
         with pytest.raises(Violation, match="follows"):
             self.rules(entry(3, 2, wrong))
 
-    def test_a_joint_membership_is_left_and_not_entered_again(self):
+    def test_a_joint_membership_must_be_left_before_another_is_entered(self):
         with pytest.raises(Violation, match="follows"):
             self.rules(entry(3, 2, JOINT), entry(4, 2, JOINT))
 
-    def test_a_leader_begins_with_something_else(self):
+    def test_a_leaders_first_entry_is_not_a_membership_change(self):
         with pytest.raises(Violation, match="first of its term"):
             self.rules(entry(3, 3, THREE.with_learners({D})))
 
-    def test_a_snapshot_holds_what_was_committed_there(self):
+    def test_a_snapshot_contains_the_membership_committed_at_its_index(self):
         rules = self.rules(entry(3, 2, JOINT), entry(4, 2, JOINT.leave_joint()))
         for membership, at in ((THREE, 1), (JOINT.leave_joint(), 4), (JOINT, 2)):
             with pytest.raises(Violation):
                 rules.snapshot(A, SnapshotMeta(LogIndex(3), Term(2), membership, LogIndex(at)))
 
 
-def test_a_read_sees_what_was_done():
+def test_a_read_reflects_everything_completed_before_it():
     Reads().answered(A, LogIndex(5), 5)
     with pytest.raises(Violation):
         Reads().answered(A, LogIndex(5), 6)
@@ -270,14 +270,14 @@ class TestPromises:
     )
 
     @pytest.mark.parametrize("message", HELP, ids=lambda message: type(message).__name__)
-    def test_who_has_promised_helps_nobody_until_the_end(self, message):
+    def test_a_member_supports_no_candidate_until_its_promise_expires(self, message):
         with pytest.raises(Violation, match="promised to"):
             self.decides(self.kept(), A, C, message, 10.99)
         self.decides(self.kept(), A, C, message, 11.01)
         self.decides(self.kept(), C, A, message, 10.5)  # C has made no promise
 
     @pytest.mark.parametrize("message", HELP, ids=lambda message: type(message).__name__)
-    def test_a_release_makes_free_from_its_leader_alone(self, message):
+    def test_a_release_voids_only_the_promises_for_its_own_leader_and_term(self, message):
         kept = self.kept()
         self.decides(kept, B, C, HandOver(Term(2), Release(B, Term(2))), 10.1)
         self.decides(kept, A, C, message, 10.2)
@@ -286,22 +286,22 @@ class TestPromises:
         with pytest.raises(Violation, match="promised to"):
             self.decides(kept, A, C, message, 10.2)
 
-    def test_a_refusal_is_no_help(self):
+    def test_denying_a_vote_does_not_break_a_promise(self):
         self.decides(self.kept(), A, C, VoteResponse(Term(3), Term(3), granted=False), 10.5)
         self.decides(self.kept(), A, C, PreVoteResponse(Term(3), Term(3), granted=False), 10.5)
 
-    def test_a_restart_ends_no_promise(self):
+    def test_a_promise_survives_a_restart(self):
         kept = self.kept()
         with pytest.raises(Violation):
             self.decides(kept, A, C, self.HELP[3], 10.9, life=2)
         self.decides(kept, A, C, self.HELP[3], 10.92, life=2)  # on a fast clock, the promise may have expired
 
-    def test_nobody_stands_with_a_release_that_was_never_given(self):
+    def test_campaigning_with_a_release_that_was_never_issued_is_a_violation(self):
         request = VoteRequest(Term(3), LogIndex(0), Term(0), Release(B, Term(2)))
         with pytest.raises(Violation, match="never given"):
             self.decides(self.kept(), A, C, request, 10.5)
 
-    def test_a_lease_ends_before_the_promises_of_a_quorum(self):
+    def test_a_lease_must_not_outlast_the_promises_of_a_quorum(self):
         kept, lives = self.kept(), dict.fromkeys((A, B, C), 1)
         kept.leases(B, Term(2), 11.0, THREE, lives)
         for term, ends in ((2, 11.1), (3, 10.5), (2, math.inf)):
@@ -318,7 +318,7 @@ class Lease:
         self._backed_until = dict.fromkeys(range(size))
 
 
-def test_what_is_kept_in_memory_is_bounded():
+def test_the_size_of_in_memory_collections_is_bounded():
     sizes = Sizes(Timing(), members_max=3)
     sizes.look_at(A, Lease(20))
     assert sizes.largest == {"Lease._sent": 20, "Lease._backed_until": 20}

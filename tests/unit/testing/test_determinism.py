@@ -24,7 +24,7 @@ def found(machine, commands=WORDS) -> str:
 
 
 @pytest.mark.slow
-def test_a_deterministic_machine_passes_and_the_report_says_what_was_tried():
+def test_a_deterministic_state_machine_passes_and_the_report_summarizes_the_run():
     report = check_deterministic(odd_machines.Words, WORDS)
     assert report.commands == 70
     assert report.restores == 7 + 6 + 2, "after 1, 2, 4, ..., 64, and at the end"
@@ -33,12 +33,12 @@ def test_a_deterministic_machine_passes_and_the_report_says_what_was_tried():
 
 
 @pytest.mark.slow
-def test_a_machine_of_several_versions_plays_the_newest():
+def test_a_versioned_state_machine_runs_at_its_newest_version():
     assert check_deterministic(odd_machines.SecondEdition, WORDS).commands == 70
 
 
 @pytest.mark.slow
-def test_the_order_of_a_set_is_found_at_the_first_command_that_shows_it():
+def test_dependence_on_set_order_is_detected_at_the_first_affected_command():
     text = found(odd_machines.GoesThroughASet)
     assert "the reply differs between two processes" in text
     number = int(text.split()[1])
@@ -49,14 +49,14 @@ def test_the_order_of_a_set_is_found_at_the_first_command_that_shows_it():
 
 
 @pytest.mark.slow
-def test_hashes_addresses_and_clocks_are_found():
+def test_dependence_on_hashes_memory_addresses_and_clocks_is_detected():
     assert "command 1 (b'word 0' from member 0): the digest differs" in found(odd_machines.Hashes)
     assert "the reply differs" in found(odd_machines.LooksAtAddresses)
     assert "the digest differs" in found(odd_machines.LooksAtTheClock)
 
 
 @pytest.mark.slow
-def test_snapshots_that_lack_something_are_found():
+def test_incomplete_snapshots_and_faulty_restores_are_detected():
     assert "the snapshot after command 16 restores to digest" in found(odd_machines.ForgetsInSnapshots)
     assert "or `restore` keeps part of the old state" in found(odd_machines.AddsInRestore)
     text = found(odd_machines.ForgetsWhatNoDigestShows)
@@ -65,13 +65,13 @@ def test_snapshots_that_lack_something_are_found():
 
 
 @pytest.mark.slow
-def test_a_snapshot_that_is_not_frozen_is_found():
+def test_a_snapshot_that_is_not_frozen_is_detected():
     text = found(odd_machines.ThawsInSnapshots, [b"one", b"two", b"three", b"four", *[b"four"] * 60])
     assert "started after command 4 is not frozen" in text
 
 
 @pytest.mark.slow
-def test_what_raises_or_is_of_the_wrong_kind_is_said():
+def test_exceptions_and_process_exits_are_reported():
     text = found(odd_machines.Raises)
     assert "command 6 (b'word 5' from member 0)" in text
     assert "ValueError: five are enough" in text
@@ -79,7 +79,7 @@ def test_what_raises_or_is_of_the_wrong_kind_is_said():
     assert "exited with code 3" in found(odd_machines.Dies)
 
 
-def test_a_process_says_what_is_wrong_in_its_machine():
+def test_a_worker_reports_invalid_return_values_and_snapshot_errors():
     context = failover.Context(2, None, None, 0.0)
     assert (
         Worker(odd_machines.RepliesText).apply(b"", context).error
@@ -97,14 +97,14 @@ def test_a_process_says_what_is_wrong_in_its_machine():
 
 
 @pytest.mark.slow
-def test_slow_pieces_are_told_and_are_no_failure():
+def test_slow_snapshot_chunks_are_reported_but_do_not_fail_the_check():
     report = check_deterministic(odd_machines.Slow, WORDS[:3])
     assert report.slowest_piece_ms > 45
     assert str(report).endswith("ms (recommended maximum: 5 ms)")
 
 
 @pytest.mark.slow
-def test_what_other_processes_cannot_import_is_refused():
+def test_a_local_class_and_an_empty_command_list_are_rejected():
     class Local(odd_machines.Words):
         pass
 
@@ -115,7 +115,7 @@ def test_what_other_processes_cannot_import_is_refused():
 
 
 @pytest.mark.slow
-def test_commands_are_drawn_with_the_replies_in_sight_and_have_the_context_that_was_asked_for():
+def test_a_command_generator_receives_replies_and_controls_the_context():
     replies: list[bytes] = []
 
     def draw(dice: random.Random):

@@ -12,7 +12,7 @@ from failover.testing.linearizability.history import prefix
 from failover.testing.linearizability.models import Chain
 
 
-def test_an_operation_has_a_beginning_and_an_end():
+def test_an_operation_records_its_invocation_and_its_outcome():
     history = History()
     first = history.begin("ann", Append("a"), 1.0)
     second = history.begin("bob", Append("b"), 1.0)
@@ -26,7 +26,7 @@ def test_an_operation_has_a_beginning_and_an_end():
     assert len(history) == 2
 
 
-def test_an_operation_ends_once():
+def test_an_operation_can_have_only_one_outcome():
     history = History()
     number = history.begin("ann", Append("a"), 1.0)
     history.refused(number, 2.0)
@@ -41,7 +41,7 @@ def test_time_does_not_run_backwards():
         history.begin("ann", Append("a"), 0.9)
 
 
-def test_a_prefix_does_not_know_what_comes_later():
+def test_a_prefix_omits_later_operations_and_outcomes():
     history = history_of(
         Span(0, 1, Append("a"), 1), Span(0.5, 2, Append("b"), REFUSED), Span(3, 4, Append("c"), 2)
     )
@@ -50,7 +50,7 @@ def test_a_prefix_does_not_know_what_comes_later():
     assert prefix(history, math.inf) == list(history)
 
 
-def test_an_operation_reads_well():
+def test_operations_are_formatted_readably():
     history = history_of(
         Span(0, 1, Append("a"), 1, place=3), Span(0.5, 2, Append("b"), SILENT), Span(3, 4, Append("c"), ANY_REPLY)
     )
@@ -87,12 +87,12 @@ def test_exactly_once_holds(effects):
         ([3, 0], "completed before the second was invoked"),
     ],
 )
-def test_exactly_once_is_broken(effects, says):
+def test_exactly_once_violations_are_detected(effects, says):
     with pytest.raises(Violation, match=says):
         check_exactly_once(history_of(*FOUR), effects)
 
 
-def test_chains_are_lists():
+def test_chains_compare_hash_and_print_by_their_items():
     model = AppendOnlyList()
     one = two = model.initial()
     for item in "abc":

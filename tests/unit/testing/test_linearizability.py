@@ -167,7 +167,7 @@ RIGHT = {
 
 
 @pytest.mark.parametrize("story", WRONG)
-def test_a_wrong_history_is_refused_with_a_reason(story):
+def test_a_non_linearizable_history_is_rejected_with_an_explanation(story):
     model, *spans = WRONG[story]
     history = history_of(*spans)
     verdict = check_linearizable(history, model)
@@ -179,7 +179,7 @@ def test_a_wrong_history_is_refused_with_a_reason(story):
 
 
 @pytest.mark.parametrize("story", RIGHT)
-def test_a_right_history_is_accepted(story):
+def test_a_linearizable_history_is_accepted(story):
     model, *spans = RIGHT[story]
     verdict = check_linearizable(history_of(*spans), model)
     assert verdict.is_linearizable
@@ -189,7 +189,7 @@ def test_a_right_history_is_accepted(story):
 @MODELS
 @given(seed=st.integers(0, 2**32), number=st.integers(0, 40), width=st.sampled_from([0.1, 1.0, 3.0, 8.0]))
 @settings(deadline=None, max_examples=60)
-def test_what_happened_one_after_the_other_is_always_accepted(model, seed, number, width):
+def test_a_history_built_from_a_sequential_execution_is_always_accepted(model, seed, number, width):
     for with_places in (True, False):
         spans = random_spans(seed, model, ASKS[model], number, width=width, with_places=with_places)
         verdict = check_linearizable(history_of(*spans), model)
@@ -230,7 +230,7 @@ def spoilt(spans: list[Span], dice: random.Random) -> list[Span]:
     return [*spans[:at], one, *spans[at + 1 :]]
 
 
-def test_spoiling_spoils():
+def test_mutations_often_but_not_always_break_linearizability():
     """Otherwise the comparison with brute force would prove little."""
     wrong = 0
     for seed in range(200):
@@ -242,7 +242,7 @@ def test_spoiling_spoils():
 
 @pytest.mark.parametrize("with_places", [True, False])
 @pytest.mark.parametrize("model", [REGISTER, COUNTER, MAP], ids=["register", "counter", "map"])
-def test_thousands_of_operations_are_judged_quickly(model, with_places):
+def test_thousands_of_operations_are_checked_in_few_steps(model, with_places):
     spans = random_spans(1, model, ASKS[model], 3000, width=15.0, with_places=with_places)
     verdict = check_linearizable(history_of(*spans), model)
     assert verdict.is_linearizable, verdict.explanation
@@ -251,7 +251,7 @@ def test_thousands_of_operations_are_judged_quickly(model, with_places):
 
 @pytest.mark.long
 @pytest.mark.parametrize("with_places", [True, False])
-def test_a_list_shows_its_order_itself(with_places):
+def test_a_long_append_only_history_is_decided_with_or_without_place_hints(with_places):
     asks = [Append(number) for number in range(2000)]
     spans = []
     dice = random.Random(2)
@@ -270,7 +270,7 @@ def test_a_list_shows_its_order_itself(with_places):
     assert check_linearizable(history_of(*spans), LIST).result is Result.VIOLATED
 
 
-def test_too_much_work_is_undecided_and_no_success():
+def test_exceeding_the_step_limit_is_undecided_and_not_a_success():
     spans = [Span(0, 100, Write(number), None) for number in range(14)]
     spans.append(Span(101, 102, Read(), "nothing like it"))
     verdict = check_linearizable(history_of(*spans), REGISTER, steps_max=2000)
@@ -281,7 +281,7 @@ def test_too_much_work_is_undecided_and_no_success():
         verdict.require()
 
 
-def test_parts_are_judged_alone():
+def test_partitions_are_checked_independently():
     """Checked together, these operations would have 2**40 subsets."""
     spans = [Span(0, 100, Put(f"key {key}", value), ANY_REPLY) for key in range(20) for value in range(2)]
     spans += [Span(101, 102, Get(f"key {key}"), 1) for key in range(19)]
@@ -293,7 +293,7 @@ def test_parts_are_judged_alone():
     assert {each.asked.key for each in verdict.operations} == {"key 19"}
 
 
-def test_the_explanation_ends_where_it_went_wrong():
+def test_the_explanation_ends_at_the_first_invalid_operation():
     spans = [Span(number, number + 0.5, Add(1), number + 1) for number in range(100)]
     spans[40] = Span(40, 40.5, Add(1), 40)
     verdict = check_linearizable(history_of(*spans), COUNTER)
@@ -313,7 +313,7 @@ def test_the_explanation_ends_where_it_went_wrong():
     ]
 
 
-def test_a_given_order_is_held_to_its_word():
+def test_check_order_accepts_a_valid_order():
     history = history_of(
         Span(0, 3, Add(1), 1, place=1), Span(1, 4, Add(2), 3, place=2), Span(5, 6, Read(), 3, place=2)
     )
@@ -330,13 +330,13 @@ def test_a_given_order_is_held_to_its_word():
         ([Span(0, 3, Add(1), UNKNOWN, place=1), Span(4, 5, Read(), 0, place=1)], "the model replies 1"),
     ],
 )
-def test_a_given_order_that_is_not_one_is_refused(spans, says):
+def test_check_order_rejects_an_invalid_order(spans, says):
     with pytest.raises(Violation, match=says):
         check_order(history_of(*spans), COUNTER)
 
 
 @given(seed=st.integers(0, 2**32))
 @settings(deadline=None, max_examples=30)
-def test_the_order_that_happened_is_one(seed):
+def test_check_order_accepts_the_actual_execution_order(seed):
     spans = random_spans(seed, COUNTER, ASKS[COUNTER], 40, with_places=True)
     check_order(history_of(*spans), COUNTER)

@@ -24,7 +24,7 @@ def epoch(term):
     return Epoch(Generation(b"g"), Term(term))
 
 
-def test_one_tenure_at_a_time_each_in_a_later_epoch():
+def test_host_sessions_do_not_overlap_and_their_epochs_increase():
     checker = OneHostSession()
     checker.begins(ADA, epoch(1))
     checker.run([(ADA, epoch(1))])
@@ -59,33 +59,33 @@ def promised(seconds=1.0):
     return checker
 
 
-def test_a_vote_waits_for_the_end_of_a_promise():
+def test_a_member_may_vote_only_after_its_promise_expires():
     promised().on_send(BEN, EVE, vote(), 10.91)
     with pytest.raises(Violation, match="supported candidate"):
         promised().on_send(BEN, EVE, vote(), 10.89)
 
 
-def test_who_promised_does_not_stand_itself():
+def test_a_member_may_not_campaign_during_its_promise():
     request = VoteRequest(Term(2), LogIndex(0), Term(0))
     promised().on_send(BEN, EVE, request, 11.0)
     with pytest.raises(Violation, match="but its promise to"):
         promised().on_send(BEN, EVE, request, 10.5)
 
 
-def test_what_left_for_the_disk_before_the_leader_won_may_come_late():
+def test_votes_delayed_by_a_disk_write_may_be_sent_after_the_leader_has_won():
     """A vote or vote request for the leader's term, or for an earlier term, can no longer elect another leader."""
     late = VoteResponse(Term(1), Term(1), granted=True)
     promised().on_send(BEN, EVE, late, 10.5)
     promised().on_send(BEN, EVE, VoteRequest(Term(1), LogIndex(0), Term(0)), 10.5)
 
 
-def test_a_refusal_a_promise_of_nothing_and_a_promise_to_others_hold_nobody_up():
+def test_denied_votes_zero_length_promises_and_votes_by_other_members_are_allowed():
     promised().on_send(BEN, EVE, vote(granted=False), 10.5)
     promised(0.0).on_send(BEN, EVE, vote(), 10.5)
     promised().on_send(EVE, BEN, vote(), 10.5)
 
 
-def test_a_release_voids_the_promises_to_its_leader_and_term_alone():
+def test_a_release_voids_only_the_promises_for_its_own_leader_and_term():
     checker = promised()
     checker.on_send(ADA, EVE, HandOver(Term(1), Release(ADA, Term(1))), 10.3)
     checker.on_send(BEN, EVE, vote(), 10.5)
@@ -95,7 +95,7 @@ def test_a_release_voids_the_promises_to_its_leader_and_term_alone():
         checker.on_send(BEN, EVE, vote(), 10.5)
 
 
-def test_a_request_is_carried_out_once_and_answered_with_that_reply():
+def test_a_request_is_applied_once_and_receives_that_reply():
     checker, caller = ExactlyOnce(), Caller(ADA, 1, 7, 1)
     checker.on_apply(caller, LogIndex(5))
     checker.on_apply(caller, LogIndex(5))  # on another member
@@ -126,7 +126,7 @@ def hear(*events, epoch_now=None):
         order.on_event(event, epoch_now)
 
 
-def test_the_events_of_tenures_come_in_turn():
+def test_become_host_and_stop_host_events_alternate():
     one, two = epoch(1), epoch(2)
     hear(BecomeHost(one), QuorumLost(1, 3), StopHost(one, "x"), BecomeHost(two), StopHost(two, "x"), Stopped())
     for wrong in (

@@ -25,7 +25,7 @@ from failover.testing.simulation.virtual_time import VirtualTime
 
 
 @pytest.mark.parametrize("rate", [0.9, 1.0, 1.1])
-def test_a_clock_runs_at_its_rate_and_no_deadline_is_found_too_early(rate):
+def test_a_clock_runs_at_its_rate_and_deadlines_never_fire_early(rate):
     time = VirtualTime()
     clock = SimulatedClock(lambda: time.now, 77_777.7, rate, 123.4)
     for seconds in (0.1, 1e-7, 3.0, 1e4 / 3):
@@ -37,7 +37,7 @@ def test_a_clock_runs_at_its_rate_and_no_deadline_is_found_too_early(rate):
     assert clock.now() - 77_777.7 == pytest.approx(time.now * rate)
 
 
-def test_a_new_rate_holds_from_now_on_and_a_sleep_is_seen_by_the_members_clock_alone():
+def test_a_rate_change_is_not_retroactive_and_only_the_members_clock_counts_sleep():
     time = VirtualTime()
     clock = SimulatedClock(lambda: time.now, 100.0, 0.9, 5.0)
     time.now = 10.0
@@ -79,7 +79,7 @@ def test_a_datagram_arrives_after_its_delay_with_its_senders_address():
     assert ends.ben.receive_nowait() == (b"hello", ends.ada.address)
 
 
-def test_datagrams_are_lost_doubled_and_late_as_often_as_asked():
+def test_datagrams_are_lost_duplicated_and_delayed_as_configured():
     assert Ends(loss=1.0).send() == []
     assert len(Ends(double=1.0).send()) == 2
     ends = Ends(late=0.5, late_s=5.0)
@@ -90,7 +90,7 @@ def test_datagrams_are_lost_doubled_and_late_as_often_as_asked():
     assert sorted(got, key=int) != got, "some datagrams are reordered"
 
 
-def test_a_cut_holds_in_one_direction_and_what_moved_is_found_at_its_new_address_alone():
+def test_a_cut_is_one_way_and_a_moved_socket_is_reachable_only_at_its_new_address():
     ends = Ends()
     ends.network.cut.add((1, 0))
     assert len(ends.send()) == 1
@@ -108,7 +108,7 @@ def test_a_cut_holds_in_one_direction_and_what_moved_is_found_at_its_new_address
     assert ends.ada.receive_nowait() == (b"back", new)
 
 
-def test_a_link_of_its_own_manners():
+def test_one_link_can_have_its_own_delay():
     ends = Ends()
     ends.network.slow[0, 1] = Link(delay_s=(5.0, 5.0))
     ends.ada.send(b"slow", ends.ben.address)
@@ -118,7 +118,7 @@ def test_a_link_of_its_own_manners():
     assert ends.ben.receive_nowait() is not None
 
 
-def test_a_receive_buffer_is_bounded_and_a_datagram_has_a_size(monkeypatch):
+def test_receive_buffers_and_datagram_sizes_are_limited(monkeypatch):
     monkeypatch.setattr(simulated_network, "RECEIVE_BUFFER", 3)
     ends = Ends()
     for _ in range(5):
@@ -183,7 +183,7 @@ def machine(request, tmp_path):
         each.disk.crash()
 
 
-def test_what_waits_together_goes_into_one_transaction_and_is_durable_when_it_is_told(machine):
+def test_queued_writes_share_a_transaction_and_are_durable_when_reported(machine):
     m = machine()
     for write in writes(4):
         m.writer.write(write)
@@ -196,7 +196,7 @@ def test_what_waits_together_goes_into_one_transaction_and_is_durable_when_it_is
     assert m.crash_and_load() == [1, 2, 3, 4]
 
 
-def test_a_crash_leaves_a_beginning_of_what_was_being_written(machine):
+def test_a_crash_keeps_a_prefix_of_the_writes_in_flight(machine):
     left = set()
     for seed in range(12):
         m = machine(seed=seed)
@@ -212,7 +212,7 @@ def test_a_crash_leaves_a_beginning_of_what_was_being_written(machine):
     assert {1, 5} <= left and left & {2, 3, 4}, "crashes must keep none, some and all of the writes"
 
 
-def test_a_full_disk_says_so_and_goes_on_when_there_is_room(machine):
+def test_a_full_disk_is_reported_and_writing_resumes_when_there_is_space(machine):
     m = machine()
     m.disk.is_full = True
     m.writer.write(writes(1)[0])
@@ -225,7 +225,7 @@ def test_a_full_disk_says_so_and_goes_on_when_there_is_room(machine):
     assert m.said[-2:] == ["", 1]
 
 
-def test_a_disk_that_hangs_tells_nothing_until_it_goes_on(machine):
+def test_a_stalled_disk_reports_nothing_until_it_resumes(machine):
     m = machine()
     m.disk.stalled_until = 7.0
     m.writer.write(writes(1)[0])
@@ -235,7 +235,7 @@ def test_a_disk_that_hangs_tells_nothing_until_it_goes_on(machine):
     assert m.said == [1]
 
 
-def test_a_dead_process_has_no_hold_on_the_disk(machine):
+def test_a_crashed_process_cannot_access_the_disk(machine):
     m = machine()
     m.writer.write(writes(1)[0])
     m.disk.crash()
@@ -245,7 +245,7 @@ def test_a_dead_process_has_no_hold_on_the_disk(machine):
         m.mounted.load()
 
 
-def test_a_storage_that_loses_what_was_durable_is_found(machine):
+def test_a_storage_that_loses_durable_data_is_detected(machine):
     m = machine()
     m.mounted.write((writes(1)[0],))
     m.disk.durable.entries.clear()

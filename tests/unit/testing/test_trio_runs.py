@@ -32,7 +32,7 @@ def room():
     assert set(threading.enumerate()) <= threads, "a stepped run must not leave threads behind"
 
 
-def test_a_run_does_something_only_when_it_is_stepped_and_says_when_it_wants_to_be():
+def test_a_run_advances_only_when_stepped_and_reports_its_next_deadline():
     woke = []
 
     async def main():
@@ -67,7 +67,7 @@ def test_two_runs_interleave_each_with_its_own_time():
     runs[1].unwind(lambda deadline: now.__setitem__(0, -deadline))
 
 
-def test_what_is_called_from_outside_wakes_tasks():
+def test_a_call_from_outside_the_run_can_wake_its_tasks():
     async def main():
         await event.wait()
         return "woken"
@@ -82,7 +82,7 @@ def test_what_is_called_from_outside_wakes_tasks():
     assert run.outcome.unwrap() == "woken"
 
 
-def test_tasks_that_can_run_at_once_run_in_an_order_that_follows_from_the_seed():
+def test_the_seed_determines_the_order_of_runnable_tasks():
     def order(seed):
         said = []
 
@@ -103,7 +103,7 @@ def test_tasks_that_can_run_at_once_run_in_an_order_that_follows_from_the_seed()
     assert len({tuple(order(seed)) for seed in range(5)}) > 1
 
 
-def test_a_task_that_never_waits_is_found(monkeypatch):
+def test_a_busy_loop_is_detected(monkeypatch):
     async def main():
         while True:
             await trio.lowlevel.checkpoint()
@@ -122,7 +122,7 @@ def test_a_task_that_never_waits_is_found(monkeypatch):
     assert run.is_over
 
 
-def test_what_shields_itself_for_ever_is_found():
+def test_a_task_that_stays_shielded_from_cancellation_is_detected():
     event = trio.Event()
 
     async def main():
@@ -168,7 +168,7 @@ def test_the_async_generators_of_one_run_are_not_closed_by_another():
     assert long.is_over and said == ["short", "long"]
 
 
-def test_what_a_run_held_can_be_forgotten():
+def test_a_finished_run_can_be_garbage_collected():
     """Regression test: long simulations leaked every trio run of every member."""
 
     class Clock(list):
@@ -187,7 +187,7 @@ def test_what_a_run_held_can_be_forgotten():
     assert left() is None
 
 
-def test_a_trio_that_lacks_what_is_needed_is_refused_clearly(monkeypatch):
+def test_an_unsupported_trio_version_gives_a_clear_error(monkeypatch):
     monkeypatch.delattr(guest_run.trio_run, "_ALLOW_DETERMINISTIC_SCHEDULING")
     with pytest.raises(UnsupportedTrio, match="lacks _ALLOW_DETERMINISTIC_SCHEDULING"):
         guest_run.check_trio()

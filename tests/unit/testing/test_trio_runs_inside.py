@@ -10,7 +10,7 @@ import trio.lowlevel
 from failover.testing.simulation.trio_runs import SteppedRun, deterministic_runs
 
 
-async def test_guest_runs_have_room_inside_another_run_and_leave_it_as_it_was():
+async def test_guest_runs_work_inside_another_trio_run_and_leave_it_intact():
     async def main():
         await trio.lowlevel.checkpoint()
         return trio.current_time()
