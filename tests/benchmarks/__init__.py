@@ -1,1 +1,3 @@
-"""Benchmarks: members as real processes on loopback, and what they are compared with, measured in one run."""
+"""Benchmarks that run members as real processes on loopback, and measure their reference figures in the same
+run.
+"""

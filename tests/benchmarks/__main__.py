@@ -1,4 +1,4 @@
-"""`python -m tests.benchmarks [NAME ...]`: what is promised about speed, measured in one run."""
+"""The benchmark command: `python -m tests.benchmarks [NAME ...]`."""
 
 from __future__ import annotations
 
@@ -96,7 +96,7 @@ def main(
     folder: Path | None,
     profile: bool,
 ) -> None:
-    """Measure what is named (floor, commit, throughput, request, kill, ...), or everything."""
+    """Run the named benchmarks (floor, commit, throughput, request, kill, ...), or all of them."""
     errors = Console(stderr=True)
     console = Console() if sys.stdout.isatty() else Console(width=140)
     sizes = Sizes.quick() if quick else Sizes()

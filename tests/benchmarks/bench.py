@@ -1,4 +1,4 @@
-"""What a benchmark is given: the sizes of the run, a folder on the disk to be measured, and a voice."""
+"""The context that every benchmark receives: workload sizes, a working directory and reference figures."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Sizes:
-    """How much of everything."""
+    """Sample counts, durations and data sizes for all benchmarks."""
 
     latencies: int = 3_000
     disk_latencies: int = 1_000
@@ -41,7 +41,7 @@ class Sizes:
 
     @classmethod
     def quick(cls) -> Sizes:
-        """Only to see that everything runs; the numbers mean little."""
+        """Return sizes that are only large enough to check that the benchmarks run."""
         return cls(
             latencies=200,
             disk_latencies=100,
@@ -64,22 +64,24 @@ class Sizes:
 
 @dataclass(slots=True)
 class Floors:
-    """Of the bare machine, in microseconds."""
+    """Lower bounds on network and disk latency, measured on this computer without the library."""
 
     round_trip_us: dict[str, float]
     round_trips_per_s: float
     sync_us: dict[str, float]
     syncs_together_us: dict[str, float]
-    """While three processes do it at once, as three members on one disk do."""
+    """The `fdatasync` latency while three processes sync concurrently, like three members that share a disk."""
 
 
 @dataclass(slots=True)
 class Bench:
-    """One run."""
+    """The options and shared state of one benchmark run."""
 
     sizes: Sizes
     folder: Path
+    """A directory on the disk that is measured."""
     say: Callable[[str], None]
+    """Logs a progress message."""
     with_rival: bool = True
     link: str = ""
     """The link profile that the members of the `departures` benchmark emulate; empty for plain loopback."""
@@ -96,7 +98,7 @@ class Bench:
 
     @contextmanager
     def storages(self, storage: str) -> Iterator[Path | None]:
-        """A fresh folder for the files of a cluster; None for memory."""
+        """Yield a temporary directory for a cluster's storage files, or None if `storage` is "memory"."""
         if storage == "memory":
             yield None
         else:
@@ -105,7 +107,7 @@ class Bench:
 
     @property
     def floors(self) -> Floors:
-        """What the network and the disk take without the library."""
+        """The network and disk latency without the library, measured once per repetition."""
         return self.once("floors", self._measure_floors)
 
     def _measure_floors(self) -> Floors:

@@ -1,8 +1,8 @@
-"""How long play stands still when the host is killed, hands over, or closes.
+"""Measures how long requests stall when the host is killed, hands over or closes.
 
-Both survivors keep a request going all the time. After a kill the gap runs from the moment before `os.kill` to
-the reply of the first request that a survivor sent after it; at a hand-over it is the longest time between two
-replies, whoever got them.
+The other two members send requests continuously. After a kill, the gap lasts from just before `os.kill` until the
+first reply to a request that was sent after that moment. For a handover, the gap is the longest interval between
+two replies, counting the replies to both members.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ PHASES = ("silence", "election", "lease", "apply")
 
 
 def kills(bench: Bench) -> list[Row]:
-    """`kill -9` of the host; the killed one is back, and votes, before the next kill."""
+    """Measure failover after `kill -9` of the host. The cluster regains its third voter before each kill."""
     rows = []
     for storage in ("SQLite", "memory"):
         gaps, failovers = [], []
@@ -33,7 +33,7 @@ def kills(bench: Bench) -> list[Row]:
                 host = cluster.wait_until_watched()
                 survivors = [member for member in cluster.members if member is not host]
                 watches = watch(survivors)
-                time.sleep(PLAY_S + 0.037 * number % 0.1)  # at a different point between two heartbeats each time
+                time.sleep(PLAY_S + 0.037 * number % 0.1)  # vary the kill's offset from the last heartbeat
                 killed = host.kill()
                 replied = _first_reply_after(survivors, killed)
                 gaps.append(replied - killed)
@@ -65,10 +65,12 @@ def kills(bench: Bench) -> list[Row]:
 
 
 def phases(survivors: list[Child], killed: float, replied: float) -> dict[str, float]:
-    """Where the time between the kill and the first reply went, in seconds.
+    """Split the time from the kill to the first reply into consecutive phases, in seconds.
 
-    Silence: until the next host stood. Election: until its first entry was committed and applied. Lease: until
-    enough promises were back for it to host. Apply: until the first request was carried out and answered.
+    - `silence` ends when the next host starts its campaign.
+    - `election` ends when that member's first entry is committed and applied.
+    - `lease` ends when that member has received enough promises to start hosting.
+    - `apply` ends when the first request has been applied and answered.
     """
     answers = [survivor.ask("taken_over", since=killed) for survivor in survivors]
     found = min((each for each in answers if "hosts" in each), key=lambda each: float(each["hosts"]))
@@ -77,7 +79,7 @@ def phases(survivors: list[Child], killed: float, replied: float) -> dict[str, f
 
 
 def hand_overs(bench: Bench) -> list[Row]:
-    """`hand_over()`, and closing the host, with SQLite."""
+    """Measure the gap in replies when the host calls `hand_over()` or closes, with SQLite."""
     rows = []
     for way in ("hands over", "closes"):
         gaps = []
@@ -108,10 +110,12 @@ def hand_overs(bench: Bench) -> list[Row]:
 
 
 def watch(members: list[Child]) -> list[tuple[Child, int]]:
+    """Start a request loop on each member, and return the handles that `unwatch` needs."""
     return [(member, member.send("watch", size=ENTRY_SIZE, most_s=WATCH_S)) for member in members]
 
 
 def unwatch(members: list[Child], watches: list[tuple[Child, int]]) -> None:
+    """Stop the request loops that `watch` started."""
     for member in members:
         member.ask("unwatch")
     for member, number in watches:
@@ -119,13 +123,14 @@ def unwatch(members: list[Child], watches: list[tuple[Child, int]]) -> None:
 
 
 def replies_since(members: list[Child], since: float) -> list[tuple[float, float]]:
+    """Return the send time and reply time of each request that was answered after `since`."""
     return [(sent, reply) for member in members for sent, reply in member.ask("watched", since=since)["replies"]]
 
 
 def _first_reply_after(members: list[Child], moment: float) -> float:
     until = time.monotonic() + GAP_S_MAX
     while time.monotonic() < until:
-        time.sleep(0.4)  # asking disturbs what is measured
+        time.sleep(0.4)  # frequent polling would disturb the measurement
         after = [reply for sent, reply in replies_since(members, moment) if sent >= moment]
         if after:
             return min(after)

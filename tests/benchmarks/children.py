@@ -1,4 +1,8 @@
-"""Child processes that speak JSON lines: a question goes to their stdin, the answer comes on their stdout."""
+"""Controls child processes with JSON lines: requests go to a child's stdin, and responses come from its stdout.
+
+A request has a `number`, an operation name in `do`, and the operation's arguments. The response repeats the
+number. Most children announce that they are ready with an unsolicited response numbered 0.
+"""
 
 from __future__ import annotations
 
@@ -24,11 +28,13 @@ ROOT = Path(__file__).parents[2]
 
 
 class ChildFailed(Exception):
-    """A child died, or did not answer in time."""
+    """A child process exited, reported an error or did not respond in time."""
 
 
 class Child:
-    """One process of a benchmark. Every wait is bounded; leaving the block kills it."""
+    """A child process of a benchmark or test. Every wait has a timeout, and leaving the `with` block kills the
+    process.
+    """
 
     def __init__(
         self, module: str, options: dict[str, Any], prefix: Sequence[str] = (), root: Path = ROOT
@@ -57,22 +63,22 @@ class Child:
 
     @property
     def pid(self) -> int:
-        """The process id."""
+        """The process ID."""
         return self._process.pid
 
     def send(self, do: str, **arguments: Any) -> int:
-        """Ask without waiting; returns the number to wait for."""
+        """Send a request without waiting for the response, and return the number to pass to `wait`."""
         self._number += 1
         assert self._process.stdin is not None
         try:
             self._process.stdin.write(json.dumps({"number": self._number, "do": do, **arguments}) + "\n")
             self._process.stdin.flush()
-        except (OSError, ValueError):  # closed
+        except (OSError, ValueError):  # the pipe is closed
             raise ChildFailed(self._obituary(do)) from None
         return self._number
 
     def wait(self, number: int, seconds: float = DEADLINE_S) -> dict[str, Any]:
-        """Return the answer with this number; answers may come in any order."""
+        """Wait for the response with this number and return it. Responses may arrive in any order."""
         until = time.monotonic() + seconds
         while number not in self._kept:
             try:
@@ -88,15 +94,15 @@ class Child:
         return answer
 
     def ask(self, do: str, seconds: float = DEADLINE_S, **arguments: Any) -> dict[str, Any]:
-        """Ask and wait."""
+        """Send a request and return its response."""
         return self.wait(self.send(do, **arguments), seconds)
 
     def is_running(self) -> bool:
-        """Whether the process lives."""
+        """Return True if the process has not exited."""
         return self._process.poll() is None
 
     def kill(self) -> float:
-        """Kill it with SIGKILL; returns the moment just before, on CLOCK_MONOTONIC."""
+        """Kill the process with SIGKILL, and return the CLOCK_MONOTONIC time just before the signal."""
         moment = time.monotonic()
         os.kill(self._process.pid, signal.SIGKILL)
         self._end()
@@ -109,13 +115,13 @@ class Child:
         return self.kill()
 
     def signal(self, number: signal.Signals) -> float:
-        """Send it a signal; returns the moment just before, on CLOCK_MONOTONIC."""
+        """Send a signal to the process, and return the CLOCK_MONOTONIC time just before it was sent."""
         moment = time.monotonic()
         os.kill(self._process.pid, number)
         return moment
 
     def wait_for_end(self, seconds: float = DEADLINE_S) -> tuple[int, list[str]]:
-        """Wait until it ends by itself; returns its exit status and what it said on stderr."""
+        """Wait for the process to exit, and return its exit status and the last lines of its stderr."""
         try:
             self._end(seconds)
         except subprocess.TimeoutExpired:
@@ -123,7 +129,7 @@ class Child:
         return self._process.returncode, list(self._errors)
 
     def close(self) -> None:
-        """Ask it to exit by closing its input, and kill it if it does not."""
+        """Close the process's stdin so that it exits, and kill it if it does not exit in time."""
         if self._process.stdin is not None and not self._process.stdin.closed:
             with suppress(OSError):
                 self._process.stdin.close()
@@ -143,7 +149,7 @@ class Child:
         self._end()
 
     def _end(self, seconds: float = DEADLINE_S) -> None:
-        """Wait for its end, and free what belongs to it here."""
+        """Wait for the process to exit, then join the reader threads and close the pipes."""
         self._process.wait(seconds)
         for reader in self._readers:
             reader.join(seconds)

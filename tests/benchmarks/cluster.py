@@ -1,4 +1,4 @@
-"""A cluster of worker processes, as a benchmark sees it."""
+"""Starts and controls a cluster of worker processes for benchmarks and tests."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ VOTERS_MAX = 5
 
 
 def voters_among(members: int) -> int:
-    """How many of so many members vote once all is well: an odd number from three on."""
+    """Return the number of voters in a healthy cluster of this size. It is odd for three or more members."""
     return members if members < 3 else min(members, VOTERS_MAX) - 1 | 1
 
 
 class Cluster:
-    """Some members, each a process; killed at the end of the block."""
+    """A cluster with one process per member. Leaving the `with` block kills all of them."""
 
     def __init__(
         self,
@@ -34,23 +34,23 @@ class Cluster:
         places: Iterator[dict[str, Any]] | None = None,
         **options: Any,
     ) -> None:
-        """Start them and wait until as many vote as should.
+        """Start the members and wait until the cluster has the expected number of voters.
 
         Args:
-            size: how many.
-            folder: for the files of their storages; None = memory.
-            worker: the module that is one member.
-            root: the source tree whose library the members import.
-            places: for each member the `prefix` of its command and its `bind`; None = all on this machine.
-            options: for all of them.
+            size: The number of members.
+            folder: The directory for the storage files, or None for in-memory storage.
+            worker: The module that each member process runs.
+            root: The source tree whose library the members import.
+            places: The command `prefix` and `bind` address of each member, or None to run all on loopback.
+            options: Options that are passed to every worker.
         """
         self.size = size
         self.ready_s = DEADLINE_S
-        """How long a member may take to open; a large state over a thin line takes longer."""
+        """The timeout for opening a member. Raise it to transfer a large state over a slow link."""
         self.members: list[Child] = []
         self.ids: dict[Child, str] = {}
         self.opened_s: dict[Child, float] = {}
-        """How long `open_member` took; a newcomer has the state then."""
+        """The seconds that `open_member` took for each member. For a joiner, this includes receiving the state."""
         self._folder, self._worker, self._root = folder, worker, root
         self._options = options if root == ROOT else options | {"baseline": True}
         self._places = places or repeat({"prefix": (), "bind": "127.0.0.1"})
@@ -77,14 +77,14 @@ class Cluster:
         self.close()
 
     def close(self) -> None:
-        """Kill all."""
+        """Kill all member processes."""
         for member in self.members:
             member.__exit__(None, None, None)
         self.members.clear()
 
     @property
     def host(self) -> Child:
-        """The member that says of itself that it hosts."""
+        """The current host. Waits until exactly one member reports that it is the host."""
         found: list[Child] = []
 
         def look() -> bool:
@@ -96,20 +96,20 @@ class Cluster:
 
     @property
     def others(self) -> list[Child]:
-        """All but the host."""
+        """All members except the host."""
         host = self.host
         return [member for member in self.members if member is not host]
 
     def join(self, **options: Any) -> Child:
-        """One more member."""
+        """Start a new member that joins with a fresh ticket, and return it."""
         return self._start(ticket=self.members[0].ask("invite", uses=1)["ticket"], **options)
 
     def bury(self, dead: Child) -> None:
-        """Forget a member whose process has ended."""
+        """Stop tracking a member whose process has exited."""
         self.members.remove(dead)
 
     def bring_back(self, dead: Child) -> Child:
-        """Start an ended member again from its storage; one in memory is lost, and a new one takes its place."""
+        """Restart an exited member from its storage file. With in-memory storage, replace it with a new member."""
         self.bury(dead)
         storage = self._storages[dead]
         if storage is not None:
@@ -119,7 +119,9 @@ class Cluster:
         return new
 
     def make_host(self, member: Child) -> None:
-        """Let this member host: on a busy machine the role may have moved since it was opened."""
+        """Hand over to `member` unless it is the host. On a busy computer, the host may have changed since
+        startup.
+        """
 
         def look() -> bool:
             host = self.host
@@ -130,9 +132,10 @@ class Cluster:
         self.wait_for(look, f"{member.name} does not host")
 
     def wait_until_complete(self) -> None:
-        """Wait until all are there, as many vote as should, and everybody has applied the same.
+        """Wait until all members are connected and agree on the host and the applied index, and enough of them
+        vote.
 
-        Votes that are just being given count only when that is done: until then, the old voters are needed too.
+        A change of voters must also have finished, because the old voters are still needed during joint consensus.
         """
         ids = {self.ids[member] for member in self.members}
 
@@ -162,7 +165,7 @@ class Cluster:
         return self.host
 
     def wait_for(self, condition: Callable[[], bool], complaint: str, seconds: float = DEADLINE_S) -> None:
-        """Ask again and again, for so long at most."""
+        """Poll `condition` until it is true. Raises ChildFailed with `complaint` if `seconds` pass first."""
         until = time.monotonic() + seconds
         while not condition():
             if time.monotonic() > until:

@@ -1,7 +1,7 @@
-"""The pure core alone: messages a second, and what each input costs whatever the length of the log.
+"""Measures the Raft core in isolation: its message throughput, and how its costs grow with the length of the log.
 
-Three cores in this process, joined by a queue; disks and state machines are done at once. Processor time is
-counted, so that other programs on the machine disturb less.
+Three cores run in this process and exchange messages through a queue. Disk writes and state machine calls complete
+instantly. Throughput is measured in CPU time, which reduces the noise from other programs.
 """
 
 from __future__ import annotations
@@ -26,16 +26,19 @@ MEMBERSHIP = Membership(frozenset(MEMBERS))
 COMMAND = bytes(ENTRY_SIZE)
 SHORT, LONG = 1_000, 1_000_000
 GROWTH_MAX = 2.0
-"""A log a thousand times as long may make no input cost more than so many times as much (the caches of the
-processor are part of it; anything in proportion to the log would be a factor of a hundred and more)."""
+"""The largest acceptable slowdown of an operation when the log is a thousand times longer.
+
+The margin allows for CPU cache effects. A cost that is linear in the log's length would give a factor of 100 or
+more.
+"""
 REPEATS = 2_000
 SLICES = 21
 NEVER = Timing(snapshot_entries=1 << 40, snapshot_bytes=1 << 50, uncommitted_bytes=1 << 50, kept_entries=0)
-"""The log only grows."""
+"""Timing settings that never trigger a snapshot, so the log is never compacted."""
 
 
 class Trio:
-    """Three cores, and the messages between them in the order in which they were sent."""
+    """Three Raft cores, connected by a queue that delivers messages in the order they were sent."""
 
     def __init__(self, stored: list[Entry], timing: Timing = NEVER) -> None:
         self.now = 0.0
@@ -59,7 +62,7 @@ class Trio:
         )
 
     def wait(self, seconds: float) -> None:
-        """Let time pass and everything happen that is due."""
+        """Advance the clock, tick every core and deliver the resulting messages."""
         self.now += seconds
         for core in self.cores.values():
             core.tick(self.now)
@@ -67,7 +70,7 @@ class Trio:
         self.deliver()
 
     def round(self, core: Core) -> None:
-        """Carry out what a core decides, at once."""
+        """Execute a core's effects, completing its writes and applies immediately."""
         goes_on = True
         while goes_on:
             goes_on = False
@@ -80,7 +83,7 @@ class Trio:
                 goes_on |= core.on_applied(effects.apply[-1].index, self.now)
 
     def deliver(self) -> None:
-        """Let all messages arrive, and those that they lead to."""
+        """Deliver messages until the queue is empty, including any that are sent in response."""
         while self._queue:
             sender, to, message = self._queue.popleft()
             core = self.cores[to]
@@ -89,7 +92,7 @@ class Trio:
             self.round(core)
 
     def commit(self, number: int) -> None:
-        """Propose so many commands in one round, and go on until they are committed."""
+        """Propose `number` commands in one batch, and run until they are committed."""
         for _ in range(number):
             assert self.leader.propose(COMMAND, self.now) is not None
         self.round(self.leader)
@@ -98,7 +101,7 @@ class Trio:
 
 
 def messages(bench: Bench) -> list[Row]:
-    """Messages that cores take in per second of processor time, each with a round of its own."""
+    """Measure the messages handled per second of CPU time, executing the effects after each message."""
     bench.say("the core alone: messages per second")
     rows = []
     kinds: tuple[tuple[str, Callable[[Trio], None]], ...] = (
@@ -131,7 +134,7 @@ def _founding() -> Entry:
 
 
 def log_length(bench: Bench) -> list[Row]:
-    """What each input costs beside a log of a thousand and of a million entries."""
+    """Compare the cost of each core operation with a thousand and with a million log entries."""
     bench.say(f"the core alone: inputs beside logs of {SHORT:,} and {LONG:,} entries")
     costs: dict[str, list[float]] = {}
     for length in (SHORT, LONG):
@@ -177,7 +180,7 @@ def _calls(trio: Trio) -> dict[str, Callable[[], object]]:
         trio.round(follower)
 
     def conflict() -> None:
-        """A leader of a higher term overwrites the last entry."""
+        """Overwrite the last entry with one from a leader of a higher term."""
         term = Term(other.term + 1)
         log = other.log
         if log.last_index == other.commit_index:

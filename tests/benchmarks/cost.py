@@ -1,4 +1,4 @@
-"""What a cluster costs: processor, traffic and memory, and what a newcomer costs the others."""
+"""Measures a cluster's CPU use, network traffic and memory, and the cost of adding a member to a large state."""
 
 from __future__ import annotations
 
@@ -18,17 +18,20 @@ PACE_PER_S = 60
 HEARTBEAT_S = failover.Timing().heartbeat_s
 JOINS = 3
 LOOKED_AT = tuple(k * 10**n for n in range(4, 8) for k in (1, 3))
-"""After so many commits memory is looked at."""
+"""The commit counts at which memory use is sampled."""
 AT_ONCE_MAX = 1_000_000
 GROWTH_MAX = 1.25
-"""At the first look there are 10,000 entries in the log; before each snapshot there are 25,000."""
+"""The largest acceptable ratio of the last memory sample to the first.
+
+Some growth is expected: the log holds 10,000 entries at the first sample, and 25,000 just before a snapshot.
+"""
 WINDOW = 2_000
 BALLAST_COMMANDS, BALLAST_SIZE = 256, 65_536
 MIB = 1 << 20
 
 
 def idle(bench: Bench) -> list[Row]:
-    """Five members with nothing to do. CPU from getrusage, UDP payload counted in each member's `send`."""
+    """Measure five idle members. CPU time comes from `getrusage`, and each transport counts its UDP payload."""
     bench.say(f"five idle members for {bench.sizes.idle_s:g} s")
     bare = floor.beats(4, HEARTBEAT_S, bench.sizes.idle_s)
     with Cluster(5, None, counting=True) as cluster:
@@ -58,7 +61,7 @@ def idle(bench: Bench) -> list[Row]:
 
 
 def ten(bench: Bench) -> list[Row]:
-    """Ten members, sixty commits a second."""
+    """Measure commit latency and the host's CPU use with ten members at 60 commits a second."""
     bench.say("ten members, 60 commits a second")
     bare = bench.once("ten", lambda: floor.beats(9, 1 / (PACE_PER_S + 1 / HEARTBEAT_S), bench.sizes.paced_s))
     with Cluster(10, None, root=bench.root) as cluster:
@@ -81,7 +84,7 @@ def ten(bench: Bench) -> list[Row]:
 
 
 def memory(bench: Bench) -> list[Row]:
-    """Resident memory of the host and of a follower after few and after many commits, with SQLite."""
+    """Measure the resident memory of the host and of a follower as the number of commits grows, with SQLite."""
     grown = bench.sizes.grown_commits
     bench.say(f"memory after {grown:,} commits")
     seen: dict[str, list[tuple[float, float]]] = {"the host": [], "a follower": []}
@@ -111,7 +114,7 @@ def memory(bench: Bench) -> list[Row]:
 
 
 def newcomer(bench: Bench) -> list[Row]:
-    """Somebody joins a state of 16 MiB while sixty commits a second go on: all of it comes as a snapshot."""
+    """Measure a join that transfers 16 MiB of state as a snapshot while the host commits 60 times a second."""
     joins: list[_Join] = []
     for number in range(JOINS):
         bench.say(f"a newcomer takes a snapshot of 16 MiB ({number + 1} of {JOINS})")
@@ -137,11 +140,11 @@ def newcomer(bench: Bench) -> list[Row]:
 @dataclass(frozen=True, slots=True)
 class _Join:
     whole_s: float
-    """From the first datagram to the state."""
+    """The time from the joiner's first datagram until its state is restored."""
     without_state_s: float
-    """What it took while there was none yet."""
+    """The median duration of the earlier joins, when the state was still empty."""
     longest_commit_s: float
-    """Of those that were under way meanwhile."""
+    """The latency of the slowest commit that overlapped with the join."""
 
 
 def _join(bench: Bench) -> _Join:
@@ -151,7 +154,7 @@ def _join(bench: Bench) -> _Join:
         host = cluster.host
         without_state_s = statistics.median(cluster.opened_s[member] for member in cluster.members[1:])
         host.ask("ballast", count=BALLAST_COMMANDS, size=BALLAST_SIZE)
-        cluster.wait_until_complete()  # the others may be behind: the ballast came all at once
+        cluster.wait_until_complete()  # the followers may lag after the burst of large commands
         cluster.wait_for(
             lambda: all(each.ask("status")["snapshot"] > 0 for each in cluster.members), "a snapshot is missing"
         )
@@ -171,5 +174,5 @@ def _rate(before: dict[str, Any], after: dict[str, Any], what: str) -> float:
 
 
 def cpu(before: dict[str, Any], after: dict[str, Any]) -> float:
-    """In percent of one core."""
+    """Return the CPU use between two `usage` responses, in percent of one core."""
     return _rate(before, after, "cpu_s") * 100

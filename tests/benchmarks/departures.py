@@ -38,7 +38,7 @@ WAYS: dict[str, tuple[Callable[[Child], float], float | None]] = {
     "kill -9 of the process tree": (Child.kill_tree, 1_000),
     "silence (SIGSTOP)": (lambda host: host.signal(signal.SIGSTOP), 1_000),
 }
-"""For each way: a function that makes the host leave and returns when it did, and the goal on loopback in ms."""
+"""For each kind of departure: a function that triggers it and returns the time, and the loopback goal in ms."""
 
 
 def departures(bench: Bench) -> list[Row]:
@@ -64,7 +64,7 @@ def _measure(cluster: Cluster, way: str, number: int) -> tuple[float, str]:
         host.ask("allocate", size=1 << 30)
     survivors = [member for member in cluster.members if member is not host]
     watches = watch(survivors)
-    time.sleep(PLAY_S + 0.037 * number % 0.1)  # at a different point between two heartbeats each time
+    time.sleep(PLAY_S + 0.037 * number % 0.1)  # vary the departure's offset from the last heartbeat
     left = WAYS[way][0](host)
     time.sleep(QUIET_S)
 

@@ -1,8 +1,11 @@
-"""The floors: what this machine gives without any of our code, measured in the same run.
+"""Measures the floors: the best figures that this computer achieves without the library.
 
-A quorum round trip over UDP, sealed with the cipher that we use, as bare as Python can: a leader and two
-followers, non-blocking sockets under trio. What it costs to be woken for as many datagrams as an idle host is. And
-one `fdatasync` of the disk that holds the storages.
+There are three:
+
+- A quorum round trip over UDP from a leader to two followers, in minimal Python with non-blocking sockets under
+  trio and the library's cipher.
+- The CPU cost of waking up to exchange as many datagrams as an idle host does.
+- One `fdatasync` on the disk that holds the storage files.
 """
 
 from __future__ import annotations
@@ -32,18 +35,18 @@ PAGE = b"p" * 4096
 
 
 def seal(number: int, data: bytes) -> bytes:
-    """A counter in the clear, and the sealed data, as on our data channel."""
+    """Encrypt `data` and prefix it with a plaintext counter, as the library's data channel does."""
     nonce = number.to_bytes(12, "little")
     return nonce + CIPHER.encrypt(nonce, data, None)
 
 
 def unseal(datagram: bytes) -> bytes:
-    """Raises if it was changed."""
+    """Decrypt a datagram from `seal`. Raises InvalidTag if it was modified."""
     return CIPHER.decrypt(datagram[:12], datagram[12:], None)
 
 
 def open_socket() -> socket.socket:
-    """On any free port."""
+    """Open a non-blocking UDP socket on a free loopback port."""
     opened = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     opened.setblocking(False)
     opened.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 << 20)
@@ -52,7 +55,7 @@ def open_socket() -> socket.socket:
 
 
 async def follow(own: socket.socket) -> None:
-    """Answer every datagram."""
+    """Reply to every datagram."""
     number, answer = 0, bytes(ANSWER_SIZE)
     while True:
         await trio.lowlevel.wait_readable(own)
@@ -67,7 +70,7 @@ async def follow(own: socket.socket) -> None:
 
 
 async def lead(addresses: list[tuple[str, int]], count: int) -> dict[str, Any]:
-    """One at a time, until the first of two answers; then many at once, until both."""
+    """Measure round-trip latency to the first of two replies, then pipelined throughput, counting both replies."""
     own, data, took = open_socket(), os.urandom(ENTRY_SIZE), []
 
     async def take() -> None:
@@ -98,7 +101,7 @@ async def lead(addresses: list[tuple[str, int]], count: int) -> dict[str, Any]:
 
 
 async def beat(addresses: list[tuple[str, int]], every_s: float, for_s: float) -> dict[str, Any]:
-    """Send everybody one datagram at a steady pace and take in the answers; says what that cost."""
+    """Send a datagram to every address at a fixed interval, receive the replies, and return the CPU use."""
     own, number = open_socket(), 0
 
     async def take() -> None:
@@ -125,7 +128,7 @@ async def beat(addresses: list[tuple[str, int]], every_s: float, for_s: float) -
 
 
 def sync_times(folder: str, count: int) -> dict[str, Any]:
-    """How long appending a page and `fdatasync` take."""
+    """Time `count` rounds of appending one page to a file and calling `fdatasync`."""
     path, took = Path(folder) / f"sync-{os.getpid()}", []
     with path.open("wb", buffering=0) as file:
         for _ in range(count):
@@ -138,13 +141,13 @@ def sync_times(folder: str, count: int) -> dict[str, Any]:
 
 
 def round_trips(count: int) -> dict[str, Any]:
-    """Measure the quorum round trip; `took` in seconds, and `per_s`."""
+    """Measure quorum round trips. Return their latencies in seconds as `took`, and their throughput as `per_s`."""
     with _leader_of(2) as (leader, ports):
         return leader.ask("lead", 60, ports=ports, count=count)
 
 
 def beats(followers: int, every_s: float, for_s: float) -> float:
-    """Measure what `beat` costs its process, in percent of a core."""
+    """Return the CPU use of a process that runs `beat`, in percent of one core."""
     with _leader_of(followers) as (leader, ports):
         found = leader.ask("beat", for_s + 60, ports=ports, every_s=every_s, for_s=for_s)
         return float(found["cpu_percent"])
@@ -152,7 +155,7 @@ def beats(followers: int, every_s: float, for_s: float) -> float:
 
 @contextmanager
 def _leader_of(followers: int) -> Iterator[tuple[Child, list[int]]]:
-    """The process that leads, and the ports of those that answer."""
+    """Start a leader process and its followers, and yield the leader and the followers' ports."""
     with ExitStack() as stack:
         names = [f"floor follower {number}" for number in range(1, followers + 1)]
         answering = [stack.enter_context(Child(MODULE, {"role": "follower", "name": name})) for name in names]
@@ -163,7 +166,7 @@ def _leader_of(followers: int) -> Iterator[tuple[Child, list[int]]]:
 
 
 def syncs(folder: Path, count: int, processes: int) -> list[float]:
-    """How long syncs take while so many processes do the same."""
+    """Return the `fdatasync` latencies in seconds while `processes` processes sync concurrently."""
     children = [Child(MODULE, {"role": "disk", "name": "disk"}) for _ in range(processes)]
     try:
         for child in children:
@@ -176,7 +179,7 @@ def syncs(folder: Path, count: int, processes: int) -> list[float]:
 
 
 def main() -> None:
-    """A child of `round_trips`, `beats` or `syncs`."""
+    """Run as a child process of `round_trips`, `beats` or `syncs`."""
     die_with_parent()
     if json.loads(sys.argv[1])["role"] == "follower":
         own = open_socket()

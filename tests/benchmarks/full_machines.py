@@ -1,4 +1,4 @@
-"""What the ready dictionary and queue cost in processor time when they are as large as they may be."""
+"""Measures the CPU cost of the built-in dictionary and queue when they are filled to their size limit."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ from tests.benchmarks.measures import percentile
 from tests.benchmarks.report import Row
 
 SIZES = (50, 1_000, 60_000)
-"""Bytes of a value."""
+"""The dictionary value sizes to measure, in bytes."""
 MORE = 2_000
-"""Of so many writes, the last ones before it is full, the median is taken."""
+"""The median `apply` time is taken over this many writes, the last ones before the state machine is full."""
 EPOCH = failover.Epoch(failover.Generation(bytes(16)), failover.Term(1))
 T = TypeVar("T")
 
 
 def full_machines(bench: Bench) -> list[Row]:
-    """Every size of the dictionary, then a queue."""
+    """Measure a dictionary for each value size, and then a queue."""
     rows, size_max = [], bench.sizes.state_bytes
     for size in SIZES:
         keys = iter(range(1 << 40))
@@ -41,7 +41,7 @@ def full_machines(bench: Bench) -> list[Row]:
 
 
 def _measured(name: str, make: Callable[[], failover.StateMachine], command: Callable[[], bytes]) -> list[Row]:
-    """Fill a machine until it refuses more, then look at its snapshot."""
+    """Fill a state machine until it rejects a write, then time its snapshot and restore."""
     machine, count, applied = make(), 0, deque[float](maxlen=MORE)
     for context in _contexts():
         given = command()

@@ -1,4 +1,4 @@
-"""Reads and writes over HTTP at the same time, on three members of one machine; needs Debian's wrk."""
+"""Measures concurrent HTTP reads and writes on three members on one computer. Requires `wrk`."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ request = function()
 end
 """
 VOTES_S = 5.0
-"""Until all three vote."""
+"""The time allowed for all three members to become voters."""
 
 
 def http(bench: Bench) -> list[Row]:
-    """Four connections read from each member, and sixteen write to the host."""
+    """Read from each member on four connections while writing to the host on sixteen."""
     if shutil.which("wrk") is None:
         raise ChildFailed("there is no wrk; Debian has it")
     bench.say("HTTP: reads and writes on three members")
@@ -62,7 +62,7 @@ def _begin(url: str, connections: int, seconds: float, script: Path | None = Non
 
 
 def _end(load: subprocess.Popen[str]) -> tuple[float, float]:
-    """Requests a second, and the 99th percentile in milliseconds."""
+    """Wait for `wrk` to finish, and return its requests per second and p99 latency in milliseconds."""
     said, _ = load.communicate()
     if "Non-2xx" in said or "Socket errors" in said:
         raise ChildFailed(f"some requests failed:\n{said}")

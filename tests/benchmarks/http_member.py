@@ -1,4 +1,4 @@
-"""A member that answers HTTP, in a process of its own, for `http_load`; ends when its input does."""
+"""A member process that serves HTTP for the `http` benchmark. It exits when its stdin closes."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from failover.service import ServiceMachine, serve_http
 
 
 async def main(options: dict[str, Any]) -> None:
-    """Open it, say where it answers, and wait."""
+    """Open the member, print its URL and serve until stdin closes."""
     asked = json.loads(await trio.to_thread.run_sync(sys.stdin.readline))
     opening = failover.open_member(
         ServiceMachine(), bind="127.0.0.1", settings=failover.Settings.steady(), **options

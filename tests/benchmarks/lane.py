@@ -1,4 +1,4 @@
-"""The unreliable lane: what one position costs its sender and its receiver, and what sixty a second cost ten."""
+"""Measures the CPU cost of position updates on the unreliable channel, singly and with ten members at 60 Hz."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ PACE_PER_S = 60
 POSITION_SIZE = 24
 MEMBERS = 10
 GENEROUS = failover.Settings(unreliable_peer_bytes_per_s=125_000_000, unreliable_bytes_per_s=125_000_000)
-"""So that the measured ones leave, however fast they come."""
+"""Settings with rate limits so high that no measured message is dropped."""
 
 
 class Wire:
-    """One end of a network in this process: what one sends, the other has at once."""
+    """One end of an in-process transport that delivers each datagram to the other end immediately."""
 
     def __init__(self, number: int) -> None:
         self.address = Address(f"10.0.0.{number}", 1)
@@ -47,16 +47,16 @@ class Wire:
         await self.arrived.wait()
 
     def close(self) -> None:
-        """Nothing is held."""
+        """Do nothing, because there is no socket to close."""
 
     @property
     def local_addresses(self) -> tuple[Address, ...]:
-        """The made-up one."""
+        """The fake address of this end."""
         return (self.address,)
 
 
 async def _one_at_a_time(count: int) -> tuple[float, float]:
-    """Seconds of processor time for a sending, and for taking in what came alone."""
+    """Return the mean CPU seconds to send one unreliable message, and to receive one."""
     here, there = Wire(1), Wire(2)
     here.other, there.other = there, here
     sending = receiving = 0.0
@@ -79,7 +79,7 @@ async def _one_at_a_time(count: int) -> tuple[float, float]:
 
 
 def lane(bench: Bench) -> list[Row]:
-    """One position alone, and ten members that tell the host sixty times a second, which tells all."""
+    """Measure single messages, then ten members that send their positions to the host, which broadcasts them."""
     bench.say("positions over the unreliable lane, one at a time")
     sending, receiving = trio.run(_one_at_a_time, bench.sizes.latencies)
     bench.say(f"ten members, {PACE_PER_S} positions a second each")

@@ -1,4 +1,4 @@
-"""The state machine that all benchmarks replicate: the last value of each of a hundred keys, and a count."""
+"""The state machine that the benchmarks replicate: a key-value store that counts its commands."""
 
 from __future__ import annotations
 
@@ -13,33 +13,37 @@ KEYS = 100
 
 
 class Store:
-    """What PySyncObj's worker does too: `data[key] = value`. Keys longer than two digits hold the ballast."""
+    """A key-value store that does the same work as the PySyncObj worker: `data[key] = value`.
+
+    Ordinary commands use one of 100 two-digit keys. Longer keys hold ballast: large values that only enlarge the
+    state.
+    """
 
     def __init__(self) -> None:
         self.data: dict[bytes, bytes] = {}
         self.count = 0
         self.moved = trio.Event()
-        """Set, and replaced, after each batch."""
+        """An event that is set and then replaced after each batch of commands."""
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
-        """`key=value`."""
+        """Apply a command of the form `key=value`."""
         key, _, value = command.partition(b"=")
         self.data[key] = value
         self.count += 1
         return b"ok"
 
     def view(self) -> int:
-        """How many commands were applied."""
+        """Wake the tasks that wait on `moved`, and return the number of applied commands."""
         self.moved.set()
         self.moved = trio.Event()
         return self.count
 
     def snapshot(self) -> Iterator[bytes]:
-        """All pairs; values are at most a command long."""
+        """Return the state as chunks: a header, then one chunk per key. A value is never larger than a command."""
         return _pieces(self.count, dict(self.data))
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """See `snapshot`."""
+        """Replace the state with the contents of a snapshot."""
         rest, held = iter(chunks), bytearray()
 
         def take(size: int) -> bytes:
@@ -57,7 +61,7 @@ class Store:
             self.data[key] = take(size)
 
     def digest(self) -> bytes:
-        """A checksum of the hundred keys; the ballast counts by its number."""
+        """Return a checksum of the 100 ordinary values. Ballast contributes only its number of keys."""
         digest = zlib.crc32(b"%d %d" % (self.count, len(self.data)))
         for number in range(KEYS):
             digest = zlib.crc32(self.data.get(b"%02d" % number, b""), digest)
@@ -71,5 +75,5 @@ def _pieces(count: int, data: dict[bytes, bytes]) -> Iterator[bytes]:
 
 
 def command(number: int, size: int) -> bytes:
-    """A command of `size` bytes for one of the hundred keys."""
+    """Return a command of `size` bytes that sets one of the 100 ordinary keys."""
     return (b"%02d=" % (number % KEYS)).ljust(size, b"x")

@@ -1,4 +1,4 @@
-"""What is made of many measured times."""
+"""Summary statistics for timing samples."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from itertools import pairwise
 
 
 def percentile(values: Sequence[float], part: float) -> float:
-    """Return the smallest value that at least this part of the values does not exceed (nearest rank)."""
+    """Return the nearest-rank percentile of `values`, where `part` is a fraction between 0 and 1."""
     ordered = sorted(values)
     return ordered[max(0, math.ceil(part * len(ordered)) - 1)]
 
 
 def summary(values: Sequence[float], scale: float = 1.0) -> dict[str, float]:
-    """Return p50, p99 and the worst, times `scale`."""
+    """Return the number of values, and their p50, p99 and maximum multiplied by `scale`."""
     return {
         "count": len(values),
         "p50": percentile(values, 0.5) * scale,
@@ -24,6 +24,8 @@ def summary(values: Sequence[float], scale: float = 1.0) -> dict[str, float]:
 
 
 def longest_gap(moments: Sequence[float], start: float, end: float) -> float:
-    """Return the longest time without any of `moments` between `start` and `end`, ends included."""
+    """Return the longest interval between consecutive `moments` from `start` to `end`, which count as moments
+    too.
+    """
     inside = [start, *sorted(m for m in moments if start < m < end), end]
     return max(b - a for a, b in pairwise(inside))

@@ -1,7 +1,7 @@
-"""What one datagram costs a member: of a stranger, a replay, of a flooder with a leaked ticket, and a heartbeat.
+"""Measures the CPU cost of one datagram: unauthenticated input, replays, floods with a leaked ticket, heartbeats.
 
-One member in this process, nothing but its `Peers`. Processor time is counted, in slices of which the fastest
-counts: what disturbs a slice is not ours.
+The benchmark feeds datagrams to a single `Peers` object in this process. It times them in slices and reports the
+fastest slice, because slower slices only add noise from outside the library.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ HERE, STRANGER = Address("192.0.2.1", 7777), Address("203.0.113.66", 666)
 
 
 def datagrams(bench: Bench) -> list[Row]:
-    """All of them."""
+    """Measure every kind of datagram."""
     bench.say("what a datagram costs")
     return [
         *_strangers(),
@@ -69,7 +69,7 @@ def _peers(versions: int = VERSIONS, private_key: bytes = b"\x02" * 32) -> Peers
 
 
 def _each(take: Callable[[bytes], object], made: Sequence[bytes]) -> float:
-    """Seconds for one, in the fastest slice."""
+    """Return the CPU seconds that `take` needs per datagram in the fastest slice."""
     size, best = len(made) // SLICES, float("inf")
     for start in range(0, size * SLICES, size):
         part = made[start : start + size]
@@ -81,7 +81,10 @@ def _each(take: Callable[[bytes], object], made: Sequence[bytes]) -> float:
 
 
 def _initiations(peers: Peers, entry_key: bytes) -> list[bytes]:
-    """Garbage behind a mac1 made with `entry_key`; with any other, a stranger's best try."""
+    """Return initiations with random content and a mac1 derived from `entry_key`.
+
+    With a key that `peers` does not know, they are the most expensive input that an outsider can produce.
+    """
     key = handshake.mac1_key(peers.member, entry_key)
     return [
         handshake.initiation(sender_index=number, noise_message=os.urandom(1112), key=key)
@@ -136,7 +139,11 @@ def _replays() -> list[Row]:
 
 
 def _floods() -> list[Row]:
-    """By a holder of the entry key: answered with a COOKIE; and with a mac2, beyond the share of its source."""
+    """Measure floods from a holder of the entry key.
+
+    Initiations without a mac2 are answered with a cookie. Those with a valid mac2 exceed their source's rate
+    limit.
+    """
     peers = _peers()
     answers: list[bytes] = []
     peers._context.transmit = lambda data, address: answers.append(data)

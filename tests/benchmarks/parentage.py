@@ -1,4 +1,4 @@
-"""A child that dies with its parent, however that ends: no benchmark leaves processes behind."""
+"""Ties a child process to its parent's lifetime, so that benchmarks and tests leave no processes behind."""
 
 from __future__ import annotations
 
@@ -10,6 +10,6 @@ _PR_SET_PDEATHSIG = 1
 
 
 def die_with_parent() -> None:
-    """Ask the kernel for SIGKILL when the parent is gone; elsewhere than on Linux the closed stdin must do."""
+    """Ask Linux to send SIGKILL when the parent exits. On other systems, children rely on their stdin closing."""
     if sys.platform == "linux":
         ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)

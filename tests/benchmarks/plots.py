@@ -1,7 +1,7 @@
-"""`python -m tests.benchmarks.plots ROWS.json FOLDER`: the pictures of docs/explanation/performance.md.
+"""Draws the charts in docs/explanation/performance.md: `python -m tests.benchmarks.plots ROWS.json FOLDER`.
 
-Drawn from the samples in the rows of earlier runs, so that measuring and drawing do not disturb each other.
-Several files of rows may be given; of rows with the same name the last counts.
+The charts use the samples saved by earlier runs, so that drawing does not disturb the measurements. If several
+files contain a row with the same name, the last one wins.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import matplotlib as mpl
 
 mpl.use("svg")
 
-from matplotlib import pyplot as plt  # it asks for a display unless told otherwise before
+from matplotlib import pyplot as plt  # import after `mpl.use`, or pyplot may try to open a display
 
 from tests.benchmarks.changes import PHASES
 
@@ -36,7 +36,7 @@ Rows = dict[str, dict[str, Any]]
 
 
 def failovers(rows: Rows) -> plt.Figure:
-    """Each failover is a column, the shortest first, made of its phases."""
+    """Draw each failover as a stacked bar of its phases, sorted by duration."""
     figure, plots = plt.subplots(1, 2, figsize=(9, 3.6), sharey=True, layout="constrained")
     for plot, storage in zip(plots, STORAGES, strict=True):
         parts = [rows[f"{KILL}, {storage}, of that {phase}, p50"]["samples"] for phase in PHASES]
@@ -57,7 +57,7 @@ def failovers(rows: Rows) -> plt.Figure:
 
 
 def commits(rows: Rows) -> plt.Figure:
-    """How many commits took how long, beside what the bare machine needs."""
+    """Draw the cumulative distribution of commit latency, with the floor for comparison."""
     figure, plot = plt.subplots(figsize=(9, 3.4), layout="constrained")
     for storage in STORAGES:
         row = rows[f"commit, one at a time, {storage}, p50"]
@@ -74,7 +74,7 @@ def commits(rows: Rows) -> plt.Figure:
 
 
 def memory(rows: Rows) -> plt.Figure:
-    """Resident memory over the number of commits."""
+    """Draw resident memory against the number of commits."""
     figure, plot = plt.subplots(figsize=(9, 3.0), layout="constrained")
     for who in ("the host", "a follower"):
         (row,) = [r for n, r in rows.items() if n.startswith(f"memory of {who} after") and len(r["samples"]) > 1]
@@ -92,7 +92,7 @@ PICTURES = {"failovers": failovers, "commits": commits, "memory": memory}
 
 
 def read(files: Sequence[Path]) -> Rows:
-    """All rows by their names."""
+    """Load the rows from `files`, keyed by name."""
     return {row["name"]: row for file in files for row in json.loads(file.read_text(encoding="utf-8"))}
 
 
@@ -100,7 +100,9 @@ def read(files: Sequence[Path]) -> Rows:
 @click.argument("files", nargs=-1, required=True, type=click.Path(exists=True, dir_okay=False, path_type=Path))
 @click.argument("folder", type=click.Path(file_okay=False, path_type=Path))
 def main(files: tuple[Path, ...], folder: Path) -> None:
-    """Draw the pictures of the performance page into FOLDER, from FILES that the benchmarks wrote (`--json`)."""
+    """Draw the charts for the performance page into FOLDER, from FILES written by the benchmarks' `--json`
+    option.
+    """
     rows = read(files)
     folder.mkdir(parents=True, exist_ok=True)
     mpl.rcParams |= {"svg.hashsalt": "failover", "axes.spines.top": False, "axes.spines.right": False}

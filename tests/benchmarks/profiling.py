@@ -1,4 +1,4 @@
-"""Where the time of a commit goes: cProfile in the host's and in a follower's process."""
+"""Profiles commits with cProfile, in the processes of the host and of a follower."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from tests.benchmarks.cluster import Cluster
 
 
 def profile(bench: Bench) -> str:
-    """The top costs of commits one at a time and of many in flight, memory storage."""
+    """Return the most expensive functions for sequential and for concurrent commits, with in-memory storage."""
     parts = []
     for title, do, options in (
         ("commit, one at a time", "commit_latency", {"count": bench.sizes.latencies}),

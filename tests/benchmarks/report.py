@@ -1,4 +1,4 @@
-"""Rows, and the three ways to show them: a table, JSON, and Markdown for the documentation."""
+"""Benchmark result rows, and their output as a terminal table, JSON or Markdown."""
 
 from __future__ import annotations
 
@@ -17,27 +17,27 @@ TITLES = ("what", "value", "unit", "goal", "floor", "PySyncObj", "baseline")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Row:
-    """One number that was measured in this run."""
+    """One measurement, with its goal and reference figures."""
 
     name: str
     value: float
     unit: str
     goal: str | None = None
-    """As the design states it, like `<= 80`; None where it states none."""
+    """The performance target, such as `<= 80`, or None if there is no target."""
     relative_goals: dict[str, str] = field(default_factory=dict)
     """Goals for the value divided by a reference: `floor`, `baseline` or a peer. Each adds a ratio row."""
     baseline: float | None = None
     """The value for the revision that `--baseline` names."""
     floor: float | None = None
-    """What the bare machine needed for it in this run."""
+    """The figure for the same work without the library, measured in this run."""
     peers: dict[str, float] = field(default_factory=dict)
-    """What others needed for the same work in this run."""
+    """Figures for comparison from the same run, such as PySyncObj's, keyed by name."""
     samples: Sequence[float | tuple[float, float]] = ()
-    """All that was seen, where a picture is drawn of it (`plots`): numbers in the row's unit, or points."""
+    """The individual samples for `plots`: either values in the row's unit or (x, y) points."""
 
     @property
     def holds(self) -> bool | None:
-        """Whether the goal is reached; None without a goal."""
+        """Whether the value meets the goal, or None if there is no goal."""
         if self.goal is None:
             return None
         sign, _, limit = self.goal.partition(" ")
@@ -45,17 +45,17 @@ class Row:
 
 
 def at_most(limit: float) -> str:
-    """A goal."""
+    """Return a goal that is an upper bound."""
     return f"<= {limit:.4g}"
 
 
 def at_least(limit: float) -> str:
-    """A goal."""
+    """Return a goal that is a lower bound."""
     return f">= {limit:.6g}"
 
 
 def hardware() -> str:
-    """On what this was measured, in one line."""
+    """Describe this computer's hardware, operating system and Python version in one line."""
     cores, memory = psutil.cpu_count(), psutil.virtual_memory().total / 2**30
     system = f"{platform.system()} {platform.release().partition('-')[0]}, Python {platform.python_version()}"
     return f"{_processor()}, {cores} cores, {memory:.0f} GiB; {system}"
@@ -70,12 +70,12 @@ def _processor() -> str:
 
 
 def as_json(rows: Iterable[Row]) -> str:
-    """A list of objects with the fields of `Row`."""
+    """Return the rows as a JSON array of objects with the fields of `Row`."""
     return json.dumps([asdict(row) for row in rows], indent=1) + "\n"
 
 
 def as_table(rows: Sequence[Row]) -> Table:
-    """For a terminal."""
+    """Return a terminal table in which values are green if they meet their goal and red if they miss it."""
     table, columns = Table(), _column_count(rows)
     table.add_column("what")
     for title in TITLES[1:columns]:
@@ -88,14 +88,14 @@ def as_table(rows: Sequence[Row]) -> Table:
 
 
 def as_markdown(rows: Sequence[Row]) -> str:
-    """For docs/explanation/performance.md, which has what is, and no goals."""
+    """Return a Markdown table for docs/explanation/performance.md, which omits the goals."""
     goal, columns = TITLES.index("goal"), _column_count(rows)
     lines = [TITLES, ("---", "---:", "---", "", "---:", "---:", "---:"), *map(_cells, rows)]
     return "".join(f"| {' | '.join([*line[:goal], *line[goal + 1 : columns]])} |\n" for line in lines)
 
 
 def _column_count(rows: Sequence[Row]) -> int:
-    """Leave out the last column unless a baseline was measured."""
+    """Return the number of columns to show. The last one is omitted unless a baseline was measured."""
     return len(TITLES) - all(row.baseline is None for row in rows)
 
 

@@ -1,4 +1,4 @@
-"""How long a member takes to open again, with much that is stored."""
+"""Measures how long a member takes to reopen a large storage file."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ RUNS = 3
 
 
 def restarts(bench: Bench) -> list[Row]:
-    """A member that committed much, and one that never took a snapshot; each a process, from call to open."""
+    """Time `open_member` in a new process, after many commits and then with a long log that has no snapshot."""
     commits, entries = bench.sizes.grown_commits, bench.sizes.stored_entries
     bench.say(f"restart after {commits:,} commits")
     with bench.storages("SQLite") as folder, Cluster(1, folder) as cluster:
@@ -33,7 +33,7 @@ def restarts(bench: Bench) -> list[Row]:
         cluster.host.close()
         _fill(next(folder.glob("*.db")), entries)
         cluster.ready_s = 120.0
-        unusual = _opened_s(cluster)  # once: then it takes a snapshot
+        unusual = _opened_s(cluster)  # measured only once, because the member then takes a snapshot
     return [
         Row(
             name=f"restart after {commits:,} commits, p50 of {RUNS}",
@@ -46,7 +46,7 @@ def restarts(bench: Bench) -> list[Row]:
 
 
 def _opened_s(cluster: Cluster) -> float:
-    """End the only member and start it again; how long `open_member` took."""
+    """Restart the cluster's only member, and return the seconds that `open_member` took."""
     (member,) = cluster.members
     member.close()
     again: Child = cluster.bring_back(member)
@@ -54,7 +54,7 @@ def _opened_s(cluster: Cluster) -> float:
 
 
 def _fill(path: Path, count: int) -> None:
-    """Write so many entries of the application behind what is there, as if all snapshots had failed."""
+    """Append `count` application commands to the stored log, as if every snapshot had failed."""
     storage = SqliteStorage(path)
     last = storage.load().entries[-1]
     indices = range(last.index + 1, last.index + 1 + count)

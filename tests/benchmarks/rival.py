@@ -1,4 +1,4 @@
-"""PySyncObj on the same work: a replicated dictionary of three members, in memory (its default)."""
+"""Runs the same workloads on PySyncObj: a dictionary replicated on three members, in memory (its default)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ WINDOW = 2_000
 
 
 def is_installed() -> bool:
-    """Whether the extra `benchmark` is there."""
+    """Return True if PySyncObj is installed. It is part of the `benchmark` extra."""
     return importlib.util.find_spec("pysyncobj") is not None
 
 
@@ -104,11 +104,11 @@ def _end(children: list[Child]) -> None:
         child.__exit__(None, None, None)
 
 
-# --- the child ---
+# --- the child process ---
 
 
 def main() -> None:
-    """One PySyncObj member."""
+    """Run one PySyncObj member and respond to requests on stdin."""
     from pysyncobj import SyncObj, SyncObjConf, replicated  # type: ignore[import-untyped]
 
     class Store(SyncObj):  # type: ignore[misc]
@@ -146,7 +146,7 @@ def _answer(store: Any, do: str, question: dict[str, Any]) -> dict[str, Any]:
         sent = time.monotonic()
         try:
             store.put(0, value, sync=True, timeout=0.4)
-        except Exception:  # whatever it raises while there is no leader: ask again
+        except Exception:  # retry after any error, since there may be no leader yet
             continue
         done.append((sent, time.monotonic()))
     return {"done": done}

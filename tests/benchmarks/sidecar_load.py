@@ -1,4 +1,4 @@
-"""What a sidecar adds: to the time of a request, and in processor time for positions."""
+"""Measures the sidecar's overhead: the added request latency, and the CPU cost of position updates."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from tests.processes.sidecars import Game, Sidecar, sidecars
 PLAYERS = 10
 PACE_PER_S = 60
 VOTES_S = 3.0
-"""Until all vote who shall."""
+"""The time allowed for the cluster to promote its voters."""
 
 
 def sidecar(bench: Bench) -> list[Row]:
-    """Requests of a player who does not host, in turn with the same in Python; then positions of ten."""
+    """Alternate a non-host player's requests between a sidecar and Python, then measure position updates."""
     bench.say("requests through a sidecar, and in Python")
     count = bench.sizes.latencies
     with Cluster(3, None) as cluster, sidecars() as start:
@@ -45,10 +45,11 @@ def sidecar(bench: Bench) -> list[Row]:
 
 
 def _positions(bench: Bench) -> list[Row]:
-    """Each tells the host where it is, and the host's game tells all, as docs/how-to/send-positions.md has it."""
+    """Measure players that send positions to a host that broadcasts them, as in docs/how-to/send-positions.md."""
     bench.say(f"{PLAYERS} players with sidecars, {PACE_PER_S} positions a second each")
     with sidecars() as start:
-        games = _games(partial(start, "--settings", "steady"), PLAYERS)  # the host stays, however busy this is
+        # `steady` avoids a host migration under load.
+        games = _games(partial(start, "--settings", "steady"), PLAYERS)
         epoch = games[0][1].hear("become_host")["epoch"]
         listening = [_Listener(game) for _, game in games]
         idle = _cpu(games, bench.sizes.paced_s, lambda: None)
@@ -77,7 +78,7 @@ def _positions(bench: Bench) -> list[Row]:
 
 
 def _games(start: Any, size: int) -> list[tuple[Sidecar, Game]]:
-    """A cluster; the first one hosts."""
+    """Start a cluster of sidecars, each with a connected game. The first sidecar is the host."""
     first = start("--found")
     found = [(first, first.play())]
     ticket = found[0][1].ask("invite", uses=size)["value"]
@@ -89,7 +90,7 @@ def _games(start: Any, size: int) -> list[tuple[Sidecar, Game]]:
 
 
 def _cpu(games: list[tuple[Sidecar, Game]], seconds: float, frame: Any) -> list[float]:
-    """Which part of a core each sidecar takes while `frame` is called sixty times a second."""
+    """Return the fraction of a core that each sidecar uses while `frame` is called 60 times a second."""
     processes = [psutil.Process(each.process.pid) for each, _ in games]
     before, begun = [sum(each.cpu_times()[:2]) for each in processes], time.monotonic()
     next_at = begun
@@ -102,7 +103,7 @@ def _cpu(games: list[tuple[Sidecar, Game]], seconds: float, frame: Any) -> list[
 
 
 class _Listener:
-    """Reads what a game hears, in a thread, and counts the messages of the host."""
+    """Reads a game's incoming messages in a thread, and counts those from the host."""
 
     def __init__(self, game: Game) -> None:
         self.messages = 0

@@ -1,4 +1,4 @@
-"""How much virtual time the simulators get through in a minute of one core: five members, light load."""
+"""Measures the speed of the simulators, with five members under a light load."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ STORMY = Faults(every_s=1.0)
 
 
 def simulators(bench: Bench) -> list[Row]:
-    """Simulated seconds in a minute of processor time."""
+    """Measure the simulated seconds per minute of CPU time."""
     bench.say("simulators")
     found = {
         "complete members, no faults": _whole(Faults.none()),
@@ -34,7 +34,10 @@ def simulators(bench: Bench) -> list[Row]:
 
 
 def _whole(faults: Faults) -> float:
-    """Encryption and default timings; each member asks for something twice a second."""
+    """Return the simulated seconds per CPU second for complete members.
+
+    The members use encryption and the default timing, and each makes two requests a second.
+    """
     game = ExampleGame(Workload(every_s=0.5))
     program = Program(machine=ItemList, serve=game.serve, play=game.play, settings=Settings())
     with SimulatedCluster(0, program, link=faults.link, clock_rates=faults.clock_rates) as world:

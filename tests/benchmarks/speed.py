@@ -1,4 +1,4 @@
-"""How fast commits and requests are while nothing happens."""
+"""Measures the latency and throughput of commits and requests in a healthy cluster."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ WINDOW = 2_000
 
 
 def floors(bench: Bench) -> list[Row]:
-    """The bare machine."""
+    """Report the network and disk figures of this computer without the library."""
     found = bench.floors
     return [
         Row(name="floor: encrypted UDP quorum round trip, p50", value=found.round_trip_us["p50"], unit="us"),
@@ -25,7 +25,7 @@ def floors(bench: Bench) -> list[Row]:
 
 
 def commits(bench: Bench) -> list[Row]:
-    """`host.commit` in the server function, one at a time."""
+    """Measure the latency of sequential `host.commit` calls in the server function."""
     rows = []
     for storage in ("memory", "SQLite"):
         bench.say(f"commit latency, {storage}")
@@ -36,7 +36,7 @@ def commits(bench: Bench) -> list[Row]:
             base = {key: floor[key] + bench.floors.sync_us[key] for key in ("p50", "p99")}
         with bench.storages(storage) as folder, Cluster(3, folder, root=bench.root) as cluster:
             host = cluster.host
-            host.ask("commit_latency", count=count // 10, size=ENTRY_SIZE)  # warm
+            host.ask("commit_latency", count=count // 10, size=ENTRY_SIZE)  # warm-up
             took = host.ask("commit_latency", count=count, size=ENTRY_SIZE)["took"]
         found = summary(took, 1e6)
         peers = bench.rival("latency_us"), bench.rival("latency_us", 0.99)
@@ -57,14 +57,14 @@ def commits(bench: Bench) -> list[Row]:
 
 
 def throughput(bench: Bench) -> list[Row]:
-    """`host.propose`, two thousand in flight."""
+    """Measure the throughput of `host.propose` with `WINDOW` commands in flight."""
     rows = []
     for storage in ("memory", "SQLite"):
         bench.say(f"commits per second, {storage}")
         count = bench.sizes.commits if storage == "memory" else bench.sizes.disk_commits
         with bench.storages(storage) as folder, Cluster(3, folder, root=bench.root) as cluster:
             host = cluster.host
-            host.ask("throughput", count=count // 20, size=ENTRY_SIZE, window=WINDOW)  # warm
+            host.ask("throughput", count=count // 20, size=ENTRY_SIZE, window=WINDOW)  # warm-up
             found = host.ask("throughput", 120, count=count, size=ENTRY_SIZE, window=WINDOW)
         rows.append(
             Row(
@@ -80,14 +80,14 @@ def throughput(bench: Bench) -> list[Row]:
 
 
 def requests(bench: Bench) -> list[Row]:
-    """`member.request` on a member that is not host, one at a time."""
+    """Measure the latency of sequential `member.request` calls on a member other than the host."""
     rows = []
     for storage in ("memory", "SQLite"):
         bench.say(f"request latency, {storage}")
         count = bench.sizes.latencies if storage == "memory" else bench.sizes.disk_latencies
         with bench.storages(storage) as folder, Cluster(3, folder, root=bench.root) as cluster:
             member = cluster.others[0]
-            member.ask("request_latency", count=count // 10, size=ENTRY_SIZE)  # warm
+            member.ask("request_latency", count=count // 10, size=ENTRY_SIZE)  # warm-up
             found = summary(member.ask("request_latency", count=count, size=ENTRY_SIZE)["took"], 1e6)
         name = f"request from another member, {storage}"
         rows += [Row(name=f"{name}, {part}", value=found[part], unit="us") for part in ("p50", "p99")]

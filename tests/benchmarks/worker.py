@@ -1,7 +1,10 @@
-"""One member in a process of its own; `python -m tests.benchmarks.worker OPTIONS`, JSON lines in and out.
+"""A member process that is controlled with JSON lines: `python -m tests.benchmarks.worker OPTIONS`.
 
-It measures on itself what only it can see: how long its own commits and requests took. All moments are seconds
-on CLOCK_MONOTONIC, which the processes of one machine share.
+The worker times its own commits and requests. All timestamps are seconds on CLOCK_MONOTONIC, which all processes
+on a computer share.
+
+With `--baseline`, this module imports an older revision of the library. It must therefore use only names that both
+revisions have, such as `found=` rather than `create=`.
 """
 
 from __future__ import annotations
@@ -28,12 +31,12 @@ from tests.benchmarks.machine import Store, command
 from tests.benchmarks.parentage import die_with_parent
 
 CHUNK = 128
-"""Proposals between two looks at the network."""
+"""The most commands that `do_throughput` proposes before it yields to the event loop."""
 ALLOCATION_STEP = 1 << 20
 
 
 class CountingTransport(failover.UdpTransport):
-    """Counts the UDP payload that leaves."""
+    """A UDP transport that counts the payload bytes it sends."""
 
     sent = 0
 
@@ -44,7 +47,7 @@ class CountingTransport(failover.UdpTransport):
 
 
 class Worker:
-    """Carries out what the benchmark asks."""
+    """Runs one member and executes the benchmark's requests, each with the `do_` method of the same name."""
 
     def __init__(self, options: dict[str, Any]) -> None:
         self.options = options
@@ -53,14 +56,14 @@ class Worker:
         self.member: failover.Member
         self.tenure: tuple[failover.Host, trio.Nursery] | None = None
         self.replies: list[tuple[float, float]] = []
-        """Of each request while watching: when it was sent, when its reply came."""
+        """The send time and reply time of each request that `do_watch` has completed."""
         self.watching = trio.CancelScope()
         self.allocated: list[bytes] = []
         self.profile = cProfile.Profile()
         self.heard: list[tuple[float, failover.Event]] = []
 
     async def run(self) -> None:
-        """Open the member, answer questions until stdin ends."""
+        """Open the member, and respond to requests until stdin closes."""
         settings = failover.Settings.from_toml(self.options.get("settings", ""))
         if link := self.options.get("link"):
             settings = replace(settings, net=failover.NetSettings.emulating(link, seed=os.getpid()))
@@ -83,7 +86,7 @@ class Worker:
             nursery.cancel_scope.cancel()
 
     async def serve(self, host: failover.Host) -> None:
-        """The server function: proposes requests, and runs the benchmark's jobs of this tenure."""
+        """Act as the server function: propose every request, and provide a nursery for jobs that need the host."""
         async with trio.open_nursery() as nursery:
             self.tenure = (host, nursery)
             try:
@@ -93,14 +96,14 @@ class Worker:
                 self.tenure = None
 
     async def hear(self) -> None:
-        """Tell what happens on stderr, which is shown if this worker fails."""
+        """Record the member's events and log them to stderr, which is shown if this worker fails."""
         async for event in self.member.events():
             moment = time.monotonic()
             self.heard.append((moment, event))
             print(f"{moment:.4f} {event}", file=sys.stderr, flush=True)
 
     async def listen(self, nursery: trio.Nursery) -> None:
-        """Each line is carried out in a task of its own."""
+        """Read requests from stdin, and execute each in its own task."""
         held = b""
         async with trio.lowlevel.FdStream(os.dup(sys.stdin.fileno())) as stream:
             async for data in stream:
@@ -109,7 +112,7 @@ class Worker:
                     nursery.start_soon(self.carry_out, json.loads(line))
 
     async def carry_out(self, question: dict[str, Any]) -> None:
-        """Do what the line says; errors are answers too."""
+        """Execute one request and send its response. An exception becomes an error response."""
         number, do = question.pop("number"), question.pop("do")
         try:
             answer = await getattr(self, f"do_{do}")(**question)
@@ -119,7 +122,7 @@ class Worker:
             say(number, **answer)
 
     async def in_tenure(self, job: Callable[[failover.Host], Awaitable[dict[str, Any]]]) -> dict[str, Any]:
-        """Run a job inside the server function and return what it returns."""
+        """Run `job` inside the server function and return its result."""
         if self.tenure is None:
             raise failover.NotHost("this worker is not host")
         host, nursery = self.tenure
@@ -148,10 +151,10 @@ class Worker:
 
         return known_commitment(self.member)
 
-    # --- what can be asked ---
+    # --- request handlers ---
 
     async def do_status(self) -> dict[str, Any]:
-        """Who is who, as seen from here."""
+        """Return this member's status and its view of the membership."""
         status = self.member.status()
         return {
             "id": status.member.hex(),
@@ -169,22 +172,22 @@ class Worker:
         }
 
     async def do_invite(self, uses: int) -> dict[str, Any]:
-        """A ticket."""
+        """Create a ticket."""
         return {"ticket": await self.member.invite(uses=uses)}
 
     async def do_remove(self, member: str) -> dict[str, Any]:
-        """End a membership."""
+        """Remove a member from the cluster."""
         await self.member.remove(failover.MemberId(bytes.fromhex(member)))
         return {}
 
     async def do_hand_over(self, to: str | None = None) -> dict[str, Any]:
-        """Let somebody else host."""
+        """Hand the host role to the member `to`, or to any suitable member."""
         moment = time.monotonic()
         await self.member.hand_over(failover.MemberId(bytes.fromhex(to)) if to else None)
         return {"moment": moment}
 
     async def do_usage(self) -> dict[str, Any]:
-        """CPU seconds, bytes sent and resident memory of this process up to now."""
+        """Return this process's total CPU seconds, total bytes sent and current resident memory."""
         usage = resource.getrusage(resource.RUSAGE_SELF)
         return {
             "moment": time.monotonic(),
@@ -196,7 +199,7 @@ class Worker:
     async def do_commit_latency(
         self, count: int, size: int, every_s: float = 0.0, seconds: float = math.inf
     ) -> dict[str, Any]:
-        """Commits one at a time from the server function; with `every_s` at a steady pace; for so long at most."""
+        """Time up to `count` sequential commits, one every `every_s` if it is set, and stop after `seconds`."""
 
         async def job(host: failover.Host) -> dict[str, Any]:
             moments, took, next_at = [], [], time.monotonic()
@@ -216,7 +219,9 @@ class Worker:
         return await self.in_tenure(job)
 
     async def do_throughput(self, count: int, size: int, window: int) -> dict[str, Any]:
-        """Many proposals in flight; the time until the last one is applied here."""
+        """Propose `count` commands with up to `window` in flight, and time them until the last is applied
+        locally.
+        """
 
         async def job(host: failover.Host) -> dict[str, Any]:
             machine, first = self.machine, self.machine.count
@@ -236,7 +241,7 @@ class Worker:
         return await self.in_tenure(job)
 
     async def do_ballast(self, count: int, size: int) -> dict[str, Any]:
-        """Large values that stay in the state."""
+        """Enlarge the state by committing `count` values of `size` bytes under distinct keys."""
 
         async def job(host: failover.Host) -> dict[str, Any]:
             for number in range(count):
@@ -246,7 +251,7 @@ class Worker:
         return await self.in_tenure(job)
 
     async def do_request_latency(self, count: int, size: int) -> dict[str, Any]:
-        """Requests one at a time from this member."""
+        """Time `count` sequential requests from this member."""
         took = []
         for number in range(count):
             began = time.monotonic()
@@ -255,7 +260,7 @@ class Worker:
         return {"took": took}
 
     async def do_watch(self, size: int, most_s: float) -> dict[str, Any]:
-        """Keep one request going until `watched` is asked."""
+        """Send one request after another until `do_unwatch` is called or `most_s` has passed."""
         self.replies.clear()
         number = 0
         with trio.move_on_after(most_s) as self.watching:
@@ -267,13 +272,17 @@ class Worker:
         return {}
 
     async def do_watched(self, since: float) -> dict[str, Any]:
-        """The requests whose replies came since then; the watch goes on."""
+        """Return the times of the requests answered after `since`, and discard older ones. The loop keeps
+        running.
+        """
         found = [reply for reply in self.replies if reply[1] > since]
         self.replies = found
         return {"replies": found}
 
     async def do_taken_over(self, since: float) -> dict[str, Any]:
-        """When this member stood, won and became host since then; empty if it did not."""
+        """Return when this member campaigned, won and became host after `since`, or an empty dict if it has
+        not.
+        """
         heard = [(at, event) for at, event in self.heard if at > since]
         won = next(((at, event) for at, event in heard if isinstance(event, failover.HostChanged)), None)
         hosts = next((at for at, event in heard if isinstance(event, failover.BecomeHost)), None)
@@ -283,12 +292,12 @@ class Worker:
         return {"stood": stood, "won": won[0], "hosts": hosts, "cause": won[1].cause}
 
     async def do_unwatch(self) -> dict[str, Any]:
-        """End the watch."""
+        """Stop the request loop of `do_watch`."""
         self.watching.cancel()
         return {}
 
     async def do_profile(self, on: bool, lines: int = 25, order: str = "tottime") -> dict[str, Any]:
-        """Begin or end a profile of this process."""
+        """Start profiling this process, or stop and return the report."""
         if on:
             self.profile = cProfile.Profile()
             self.profile.enable()
@@ -299,7 +308,9 @@ class Worker:
         return {"text": text.getvalue()}
 
     async def do_positions(self, per_s: int, for_s: float) -> dict[str, Any]:
-        """A game's frames: tell the host where this player is, draw what it says; on the host, tell all."""
+        """Simulate a game loop that sends a position to the host each frame. The host also broadcasts all
+        positions.
+        """
         positions: dict[bytes, bytes] = {}
         heard, ends_at, next_at = 0, time.monotonic() + for_s, time.monotonic()
         while next_at < ends_at:
@@ -313,20 +324,20 @@ class Worker:
         return {"heard": heard}
 
     async def do_allocate(self, size: int) -> dict[str, Any]:
-        """Make the process this much larger, in steps that are short enough to keep the lease."""
+        """Allocate `size` bytes, in steps that are short enough for the host to keep its lease."""
         for _ in range(size // ALLOCATION_STEP):
             self.allocated.append(b"x" * ALLOCATION_STEP)
             await trio.lowlevel.checkpoint()
         return {}
 
     async def do_sleep(self, seconds: float) -> dict[str, Any]:
-        """Do nothing."""
+        """Sleep for `seconds`."""
         await trio.sleep(seconds)
         return {}
 
 
 def say(number: int, **values: Any) -> None:
-    """One line to the benchmark."""
+    """Write one response line to stdout."""
     sys.stdout.write(json.dumps({"number": number, **values}) + "\n")
     sys.stdout.flush()
 
