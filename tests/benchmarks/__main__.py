@@ -65,23 +65,32 @@ COMPARABLE = ("commit", "throughput", "request", "hand-over", "ten", "startup")
 
 @click.command()
 @click.argument("names", nargs=-1, metavar="[NAME]...", type=click.Choice(tuple(BENCHMARKS)))
-@click.option("--json", "json_file", type=click.Path(dir_okay=False, path_type=Path), help="Write the rows there.")
-@click.option("--markdown", is_flag=True, help="Print the table as docs/explanation/performance.md has it.")
-@click.option("--quick", is_flag=True, help="Little of everything, to see that it runs.")
-@click.option("--kills", type=click.IntRange(1, 1000), help="How often the host is killed, per storage or way.")
 @click.option(
-    "--commits", type=click.IntRange(10_001, 100_000_000), help="After how many memory and restart are looked at."
+    "--json",
+    "json_file",
+    type=click.Path(dir_okay=False, path_type=Path),
+    help="Also write the results to this JSON file.",
+)
+@click.option("--markdown", is_flag=True, help="Print a Markdown table for docs/explanation/performance.md.")
+@click.option("--quick", is_flag=True, help="Use small sizes, only to check that the benchmarks run.")
+@click.option(
+    "--kills", type=click.IntRange(1, 1000), help="Number of host kills per storage type or kind of departure."
+)
+@click.option(
+    "--commits",
+    type=click.IntRange(10_001, 100_000_000),
+    help="Number of commits in the `memory` and `restart` benchmarks.",
 )
 @click.option("--link", default="", metavar="PROFILE", help="Emulate this link in `departures`, such as office.")
 @click.option("--baseline", metavar="REV", help=f"Also run {', '.join(COMPARABLE)} on this git revision.")
 @click.option("--repeat", type=click.IntRange(1), default=1, help="Report the medians of this many repetitions.")
-@click.option("--no-rival", is_flag=True, help="Leave PySyncObj out.")
+@click.option("--no-rival", is_flag=True, help="Skip the comparison with PySyncObj.")
 @click.option(
     "--folder",
     type=click.Path(exists=True, file_okay=False, path_type=Path),
-    help="On the disk that is measured; default: the system's folder for temporary files.",
+    help="A directory on the disk to measure. Defaults to the system's temporary directory.",
 )
-@click.option("--profile", is_flag=True, help="Say where the time of a commit goes instead.")
+@click.option("--profile", is_flag=True, help="Profile commits instead of running the benchmarks.")
 def main(
     names: tuple[str, ...],
     json_file: Path | None,

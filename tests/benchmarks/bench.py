@@ -111,7 +111,7 @@ class Bench:
         return self.once("floors", self._measure_floors)
 
     def _measure_floors(self) -> Floors:
-        self.say("floor: bare encrypted UDP, and syncs of the disk")
+        self.say("floor: bare encrypted UDP round trips and disk syncs")
         trips = floor.round_trips(self.sizes.latencies)
         syncs = floor.syncs(self.folder, self.sizes.disk_latencies // 2, 1)
         together = floor.syncs(self.folder, self.sizes.disk_latencies // 4, 3)

@@ -134,4 +134,4 @@ def _first_reply_after(members: list[Child], moment: float) -> float:
         after = [reply for sent, reply in replies_since(members, moment) if sent >= moment]
         if after:
             return min(after)
-    raise ChildFailed(f"no request was accepted within {GAP_S_MAX:g} s after the kill")
+    raise ChildFailed(f"no request was committed within {GAP_S_MAX:g} s of the kill")

@@ -84,9 +84,9 @@ class Child:
             try:
                 answer = self._answers.get(timeout=max(0.0, until - time.monotonic()))
             except queue.Empty:
-                raise ChildFailed(f"{self.name} did not answer within {seconds:g} s") from None
+                raise ChildFailed(f"{self.name} did not respond within {seconds:g} s") from None
             if answer is None:
-                raise ChildFailed(self._obituary("answer"))
+                raise ChildFailed(self._obituary("response"))
             self._kept[answer["number"]] = answer
         answer = self._kept.pop(number)
         if "error" in answer:
@@ -125,7 +125,7 @@ class Child:
         try:
             self._end(seconds)
         except subprocess.TimeoutExpired:
-            raise ChildFailed(f"{self.name} did not end within {seconds:g} s") from None
+            raise ChildFailed(f"{self.name} did not exit within {seconds:g} s") from None
         return self._process.returncode, list(self._errors)
 
     def close(self) -> None:
@@ -159,9 +159,7 @@ class Child:
                     pipe.close()
 
     def _obituary(self, doing: str) -> str:
-        return (
-            f"{self.name} ended and could not {doing}: {''.join(self._errors[-20:]).strip() or 'it said nothing'}"
-        )
+        return f"{self.name} exited (pending: {doing}): {''.join(self._errors[-20:]).strip() or 'stderr is empty'}"
 
     def _read_answers(self) -> None:
         assert self._process.stdout is not None

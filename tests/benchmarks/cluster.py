@@ -58,7 +58,7 @@ class Cluster:
         self._names = count(1)
         try:
             founder = self._start(found=True)
-            self.wait_for(lambda: founder.ask("status")["is_host"], "the founder does not host")
+            self.wait_for(lambda: founder.ask("status")["is_host"], "the first member is not the host")
             if size > 1:
                 ticket = founder.ask("invite", uses=size)["ticket"]
                 for _ in range(size - 1):
@@ -91,7 +91,7 @@ class Cluster:
             found[:] = [member for member in self.members if member.ask("status")["is_host"]]
             return len(found) == 1
 
-        self.wait_for(look, "nobody hosts")
+        self.wait_for(look, "there is no single host")
         return found[0]
 
     @property
@@ -129,7 +129,7 @@ class Cluster:
                 host.ask("hand_over", to=self.ids[member])
             return host is member
 
-        self.wait_for(look, f"{member.name} does not host")
+        self.wait_for(look, f"{member.name} is not the host")
 
     def wait_until_complete(self) -> None:
         """Wait until all members are connected and agree on the host and the applied index, and enough of them
@@ -152,7 +152,7 @@ class Cluster:
                 and len({other["host"] for other in others}) == 1
             )
 
-        self.wait_for(look, "the cluster is not complete")
+        self.wait_for(look, "the cluster has not converged")
 
     def wait_until_watched(self) -> Child:
         """Wait until every member could verify the host's exit notice, and return the host."""

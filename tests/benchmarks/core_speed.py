@@ -102,7 +102,7 @@ class Trio:
 
 def messages(bench: Bench) -> list[Row]:
     """Measure the messages handled per second of CPU time, executing the effects after each message."""
-    bench.say("the core alone: messages per second")
+    bench.say("Raft core only: messages per second")
     rows = []
     kinds: tuple[tuple[str, Callable[[Trio], None]], ...] = (
         ("single-entry commits", lambda trio: trio.commit(1)),
@@ -135,7 +135,7 @@ def _founding() -> Entry:
 
 def log_length(bench: Bench) -> list[Row]:
     """Compare the cost of each core operation with a thousand and with a million log entries."""
-    bench.say(f"the core alone: inputs beside logs of {SHORT:,} and {LONG:,} entries")
+    bench.say(f"Raft core only: operation costs with {SHORT:,} and {LONG:,} log entries")
     costs: dict[str, list[float]] = {}
     for length in (SHORT, LONG):
         for name, value in _costs(length).items():

@@ -117,7 +117,7 @@ def newcomer(bench: Bench) -> list[Row]:
     """Measure a join that transfers 16 MiB of state as a snapshot while the host commits 60 times a second."""
     joins: list[_Join] = []
     for number in range(JOINS):
-        bench.say(f"a newcomer takes a snapshot of 16 MiB ({number + 1} of {JOINS})")
+        bench.say(f"a joiner receives a 16 MiB snapshot ({number + 1} of {JOINS})")
         joins.append(_join(bench))
     size = BALLAST_COMMANDS * BALLAST_SIZE
     whole_s = statistics.median(join.whole_s for join in joins)
@@ -156,13 +156,16 @@ def _join(bench: Bench) -> _Join:
         host.ask("ballast", count=BALLAST_COMMANDS, size=BALLAST_SIZE)
         cluster.wait_until_complete()  # the followers may lag after the burst of large commands
         cluster.wait_for(
-            lambda: all(each.ask("status")["snapshot"] > 0 for each in cluster.members), "a snapshot is missing"
+            lambda: all(each.ask("status")["snapshot"] > 0 for each in cluster.members),
+            "not every member has taken a snapshot",
         )
         number = host.send("commit_latency", count=10**6, size=ENTRY_SIZE, every_s=1 / PACE_PER_S, seconds=4.0)
         began = time.monotonic()
         new = cluster.join()
         ended = time.monotonic()
-        cluster.wait_for(lambda: new.ask("status")["keys"] >= BALLAST_COMMANDS, "the state did not come")
+        cluster.wait_for(
+            lambda: new.ask("status")["keys"] >= BALLAST_COMMANDS, "the joiner has not received the state"
+        )
         answer = host.wait(number, 60)
         commits = zip(answer["moments"], answer["took"], strict=True)
         longest = max(took_s for at, took_s in commits if at + took_s > began and at < ended)

@@ -28,7 +28,7 @@ VOTES_S = 5.0
 def http(bench: Bench) -> list[Row]:
     """Read from each member on four connections while writing to the host on sixteen."""
     if shutil.which("wrk") is None:
-        raise ChildFailed("there is no wrk; Debian has it")
+        raise ChildFailed("wrk is not installed; install it with `apt-get install wrk`")
     bench.say("HTTP: reads and writes on three members")
     with bench.storages("SQLite") as folder, ExitStack() as stack:
         assert folder is not None

@@ -80,7 +80,7 @@ async def _one_at_a_time(count: int) -> tuple[float, float]:
 
 def lane(bench: Bench) -> list[Row]:
     """Measure single messages, then ten members that send their positions to the host, which broadcasts them."""
-    bench.say("positions over the unreliable lane, one at a time")
+    bench.say("positions over the unreliable channel, one at a time")
     sending, receiving = trio.run(_one_at_a_time, bench.sizes.latencies)
     bench.say(f"ten members, {PACE_PER_S} positions a second each")
     with Cluster(MEMBERS, None) as cluster:

@@ -34,7 +34,7 @@ HERE, STRANGER = Address("192.0.2.1", 7777), Address("203.0.113.66", 666)
 
 def datagrams(bench: Bench) -> list[Row]:
     """Measure every kind of datagram."""
-    bench.say("what a datagram costs")
+    bench.say("CPU cost per datagram")
     return [
         *_strangers(),
         _row("data datagram for an unknown channel", _unknown_channels(), goal=10),
@@ -130,7 +130,7 @@ def _replays() -> list[Row]:
             receiver.open_untrusted(data)
         except MalformedBytes:
             return
-        raise AssertionError("a replay was taken")
+        raise AssertionError("the channel accepted a replayed datagram")
 
     return [
         _row("replayed initiation", seen, goal=10),

@@ -27,7 +27,7 @@ PHASE_TITLES = {
     "silence": "until the exit notice arrives",
     "election": "election",
     "lease": "waiting for the lease",
-    "apply": "the first request, answered",
+    "apply": "first request",
 }
 COLOURS = {"memory": "#2f7f6f", "SQLite": "#d9822b", "the host": "#2f7f6f", "a follower": "#7b5ea7"}
 GOALS_MS = {"p50": 30, "p99": 130, "worst": 300}
@@ -47,9 +47,9 @@ def failovers(rows: Rows) -> plt.Figure:
             plot.bar(places, heights, 1.0, below, color=PHASE_COLOURS[phase], label=PHASE_TITLES[phase])
             below = [low + height for low, height in zip(below, heights, strict=True)]
         plot.axhline(GOALS_MS["p50"], color="#444", linewidth=0.8, linestyle="--")
-        plot.text(1, GOALS_MS["p50"] + 0.5, "goal of the median", fontsize=8, color="#444")
+        plot.text(1, GOALS_MS["p50"] + 0.5, "goal for the median", fontsize=8, color="#444")
         plot.set_title(f"{storage}, {len(columns)} failovers", fontsize=10)
-        plot.set_xlabel("failovers, the shortest first")
+        plot.set_xlabel("failovers, sorted by duration")
         plot.margins(x=0)
     plots[0].set_ylabel("ms since the host was killed")
     figure.legend(*plots[0].get_legend_handles_labels(), loc="outside lower center", ncols=4, frameon=False)
@@ -64,11 +64,11 @@ def commits(rows: Rows) -> plt.Figure:
         took = sorted(row["samples"])
         shares = [(number + 1) / len(took) * 100 for number in range(len(took))]
         plot.plot(took, shares, color=COLOURS[storage], label=storage)
-        plot.axvline(row["floor"], color=COLOURS[storage], linestyle=":", label=f"{storage}: the floor, p50")
+        plot.axvline(row["floor"], color=COLOURS[storage], linestyle=":", label=f"{storage}: floor, p50")
     plot.set_xlim(left=0)
     plot.xaxis.set_major_formatter("{x:,.0f}")
     plot.set_xlabel("microseconds from host.commit to its reply")
-    plot.set_ylabel("% of commits took no longer")
+    plot.set_ylabel("cumulative % of commits")
     plot.legend(frameon=False)
     return figure
 
@@ -111,7 +111,7 @@ def main(files: tuple[Path, ...], folder: Path) -> None:
             figure = draw(rows)
         except (KeyError, ValueError) as error:
             raise click.ClickException(
-                f"{name}: the rows lack what it shows ({error}); run that benchmark"
+                f"cannot draw the {name} chart: a row is missing ({error}); run the benchmark that produces it"
             ) from error
         path = folder / f"{name}.svg"
         figure.savefig(path, metadata={"Date": None, "Creator": None})

@@ -12,7 +12,7 @@ from pathlib import Path
 import psutil
 from rich.table import Table
 
-TITLES = ("what", "value", "unit", "goal", "floor", "PySyncObj", "baseline")
+TITLES = ("Measurement", "Value", "Unit", "Goal", "Floor", "PySyncObj", "Baseline")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -77,9 +77,9 @@ def as_json(rows: Iterable[Row]) -> str:
 def as_table(rows: Sequence[Row]) -> Table:
     """Return a terminal table in which values are green if they meet their goal and red if they miss it."""
     table, columns = Table(), _column_count(rows)
-    table.add_column("what")
+    table.add_column(TITLES[0])
     for title in TITLES[1:columns]:
-        table.add_column(title, justify="left" if title == "unit" else "right")
+        table.add_column(title, justify="left" if title == "Unit" else "right")
     for row in rows:
         colour = {None: "", True: "green", False: "red"}[row.holds]
         what, value, *rest = _cells(row)[:columns]
@@ -89,7 +89,7 @@ def as_table(rows: Sequence[Row]) -> Table:
 
 def as_markdown(rows: Sequence[Row]) -> str:
     """Return a Markdown table for docs/explanation/performance.md, which omits the goals."""
-    goal, columns = TITLES.index("goal"), _column_count(rows)
+    goal, columns = TITLES.index("Goal"), _column_count(rows)
     lines = [TITLES, ("---", "---:", "---", "", "---:", "---:", "---:"), *map(_cells, rows)]
     return "".join(f"| {' | '.join([*line[:goal], *line[goal + 1 : columns]])} |\n" for line in lines)
 

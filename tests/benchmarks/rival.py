@@ -63,7 +63,7 @@ def gap() -> float:
         done = watcher.wait(number, 20)["done"]
         first = next((reply for sent, reply in done if sent >= killed), None)
         if first is None:
-            raise ChildFailed("PySyncObj accepted nothing within 5 s after the kill")
+            raise ChildFailed("PySyncObj committed nothing within 5 s of the kill")
         return float(first - killed)
     finally:
         _end(children)
@@ -172,7 +172,7 @@ def _throughput(store: Any, count: int, value: str) -> float:
         places.acquire()
         store.put(number % 100, value, callback=done)
     if not finished.wait(60):
-        raise TimeoutError("PySyncObj did not finish")
+        raise TimeoutError("PySyncObj did not finish its commits within 60 s")
     return time.monotonic() - began
 
 

@@ -79,7 +79,7 @@ def _positions(bench: Bench) -> list[Row]:
 
 def _games(start: Any, size: int) -> list[tuple[Sidecar, Game]]:
     """Start a cluster of sidecars, each with a connected game. The first sidecar is the host."""
-    first = start("--found")
+    first = start("--create")
     found = [(first, first.play())]
     ticket = found[0][1].ask("invite", uses=size)["value"]
     for _ in range(size - 1):

@@ -124,9 +124,9 @@ class Worker:
     async def in_tenure(self, job: Callable[[failover.Host], Awaitable[dict[str, Any]]]) -> dict[str, Any]:
         """Run `job` inside the server function and return its result."""
         if self.tenure is None:
-            raise failover.NotHost("this worker is not host")
+            raise failover.NotHost("this worker is not the host")
         host, nursery = self.tenure
-        done, answer = trio.Event(), {"problem": "the tenure ended"}
+        done, answer = trio.Event(), {"problem": "this worker lost the host role"}
 
         async def run() -> None:
             nonlocal answer
@@ -140,7 +140,7 @@ class Worker:
         nursery.start_soon(run)
         await done.wait()
         if "problem" in answer:
-            raise RuntimeError(f"{answer['problem']}; heard last: {self.heard[-3:]}")
+            raise RuntimeError(f"{answer['problem']}; last events: {self.heard[-3:]}")
         return answer
 
     def commitment(self) -> str | None:
@@ -317,7 +317,7 @@ class Worker:
             self.member.send_unreliable(bytes(24))
             if self.tenure is not None and (host := self.tenure[0]).is_running():
                 positions.update((item.sender, item.body) for item in host.poll_unreliable())
-                host.send_unreliable(b"".join(positions.values()) or b"nobody")
+                host.send_unreliable(b"".join(positions.values()) or b"(none)")
             heard += len(self.member.poll_unreliable())
             next_at += 1 / per_s
             await trio.sleep(max(0.0, next_at - time.monotonic()))
