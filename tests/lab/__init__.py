@@ -1,10 +1,11 @@
-"""The lab: real members, real sockets, and networks that are as bad as one likes. Linux, as root.
+"""The network lab: real members and real sockets on emulated networks. Requires root on Linux.
 
-namespaces.py   what all of it stands on: commands, namespaces that go away again, sockets inside them
-homes.py        an internet of namespaces, and homes with their routers around it: the fixture `open_homes`
-links.py        delay, jitter, loss, rate, queues, doubles, stragglers: a plan for each datagram, from a seed
-emulator.py     the process between the homes that carries the plan out: `homes.emulate(...)`
-player.py       one member that plays at a steady pace and times itself
-__main__.py     all of that by hand: `python -m tests.lab --help`
-conftest.py     the fixtures; and `lan`, three members on one switch
+- `namespaces.py` creates and removes network namespaces, and runs commands and opens sockets inside them.
+- `homes.py` builds home networks behind NATs, connected by an internet namespace (the `open_homes` fixture).
+- `lan.py` builds a LAN with one switch (the `lan` fixture).
+- `links.py` models delay, jitter, loss, bandwidth, queues, duplication and reordering from a seed.
+- `emulator.py` is the process that applies this model to the traffic between homes (`homes.emulate(...)`).
+- `player.py` is a member that makes requests at a fixed rate and times them.
+- `__main__.py` runs the lab from the command line: `python -m tests.lab --help`.
+- `conftest.py` defines the fixtures.
 """

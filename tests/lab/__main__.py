@@ -1,11 +1,13 @@
-"""Real members on bad links, by hand.
+"""Run real members over emulated network links.
 
     python -m tests.lab --members 4 --delay 40 --jitter 10 --loss 2 --rate 10mbit
 
-Starts so many members, each a process in a network of its own, founds a cluster, lets everybody make requests, and
-shows once a second who hosts, how long requests take, and the round trips that the members measure themselves.
-Needs root on Linux (network namespaces) and the packages iproute2, nftables and conntrack. Nothing of this
-machine's own network is touched. Ctrl+C ends all and leaves nothing behind.
+Each member is a process in its own network namespace. The members form a cluster and make requests. A table shows
+the current host, the request latency and the round-trip times that the members measure, and is updated once a
+second.
+
+Requires root on Linux and the packages iproute2, nftables and conntrack. This computer's own network is not
+affected. Ctrl+C stops the members and removes the namespaces.
 """
 
 from __future__ import annotations
@@ -35,12 +37,12 @@ from tests.lab.namespaces import NoLab
 CONSOLE = Console(highlight=False)
 SETTINGS = {"lan": Settings, "internet": Settings.internet}
 RECENT_S = 10.0
-"""The table shows the requests of so many seconds."""
+"""The table summarizes the requests of this many recent seconds."""
 UNITS = {"bit": 1.0, "kbit": 1e3, "mbit": 1e6, "gbit": 1e9}
 
 
 def main() -> int:
-    """Do what the command line says; returns the exit status."""
+    """Run the lab with the command-line options, and return the exit status."""
     arguments = parse()
     show = Show()
     try:
@@ -61,7 +63,6 @@ def main() -> int:
 
 
 def parse() -> argparse.Namespace:
-    """Read the command line."""
     parser = argparse.ArgumentParser(
         prog="python -m tests.lab", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
@@ -105,7 +106,7 @@ def parse() -> argparse.Namespace:
 
 
 def percent(text: str) -> float:
-    """A part of 1."""
+    """Parse a percentage into a fraction between 0 and 1."""
     value = float(text.rstrip("%")) / 100
     if not 0 <= value <= 1:
         raise argparse.ArgumentTypeError("from 0 to 100")
@@ -113,7 +114,7 @@ def percent(text: str) -> float:
 
 
 def bits_per_second(text: str) -> float:
-    """10mbit, 512kbit."""
+    """Parse a rate such as `10mbit` or `512kbit`."""
     found = re.fullmatch(r"([0-9.]+)(bit|kbit|mbit|gbit)", text.lower())
     if found is None:
         raise argparse.ArgumentTypeError(f"{text!r} is no rate; write 10mbit or 512kbit")
@@ -121,7 +122,7 @@ def bits_per_second(text: str) -> float:
 
 
 def queue(text: str) -> dict[str, Any]:
-    """100ms, 64kB; as options of a `Line`."""
+    """Parse a queue limit such as `100ms` or `64kB` into keyword arguments for `Line`."""
     found = re.fullmatch(r"([0-9.]+)(ms|b|kb)", text.lower())
     if found is None:
         raise argparse.ArgumentTypeError(f"{text!r} is no queue; write 100ms or 64kB")
@@ -131,7 +132,7 @@ def queue(text: str) -> dict[str, Any]:
 
 
 def run_lab(arguments: argparse.Namespace, show: Show) -> None:
-    """Build it, let it run, take it down."""
+    """Build the network, run the cluster on it, and tear both down."""
     way = Way(
         delay_s=arguments.delay / 2000,
         jitter_s=arguments.jitter / 1000,
@@ -159,18 +160,18 @@ def run_lab(arguments: argparse.Namespace, show: Show) -> None:
 
 @dataclass
 class Show:
-    """What has been seen up to now."""
+    """Collects the measurements of a lab run and displays them."""
 
     began: float = field(default_factory=time.monotonic)
     timed: list[tuple[float, float, bool]] = field(default_factory=list)
-    """Of each accepted request: when, its milliseconds, whether the asker was host."""
+    """For each committed request: its completion time, its latency in ms, and whether the host made it."""
     hosts: list[tuple[float, str, int]] = field(default_factory=list)
-    """When this was first seen, who hosts, in which term."""
+    """For each host: the seconds into the run when it was first observed, its name and its term."""
     news: dict[str, dict[str, Any]] = field(default_factory=dict)
     links: dict[str, Any] = field(default_factory=dict)
 
     def watch(self, cluster: Cluster, emulation: Emulation, seconds: float | None) -> None:
-        """Look once a second, and show it."""
+        """Poll the members and refresh the table once a second."""
         self.began = time.monotonic()
         ends = self.began + seconds if seconds is not None else float("inf")
         with Live(console=CONSOLE, auto_refresh=False, transient=True) as live:
@@ -190,11 +191,11 @@ class Show:
 
     @property
     def changes(self) -> int:
-        """Of host, since the beginning."""
+        """The number of host migrations since the run began."""
         return max(0, len(self.hosts) - 1)
 
     def summary(self, arguments: argparse.Namespace) -> dict[str, Any]:
-        """For `--json`."""
+        """Return the results for the `--json` file."""
         return {
             "options": {name: str(value) for name, value in vars(arguments).items() if name != "json"},
             "seconds": round(time.monotonic() - self.began, 1),
@@ -207,7 +208,7 @@ class Show:
         }
 
     def table(self) -> Table:
-        """The picture."""
+        """Return the table of members, with latency and link statistics in its caption."""
         since = time.monotonic() - RECENT_S
         recent = [each for each in self.timed if each[0] > since]
         commits, requests = (spread([ms for _, ms, is_host in recent if is_host is it]) for it in (True, False))
@@ -241,7 +242,7 @@ class Show:
 
 
 def spread(values: list[float]) -> dict[str, float]:
-    """Some numbers that say how they lie."""
+    """Return the number of values, and their p50, p99 and maximum."""
     if not values:
         return {"number": 0}
     values = sorted(values)

@@ -1,7 +1,7 @@
-"""A large state on its way to a newcomer over thin lines, while play goes on.
+"""Measure the transfer of a large state to a joiner over slow links while the host keeps committing.
 
-`python -m tests.lab.big_newcomer --megabytes 50`: three members and a newcomer in homes of their own, 40 ms and
-1 % loss between any two, 10 Mbit/s from and to each home, sixty commits a second.
+Run `python -m tests.lab.big_newcomer --megabytes 50`. Three members and a joiner each have their own home network,
+with 10 Mbit/s up and down. Every pair has a 40 ms round trip and 1% loss. The host commits 60 times a second.
 """
 
 from __future__ import annotations
@@ -24,25 +24,25 @@ BITS_PER_S = 10e6
 ROUND_TRIP_S, LOSS = 0.040, 0.01
 COMMITS_PER_S, ENTRY_SIZE = 60.0, 100
 BUFFER_S = 0.1
-"""What waits in a home's router."""
+"""The longest time that a datagram may wait in the queue of a home's access line."""
 
 
 @dataclass(frozen=True, slots=True)
 class Measured:
-    """What came of it."""
+    """The results of one transfer."""
 
     megabytes: float
     seconds: float
-    """From the newcomer's first datagram to its state."""
+    """The time from the joiner's first datagram until its state is restored."""
     share_of_line: float
-    """Of 10 Mbit/s, by the bytes of the state alone."""
+    """The fraction of the 10 Mbit/s that the transfer used, counting only the bytes of the state."""
     changes_of_term: int
     commits: int
     longest_commit_ms: float
 
 
 def measure(homes: Homes, folder: Path, megabytes: float, settings: Settings) -> Measured:
-    """Four homes are needed; the fourth is the newcomer's."""
+    """Run one transfer. `homes` must have four members, of which the last is the joiner."""
     pieces = int(megabytes * 1e6) // PIECE_SIZE
     size = pieces * PIECE_SIZE
     settings = replace(settings, timing=replace(settings.timing, snapshot_bytes=size, kept_entries=0))
@@ -52,7 +52,7 @@ def measure(homes: Homes, folder: Path, megabytes: float, settings: Settings) ->
         cluster.wait_for(lambda: host.ask("status")["snapshot"] > 0, "no snapshot was taken")
         line = Line(rate=BITS_PER_S, queue_s=BUFFER_S)
         homes.emulate(Way(delay_s=ROUND_TRIP_S / 2, loss=LOSS), up=line, down=line, seed=5)
-        time.sleep(3.0)  # for promises to get used to it
+        time.sleep(3.0)  # let the promise length adapt to the slower links
         term = host.ask("status")["term"]
         play = {"count": 10**6, "size": ENTRY_SIZE, "every_s": 1 / COMMITS_PER_S}
         number = host.send("commit_latency", **play, seconds=size * 8 / BITS_PER_S * 1.2 + 5)
@@ -67,7 +67,7 @@ def measure(homes: Homes, folder: Path, megabytes: float, settings: Settings) ->
 
 
 def main() -> int:
-    """Build the homes, measure, print."""
+    """Build the network, run one transfer and print the results as JSON."""
     parser = argparse.ArgumentParser(prog="python -m tests.lab.big_newcomer", description=__doc__)
     parser.add_argument("--megabytes", type=float, default=50.0, help="of state; 50")
     megabytes = parser.parse_args().megabytes

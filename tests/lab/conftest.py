@@ -1,4 +1,4 @@
-"""Networks of namespaces for tests: a switch with three members (`lan`), homes behind routers (`open_homes`)."""
+"""Fixtures that build test networks: three members on a switch (`lan`), and homes behind NATs (`open_homes`)."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ OpenHomes = Callable[..., Homes]
 
 @pytest.fixture
 def lan(require) -> Iterator[Lan]:
-    """Three namespaces on one bridge."""
+    """Provide three network namespaces on one bridge."""
     lan = Lan(3)
     try:
         try:
@@ -34,7 +34,9 @@ def lan(require) -> Iterator[Lan]:
 
 @pytest.fixture
 def open_homes(require) -> Iterator[OpenHomes]:
-    """Return a function that builds homes around an internet; see tests/lab/homes.py. All goes with the test."""
+    """Return a function that builds a `Homes` network (see tests/lab/homes.py), which is removed after the
+    test.
+    """
     with ExitStack() as stack:
 
         def build(*homes: Home | Router) -> Homes:
@@ -49,7 +51,7 @@ def open_homes(require) -> Iterator[OpenHomes]:
 
 @pytest.fixture
 def play_in(open_homes, tmp_path: Path) -> Iterator[Callable[[Homes], Cluster]]:
-    """Return a function that starts one member in each place of the homes; the first creates the cluster."""
+    """Return a function that starts a member in each member namespace. The first member creates the cluster."""
     options = {"worker": "tests.processes.worker", "folder_": str(tmp_path), "settings": RELAXED.to_toml()}
     with ExitStack() as stack:
         yield lambda homes: stack.enter_context(

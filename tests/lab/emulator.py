@@ -1,10 +1,11 @@
-"""Bad links between the homes of a lab: one process in the namespace between them, which all datagrams pass.
+"""The link emulator: a process in the internet namespace that forwards all traffic between homes.
 
-Why a TUN device, and no UDP proxy: members keep their real addresses and need no change, routers with their NAT
-stay on the way, ICMP and everything else passes too, and a member that moves just comes from elsewhere. It needs
-root on Linux, as the homes do. The kernel hands over each packet that comes from a home, and takes back what is
-due; `links.py` says when. Started by `Homes.emulate`; questions come as JSON lines, see
-tests/benchmarks/children.py.
+The kernel routes every packet from a home to a TUN device. The emulator reads the packet and writes it back at the
+time that `links.py` chooses. Unlike a UDP proxy, a TUN device lets unmodified members keep their real addresses,
+keeps the NATs on the route, carries ICMP and other protocols, and needs no special handling when a member changes
+its address. Like the rest of the lab, it requires root on Linux.
+
+`Homes.emulate` starts this process and controls it with JSON lines; see tests/benchmarks/children.py.
 """
 
 from __future__ import annotations
@@ -29,35 +30,35 @@ _IFF_TUN, _IFF_NO_PI = 0x0001, 0x1000
 _PR_SET_TIMERSLACK = 29
 PACKET_SIZE_MAX = 65_535
 DRAINED_MAX = 64
-"""Packets taken in a row before the clock is looked at again."""
+"""The most packets to read in a row before checking which packets are due."""
 LATENESSES_MAX = 1_000_000
 
 
 class Emulator:
-    """The process."""
+    """Moves packets between the TUN device and the link model, and responds to requests on stdin."""
 
     def __init__(self, seed: int) -> None:
         self.links = Links(seed)
         self.lateness_us: list[int] = []
-        """Of each packet: how long after its due time it was given back to the kernel."""
+        """For each packet, the microseconds between its due time and when it was written back to the kernel."""
         self._tun = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
         fcntl.ioctl(self._tun, _TUNSETIFF, struct.pack("16sH", DEVICE.encode(), _IFF_TUN | _IFF_NO_PI))
         self._held = b""
 
     def run(self) -> None:
-        """Carry packets until stdin ends."""
+        """Forward packets until stdin closes."""
         stdin, links = sys.stdin.fileno(), self.links
         while True:
             deadline = links.deadline
             wait_s = None if deadline is None else max(0.0, deadline - time.monotonic())
             readable, _, _ = select.select(
                 [self._tun, stdin], [], [], wait_s
-            )  # exact to microseconds, unlike poll
+            )  # unlike poll, select has microsecond resolution
             if self._tun in readable:
                 self._take_in()
             now = time.monotonic()
             for due, data in links.due(now):
-                with suppress(BlockingIOError, OSError):  # nobody there: lost, as on any network
+                with suppress(BlockingIOError, OSError):  # drop undeliverable packets, as a real network does
                     os.write(self._tun, data)
                 self.lateness_us.append(int((time.monotonic() - due) * 1e6))
             if len(self.lateness_us) > LATENESSES_MAX:
@@ -87,7 +88,9 @@ class Emulator:
     def do_set(
         self, what: str, values: dict[str, Any], sender: int | None = None, receiver: int | None = None
     ) -> dict[str, Any]:
-        """Change a way, or a line up or down; without homes: of all that have none of their own."""
+        """Configure a route (`what` is "way") or an access line ("up" or "down"). Without homes, set the
+        default.
+        """
         links = self.links
         if what == "way":
             if sender is None or receiver is None:
@@ -103,7 +106,7 @@ class Emulator:
         return {}
 
     def do_report(self) -> dict[str, Any]:
-        """What was done up to now, and how late."""
+        """Return the packet counters, the emulator's CPU time, and how late it forwarded packets."""
         late = sorted(self.lateness_us) or [0]
         return {
             **self.links.counters,
@@ -113,14 +116,16 @@ class Emulator:
 
 
 def homes_of(packet: bytes) -> tuple[int, int] | None:
-    """The sender's and the receiver's home, by the addresses 11.22.HOME.x; None for what is not between homes."""
+    """Return the source and destination home numbers from the addresses 11.22.HOME.x, or None for other
+    packets.
+    """
     if len(packet) < 20 or packet[0] >> 4 != 4 or packet[12:14] != b"\x0b\x16" or packet[16:18] != b"\x0b\x16":
         return None
     return packet[14], packet[18]
 
 
 def main() -> None:
-    """Be punctual: before all others if the kernel allows it, and without pauses for collecting garbage."""
+    """Run the emulator with minimal timing noise: real-time priority if permitted, and no garbage collection."""
     import ctypes
 
     die_with_parent()

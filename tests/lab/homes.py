@@ -1,39 +1,42 @@
-"""An internet of namespaces with homes around it, each behind its router: for hole punching, relays, moves.
+"""Builds home networks behind NATs from network namespaces, to test hole punching, relays and address changes.
 
     def test_something(open_homes, tmp_path):
-        homes = open_homes(Router.CONE, Router.CONE, Router.NONE)      # one member in each
-        homes = open_homes(Home(Router.CONE, members=2), Router.RANDOM)  # two behind the first router
+        homes = open_homes(Router.CONE, Router.CONE, Router.NONE)        # one member in each home
+        homes = open_homes(Home(Router.CONE, members=2), Router.RANDOM)  # two members behind the first NAT
         a, b, c = homes.members                                          # in the order of the homes
-        a.prefix        # what to put before a command: `ip netns exec ...`
-        a.address       # its own (private) address; `a.address6` the one for IPv6, reachable in its home alone
-        a.home.public   # the router's address, as the others see a; of a member without a router its own
-        homes.udp_socket(a, port=7777)                                   # a bare socket in its namespace
+        a.prefix        # the command prefix for a's namespace: `ip netns exec ...`
+        a.address       # a's own IPv4 address; `a.address6` is reachable only within a's home
+        a.home.public   # the address that other homes see: the NAT's, or without a NAT the first member's
+        homes.udp_socket(a, port=7777)                                   # a plain socket in a's namespace
         Cluster(3, tmp_path, worker="tests.processes.worker", folder_=str(tmp_path), places=homes.places())
 
-    homes.drop_mappings(a.home)          # the router forgets who talked to whom, as after a restart
+    homes.drop_mappings(a.home)              # flush the NAT's mappings, as a router restart does
     homes.set_mapping_lifetimes(a.home, unanswered_s=5, answered_s=10)
-    homes.change_address(a)              # off the Wi-Fi, on to a phone's hotspot: a new home, a new address
-    homes.move(a, b.home)                # ... or on to another home's Wi-Fi
-    homes.cut(a); homes.mend(a)          # the cable from a member to its router
-    homes.cut(a.home); homes.mend(a.home)    # the line from the router to the internet
+    homes.change_address(a)                  # move to a new network, such as a phone's hotspot
+    homes.move(a, b.home)                    # move to another home's network
+    homes.cut(a); homes.mend(a)              # disconnect a member from its router, and reconnect it
+    homes.cut(a.home); homes.mend(a.home)    # disconnect a router from the internet, and reconnect it
 
-All homes use the network 192.168.1.0/24 and give the first member 192.168.1.10, as in real life: a private address
-of another home is the address of somebody else here. Public addresses are 11.22.HOME.x. They look like any others
-to the members (those kept for documentation count as private with Python), and cannot leave the namespaces.
+As on real networks, private addresses collide: every home behind a NAT uses 192.168.1.0/24 and gives its first
+member 192.168.1.10. Public addresses have the form 11.22.HOME.x and never leave the namespaces. The ranges
+reserved for documentation would not work here, because Python classifies them as private.
 
-    links = homes.emulate(Way(delay_s=0.020, loss=0.02), up=Line(rate=10e6))    # all ways and lines
-    links.set_way(a.home, b.home, Way(loss=1.0))    # from a's home to b's, this direction alone
-    links.report()                                  # what was carried, lost, doubled, and how punctually
+    links = homes.emulate(Way(delay_s=0.020, loss=0.02), up=Line(rate=10e6))    # the defaults for all homes
+    links.set_way(a.home, b.home, Way(loss=1.0))    # only the direction from a's home to b's
+    links.report()                                  # packet counters and the emulator's lag
 
-Routers, as nftables builds them (and as a test with bare sockets shows):
-- `CONE`: Linux's masquerade. The source port is kept where it is free, so that a member is seen under one public
-  port by everybody, and what arrives there passes only from addresses and ports that the member has written to.
-  The "port-restricted cone" of most homes.
-- `RANDOM`: `masquerade fully-random`: another public port for each address written to. Holes cannot be punched
-  between two of these.
-- `NONE`: no router, public addresses.
-Whatever comes to a router unasked is dropped. (If it answered instead, the kernel would remember the stranger's
-datagram and give an answer's source another port: the hole would be missed by who knocked first.)
+The routers are nftables rules, and test_homes.py verifies them with plain sockets:
+
+- `CONE` is Linux's masquerade, a port-restricted cone NAT like that of most homes. It keeps the source port if
+  that port is free, so all peers see a member at the same public port. It admits datagrams only from addresses and
+  ports that the member has sent to.
+- `RANDOM` is `masquerade fully-random`, a symmetric NAT that uses a different public port for each destination.
+  Hole punching fails between two of these.
+- `NONE` has no NAT, and its members have public addresses.
+
+The NATs drop unsolicited datagrams. If a router responded to one instead, the kernel would track it as a
+connection and assign a different source port to the member's datagrams for that peer. The peer that sent first
+would then miss the hole.
 """
 
 from __future__ import annotations
@@ -55,11 +58,11 @@ from tests.lab.namespaces import Namespaces, inside, ip, run, set_kernel_values
 LAN = "192.168.1"
 PLUGGED_IN_S = 60.0
 FIRST_HOST = 10
-"""The last number of the address of a home's first member."""
+"""The last octet of the address of a home's first member."""
 
 
 class Router(Enum):
-    """See the module's docstring."""
+    """The kind of NAT in front of a home. The module docstring describes each kind."""
 
     CONE = "masquerade"
     RANDOM = "masquerade fully-random"
@@ -68,35 +71,35 @@ class Router(Enum):
 
 @dataclass(eq=False)
 class Home:
-    """A router and who lives behind it."""
+    """A home network: a router and the members behind it."""
 
     router: Router
     members: int = 1
-    """How many it begins with."""
+    """The initial number of members."""
     number: int = 0
     namespace: str = ""
-    """Of the router; without one, of the switch that is in its place."""
+    """The namespace of the router, or of the switch that replaces it in a home without a NAT."""
     _hosts: Iterator[int] = field(default_factory=lambda: itertools.count(FIRST_HOST), repr=False)
 
     @property
     def network(self) -> str:
-        """The first three numbers of its members' addresses."""
+        """The first three octets of the members' addresses."""
         return f"11.22.{self.number}" if self.router is Router.NONE else LAN
 
     @property
     def gateway(self) -> str:
-        """Where its members send what is for others."""
+        """The members' default gateway."""
         return f"11.22.{self.number}.254" if self.router is Router.NONE else f"{LAN}.1"
 
     @property
     def public(self) -> str:
-        """The router's address on the internet; without one, that of the first member."""
+        """The NAT's public address, or the first member's address in a home without a NAT."""
         return f"11.22.{self.number}.{FIRST_HOST if self.router is Router.NONE else 1}"
 
 
 @dataclass(eq=False)
 class Place:
-    """Where a member is: a namespace with one interface."""
+    """A member's computer: a network namespace with one interface."""
 
     namespace: str
     home: Home
@@ -106,18 +109,18 @@ class Place:
 
     @property
     def prefix(self) -> list[str]:
-        """What to put before a command that is to run there."""
+        """The prefix that runs a command in this namespace."""
         return inside(self.namespace)
 
 
 class Homes:
-    """See the module's docstring. Open it in a `with` block, or through the fixture `open_homes`."""
+    """A set of homes connected by an internet namespace. Use it in a `with` block or through `open_homes`."""
 
     def __init__(self, *homes: Home | Router) -> None:
         self.homes = [home if isinstance(home, Home) else Home(home) for home in homes]
         self.members: list[Place] = []
         self.internet = ""
-        """The namespace between the homes."""
+        """The namespace that routes between the homes."""
         self._emulation: Emulation | None = None
         self._namespaces = Namespaces()
         self._interfaces = itertools.count(1)
@@ -146,15 +149,18 @@ class Homes:
         self.close()
 
     def close(self) -> None:
-        """Take all of it apart. Processes inside lose their network; end them before."""
+        """Stop the emulator and remove all namespaces. Stop the processes in them first, or they lose their
+        network.
+        """
         if self._emulation is not None:
             self._emulation.close()
         self._namespaces.close()
 
     def places(self, bind: str = "::") -> Iterator[dict[str, Any]]:
-        """For `Cluster`: where each of its members runs, in order. They bind to all addresses, as games do.
+        """Return the `places` argument for `Cluster`. By default the members bind to all addresses, as games do.
 
-        They go before whatever else this machine does, so that what is measured is the links and the members.
+        The members run at real-time priority if permitted, so that other load on this computer does not distort
+        the measurements.
         """
         first = namespaces.before_all_others()
         return iter([{"prefix": [*place.prefix, *first], "bind": bind} for place in self.members])
@@ -162,63 +168,63 @@ class Homes:
     def udp_socket(
         self, place: Place, port: int = 0, *, address: str = "0.0.0.0", timeout_s: float = 0.3
     ) -> socket.socket:
-        """A bare socket in the member's namespace."""
+        """Open a plain UDP socket in a member's namespace."""
         return namespaces.udp_socket(place.namespace, address, port, timeout_s)
 
-    # What happens to networks in the middle of a game.
+    # Network events during a game.
 
     def drop_mappings(self, home: Home) -> None:
-        """The router forgets all its mappings, as when it is restarted."""
+        """Flush all of the NAT's mappings, as a router restart does."""
         assert home.router is not Router.NONE, "there is no router"
         run(*inside(home.namespace), "conntrack", "-F")
 
     def mappings(self, home: Home) -> list[str]:
-        """What the router remembers of UDP, a line each, in the words of `conntrack -L`."""
+        """Return the NAT's UDP mappings as lines of `conntrack -L` output."""
         return run(*inside(home.namespace), "conntrack", "-L", "-p", "udp").splitlines()
 
     def set_mapping_lifetimes(self, home: Home, *, unanswered_s: int = 30, answered_s: int = 120) -> None:
-        """How long the router remembers a mapping that is not used; whole seconds."""
+        """Set the idle timeouts of the NAT's mappings, in whole seconds."""
         values = {"udp_timeout": unanswered_s, "udp_timeout_stream": answered_s}
         set_kernel_values(
             home.namespace, {f"net.netfilter.nf_conntrack_{name}": value for name, value in values.items()}
         )
 
     def cut(self, what: Place | Home) -> None:
-        """Pull a member's cable out of its router, or a router's out of the wall."""
+        """Disconnect a member from its router, or a router from the internet."""
         namespace, link = self._cable(what)
         ip(namespace, f"{link} down")
 
     def mend(self, what: Place | Home) -> None:
-        """Put it back in; returns when it carries again, which takes the kernel up to a second."""
+        """Undo `cut`, and wait until the link carries traffic again. The kernel may take up to a second."""
         namespace, link = self._cable(what)
         ip(namespace, f"{link} up")
         _wait_until_plugged_in(what)
 
     def move(self, place: Place, home: Home) -> None:
-        """The member's machine leaves its network and joins another; its processes go on.
+        """Move a member's computer to another home while its processes keep running.
 
-        The old interface is gone at once, with its addresses, as when Wi-Fi is switched off.
+        The old interface and its addresses disappear immediately, as when Wi-Fi is switched off.
         """
         old = place.interface
         self._plug_in(place, home, f"link delete {old}")
 
     def change_address(self, place: Place, router: Router | None = None) -> None:
-        """The member's machine moves to a new home of its own; a router of the same kind unless one is named."""
+        """Move a member's computer to a new home of its own, by default with the same kind of router."""
         home = Home(place.home.router if router is None else router, members=0)
         self.homes.append(home)
         self._build(home)
         self.move(place, home)
 
-    # Bad links.
+    # Link emulation.
 
     def emulate(self, way: Way, *, up: Line | None = None, down: Line | None = None, seed: int = 0) -> Emulation:
-        """Let all that goes from home to home pass an emulator of bad links (tests/lab/emulator.py), once.
+        """Route all traffic between homes through the link emulator (tests/lab/emulator.py). Call this only once.
 
         Args:
-            way: between every two homes, in each direction: a round trip is twice its delay.
-            up: the line from each home; None = no limit.
-            down: the line to each home; None = no limit.
-            seed: of the chance in it.
+            way: The route between every pair of homes, in each direction. A round trip takes twice its delay.
+            up: The uplink of each home, or None for no limit.
+            down: The downlink of each home, or None for no limit.
+            seed: The seed for the emulator's random numbers.
         """
         assert self._emulation is None, "one is enough"
         emulation = self._emulation = Emulation(inside(self.internet), seed)
@@ -230,14 +236,14 @@ class Homes:
         emulation.set_way(None, None, way)
         emulation.set_line("up", None, up or Line())
         emulation.set_line("down", None, down or Line())
-        # What comes from a home goes to the emulator, what comes from there to its home.
+        # Route packets from the homes to the emulator, and packets from the emulator to their destination.
         ip(self.internet, f"rule add iif {DEVICE} lookup main priority 10", "rule add lookup 77 priority 11")
         return emulation
 
-    # How it is built.
+    # Network construction.
 
     def _build(self, home: Home) -> None:
-        """Router or switch, the bridge of its LAN, and the line to the internet."""
+        """Create a home's router or switch, its LAN bridge and its link to the internet."""
         home.number = next(self._numbers)
         home.namespace = self._namespaces.add(f"home{home.number}")
         gateway = f"11.22.{home.number}.254"
@@ -263,7 +269,9 @@ class Homes:
         run(*inside(home.namespace), "nft", "-f", "-", text=_RULES.format(masquerade=home.router.value))
 
     def _plug_in(self, place: Place, home: Home, leaving: str | None = None) -> None:
-        """A new interface, with an address of the home; what ends the old one comes when the new one is ready."""
+        """Give `place` a new interface in `home`. Once it is up, run the `ip` command `leaving` to remove the old
+        one.
+        """
         host = next(home._hosts)
         place.home, place.interface = home, f"eth{next(self._interfaces)}"
         place.address, place.address6 = f"{home.network}.{host}", f"fd77::{home.number}:{host}"
@@ -291,10 +299,10 @@ class Homes:
 
 
 def _wait_until_plugged_in(what: Place | Home) -> None:
-    """A switch uses a new cable when the kernel gets round to it."""
+    """Wait until the kernel has enabled the bridge port, which happens asynchronously."""
     home, port = (what, "wan") if isinstance(what, Home) else (what.home, f"to-{what.interface}")
     if isinstance(what, Home) and home.router is not Router.NONE:
-        return  # the router's own interface, and not its switch's
+        return  # a router's WAN interface is not a bridge port
     until = time.monotonic() + PLUGGED_IN_S
     while "state disabled" in run("bridge", "-n", home.namespace, "link", "show", "dev", port):
         if time.monotonic() > until:
@@ -303,33 +311,33 @@ def _wait_until_plugged_in(what: Place | Home) -> None:
 
 
 class Emulation:
-    """The emulator of bad links, from outside."""
+    """Controls the link emulator process."""
 
     def __init__(self, prefix: list[str], seed: int) -> None:
         self._child = Child("tests.lab.emulator", {"name": "the emulator", "seed": seed}, prefix)
         self._child.wait(0, 10)
 
     def set_way(self, sender: Home | None, receiver: Home | None, way: Way) -> None:
-        """From now on, from one home to another; without them, between all that have no way of their own."""
+        """Set the route from `sender` to `receiver`. If they are None, set the default route between homes."""
         numbers = {"sender": sender.number, "receiver": receiver.number} if sender and receiver else {}
         self._child.ask("set", what="way", values=asdict(way), **numbers)
 
     def set_line(self, direction: str, home: Home | None, line: Line) -> None:
-        """The line of a home, "up" or "down"; without a home, of all that have none of their own."""
+        """Set a home's "up" or "down" access line. If `home` is None, set the default for all homes."""
         self._child.ask("set", what=direction, values=asdict(line), sender=home.number if home else None)
 
     def report(self) -> dict[str, Any]:
-        """How many datagrams had which fate, and how many microseconds late they left, p50, p99 and most."""
+        """Return the packet counters, and the emulator's lag in microseconds (p50, p99 and maximum)."""
         return self._child.ask("report")
 
     def close(self) -> None:
-        """End it."""
+        """Kill the emulator process."""
         self._child.kill()
 
 
 _FORWARDING: dict[str, object] = {
     "net.ipv4.ip_forward": 1,
-    "net.ipv4.conf.all.rp_filter": 0,  # the emulator gives back what came from elsewhere
+    "net.ipv4.conf.all.rp_filter": 0,  # packets from the emulator would fail the reverse path check
     "net.ipv4.conf.default.rp_filter": 0,
 }
 _RULES = """

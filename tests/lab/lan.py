@@ -1,11 +1,11 @@
-"""A LAN of namespaces: members on one switch, whose plugs are pulled and who are made deaf to each other.
+"""Builds a LAN from network namespaces, in which members can be disconnected or partitioned in one direction.
 
     lan = Lan(5)
     lan.open()
-    lan.cut(0)                # the plug of the first is pulled at the switch; lan.mend(0)
-    lan.make_deaf(0, {1, 2})  # the first hears neither the second nor the third, who hear it; lan.make_deaf(0, ())
+    lan.cut(0)                # unplug member 0 from the switch; undo with lan.mend(0)
+    lan.make_deaf(0, {1, 2})  # drop packets from 1 and 2 to member 0; undo with lan.make_deaf(0, ())
 
-It carries IPv4 alone, and loses nothing by itself. What is bad in smaller ways is for `homes` and `emulator`.
+The LAN carries only IPv4 and is otherwise lossless. For delay, jitter and random loss, use `homes` and `emulator`.
 """
 
 from __future__ import annotations
@@ -15,21 +15,21 @@ from collections.abc import Collection
 from tests.lab.namespaces import Namespaces, before_all_others, inside, ip, run
 
 HALVES = ("10.77.0.0/25", "10.77.0.128/25")
-"""Of the network; more exact than the route to it, so that they win."""
+"""The two halves of the subnet. Routes for them are more specific than the subnet's route, so they override it."""
 
 
 class Lan:
-    """Namespaces, each with one interface on a common bridge: 10.77.0.1, 10.77.0.2, ..."""
+    """Network namespaces on a common bridge, each with one interface: 10.77.0.1, 10.77.0.2 and so on."""
 
     def __init__(self, size: int) -> None:
         self._made = Namespaces()
         self._switch = ""
-        """The bridge lives in a namespace too, so that nothing of this machine's own network is touched."""
+        """The bridge's own namespace, which keeps this computer's network unaffected."""
         self.namespaces: list[str] = []
         self.addresses = [f"10.77.0.{number}" for number in range(1, size + 1)]
 
     def open(self) -> None:
-        """Set it up."""
+        """Create the namespaces and connect them to the bridge."""
         self._switch = self._made.add("switch")
         ip(self._switch, "link add br0 type bridge", "link set br0 up")
         for number, address in enumerate(self.addresses):
@@ -43,31 +43,35 @@ class Lan:
             ip(namespace, f"addr add {address}/24 dev eth0", "link set eth0 up")
 
     def close(self) -> None:
-        """Take it apart."""
+        """Remove the namespaces."""
         self._made.close()
 
     def inside(self, number: int) -> list[str]:
-        """What to put before a command that is to run in the namespace, and whenever it can."""
+        """Return the prefix that runs a command in a member's namespace, at real-time priority if permitted."""
         return [*inside(self.namespaces[number]), *before_all_others()]
 
     def cut(self, number: int) -> None:
-        """Pull the plug at the switch: the member itself sees its interface go down, as with a real cable."""
+        """Unplug a member from the switch. The member sees its interface go down, as with a real cable."""
         ip(self._switch, f"link set port{number} down")
 
     def mend(self, number: int) -> None:
-        """Put it back in."""
+        """Undo `cut`."""
         ip(self._switch, f"link set port{number} up")
 
     def lose_answers(self, number: int) -> None:
-        """Let the member hear everything and be heard by nobody: the switch forgets what comes from it."""
+        """Drop all packets that a member sends, by means of blackhole routes. The member still receives
+        packets.
+        """
         ip(self.namespaces[number], *(f"route add blackhole {half}" for half in HALVES))
 
     def heed_answers(self, number: int) -> None:
-        """Undo `lose_answers`."""
+        """Let the member send packets again."""
         ip(self.namespaces[number], *(f"route del blackhole {half}" for half in HALVES))
 
     def make_deaf(self, number: int, to: Collection[int]) -> None:
-        """From now on the member hears all but these; a datagram that is dropped here tells its sender nothing."""
+        """Silently drop the packets that a member receives from the members in `to`. This replaces any earlier
+        set.
+        """
         rules = "".join(f"ip saddr {self.addresses[other]} drop\n" for other in sorted(to))
         run(*inside(self.namespaces[number]), "nft", "-f", "-", text=_DEAF.format(rules=rules))
 
@@ -82,4 +86,4 @@ table ip deaf {{
     }}
 }}
 """
-"""In one transaction: at no moment more is heard, or less, than before or after."""
+"""Replaces the nftables rules in one transaction, so that no intermediate rule set is ever active."""

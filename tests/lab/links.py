@@ -1,8 +1,10 @@
-"""How bad links treat datagrams: a plan for each one, drawn from a seed. No clock and no sockets here.
+"""A seeded model of impaired links that decides whether and when each datagram arrives. It uses no clock or
+sockets.
 
-Two things stand between two homes. Each home has an access line with a rate and a queue, up and down, that all
-its traffic shares; between every two homes lies a way with delay, jitter, loss, doubles and stragglers, for each
-direction its own. What a datagram meets depends on the seed, the two homes and how many went that way before.
+The model has two parts. Each home has an uplink and a downlink (`Line`), each with a rate and a queue that all of
+the home's traffic shares. Each direction between two homes has a route with its own delay, jitter, loss,
+duplication and reordering. The random choices for a datagram depend only on the seed, the two homes and the number
+of earlier datagrams on that route.
 """
 
 from __future__ import annotations
@@ -14,22 +16,24 @@ from collections import Counter
 from dataclasses import dataclass
 
 HEADERS_SIZE = 14
-"""A rate counts the Ethernet frame, as home routers do; what is given here begins with the IP header."""
+"""The size of an Ethernet header. Packets here start at the IP header, but routers count whole frames toward a
+rate.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Way:
-    """From one home to another, in this direction alone."""
+    """The impairments of the route from one home to another, in one direction."""
 
     delay_s: float = 0.0
     jitter_s: float = 0.0
-    """Each datagram takes up to so much longer, evenly spread. None overtakes another: queues cause jitter."""
+    """The maximum extra delay, uniformly distributed. Jitter models queueing, so it never reorders datagrams."""
     loss: float = 0.0
-    """The part that is lost, each datagram by itself."""
+    """The probability that a datagram is lost, independently of the others."""
     double: float = 0.0
-    """The part that arrives twice."""
+    """The probability that a datagram is duplicated."""
     straggle: float = 0.0
-    """The part that is held up for `straggle_s` more, and is overtaken by what comes after it."""
+    """The probability that a datagram is delayed by another `straggle_s`, so that later datagrams overtake it."""
     straggle_s: float = 0.010
 
 
@@ -38,47 +42,49 @@ class Line:
     """A home's access line in one direction."""
 
     rate: float = 0.0
-    """Bits per second; 0 = no limit."""
+    """The bandwidth in bits per second, or 0 for no limit."""
     queue_s: float = 0.100
-    """What would wait for longer is dropped ..."""
+    """A datagram that would wait in the queue for longer than this is dropped."""
     queue_bytes: int = 0
-    """... or what would make the queue longer than this; 0 = only the time counts."""
+    """A datagram that would grow the queue beyond this size is dropped. 0 means that only `queue_s` applies."""
 
 
 @dataclass
 class _Direction:
-    """A way in use."""
+    """The state of the route between two homes, in one direction."""
 
     dice: random.Random
     latest: float = 0.0
-    """When the last one that was no straggler arrives."""
+    """The arrival time of the latest datagram that was not reordered."""
 
 
 @dataclass
 class _Queue:
-    """A line in use: a token bucket that holds no more than one datagram."""
+    """The state of an access line: a token bucket with a capacity of one datagram."""
 
     free_at: float = 0.0
 
 
 _Event = tuple[float, int, bytes, int, bool]
-"""When, a number that decides between equals, the datagram, to which home, and whether it is past all queues."""
+"""The due time, a tie-breaker, the datagram, the destination home, and whether the datagram has passed all
+queues.
+"""
 
 
 class Links:
-    """All of it, for homes that are numbers."""
+    """The routes and access lines of all homes, which are identified by number."""
 
     def __init__(self, seed: int = 0) -> None:
         self.seed = seed
         self.way = Way()
-        """Between homes for which nothing else is set."""
+        """The default route, for pairs of homes that have no entry in `ways`."""
         self.up = Line()
         self.down = Line()
         self.ways: dict[tuple[int, int], Way] = {}
         self.ups: dict[int, Line] = {}
         self.downs: dict[int, Line] = {}
         self.counters: Counter[str] = Counter()
-        """What happened to how many: `carried`, `lost`, `doubled`, `straggled`, `queue full`."""
+        """The number of datagrams per outcome: `carried`, `lost`, `doubled`, `straggled` and `queue full`."""
         self._directions: dict[tuple[int, int], _Direction] = {}
         self._queues: dict[tuple[str, int], _Queue] = {}
         self._events: list[_Event] = []
@@ -86,17 +92,17 @@ class Links:
 
     @property
     def deadline(self) -> float | None:
-        """When `due` has something; None if nothing is under way."""
+        """The time at which to call `due` next, or None if no datagram is in flight."""
         return self._events[0][0] if self._events else None
 
     def enter(self, sender: int, receiver: int, data: bytes, now: float) -> None:
-        """A datagram leaves a home."""
+        """Accept a datagram that leaves home `sender` at time `now`."""
         leaves = self._through_line("up", sender, self.ups.get(sender, self.up), len(data), now)
         if leaves is None:
             return
         way = self.ways.get((sender, receiver), self.way)
         direction = self._direction(sender, receiver)
-        # Always the same number of dice, so that a change of one part leaves the fate of the others as it was.
+        # Always draw five random numbers, so that changing one impairment does not affect the others' outcomes.
         lost, doubled, straggles, *jitters = (direction.dice.random() for _ in range(5))
         if lost < way.loss:
             self.counters["lost"] += 1
@@ -113,7 +119,7 @@ class Links:
             self._plan(arrives, data, receiver, is_through=False)
 
     def due(self, now: float) -> list[tuple[float, bytes]]:
-        """What arrives by now, each with the moment when it should."""
+        """Return the datagrams that have arrived by `now`, each with its scheduled arrival time."""
         arrived = []
         while self._events and self._events[0][0] <= now:
             at, _, data, to, is_through = heapq.heappop(self._events)
@@ -130,7 +136,9 @@ class Links:
         heapq.heappush(self._events, (at, next(self._numbers), data, to, is_through))
 
     def _through_line(self, which: str, home: int, line: Line, size: int, now: float) -> float | None:
-        """When a datagram that comes to a line at `now` has passed it; None if its queue is full."""
+        """Return when a datagram that reaches `line` at `now` has been transmitted, or None if the queue is
+        full.
+        """
         if not line.rate:
             return now
         queue = self._queues.setdefault((which, home), _Queue())

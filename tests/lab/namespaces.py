@@ -1,4 +1,4 @@
-"""Network namespaces that are gone again afterwards, whatever happens, and sockets inside them."""
+"""Creates and cleans up network namespaces, and runs commands and opens sockets inside them."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ _numbers = itertools.count(1)
 
 
 class NoLab(Exception):
-    """This machine cannot do it; the text says what is missing."""
+    """This computer cannot run the network lab. The message names what is missing."""
 
 
 def check_machine(*programs: str) -> None:
-    """Raise `NoLab` unless namespaces can be made here and these programs are installed."""
+    """Raise `NoLab` unless this process can create network namespaces and `programs` are installed."""
     if sys.platform != "linux" or os.geteuid() != 0:
         raise NoLab("network namespaces need root on Linux")
     packages = {"ip": "iproute2", "nft": "nftables", "conntrack": "conntrack"}
@@ -37,7 +37,9 @@ def check_machine(*programs: str) -> None:
 
 
 def run(*command: str, text: str | None = None) -> str:
-    """Run it, with `text` for its input; returns what it printed, complains with what it said."""
+    """Run a command with `text` as its stdin and return its stdout. Raises RuntimeError with its stderr if it
+    fails.
+    """
     done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=COMMAND_S, check=False)
     if done.returncode:
         raise RuntimeError(f"{' '.join(command)}: {done.stderr.strip() or done.returncode}")
@@ -45,9 +47,9 @@ def run(*command: str, text: str | None = None) -> str:
 
 
 def before_all_others() -> list[str]:
-    """What to put before a command that is to run whenever it can; nothing where the machine does not allow it.
+    """Return the prefix that runs a command at real-time priority, or an empty list if that is not permitted.
 
-    Not `nice`: where the kernel groups processes by session, that counts within a session alone.
+    `nice` is not enough: if the kernel groups processes by session (autogroup), it applies only within a session.
     """
     command = ["chrt", "--rr", "5"]
     try:
@@ -58,9 +60,9 @@ def before_all_others() -> list[str]:
 
 
 class Namespaces:
-    """Some namespaces of this process; `close` removes them with all that is in them.
+    """A group of network namespaces that this process owns. `close` removes them and their interfaces.
 
-    Their names hold the process id, so that those of a process that was killed are found and removed by the next.
+    Their names include the process ID, so that `remove_orphans` can clean up after a process that was killed.
     """
 
     def __init__(self) -> None:
@@ -68,7 +70,7 @@ class Namespaces:
         self._names: list[str] = []
 
     def add(self, word: str) -> str:
-        """A new one; returns its full name."""
+        """Create a namespace whose name ends in `word`, and return its full name."""
         name = self._tag + word
         run("ip", "netns", "add", name)
         self._names.append(name)
@@ -76,14 +78,14 @@ class Namespaces:
         return name
 
     def close(self) -> None:
-        """Take them apart; what is not there is not missed."""
+        """Remove the namespaces, ignoring any that no longer exist."""
         for name in self._names:
             subprocess.run(["ip", "netns", "delete", name], capture_output=True, timeout=COMMAND_S, check=False)
         self._names.clear()
 
 
 def enter_private_network() -> None:
-    """Move this thread, and all that it starts, into a new network with a loopback and one empty LAN."""
+    """Move this thread and its future children into a new network namespace with loopback and one empty LAN."""
     check_machine()
     if ctypes.CDLL(None, use_errno=True).unshare(_CLONE_NEWNET):
         raise NoLab(f"cannot create a network namespace: {os.strerror(ctypes.get_errno())}")
@@ -101,7 +103,7 @@ def enter_private_network() -> None:
 
 
 def remove_orphans() -> None:
-    """Remove what processes that are gone have left."""
+    """Remove the namespaces left behind by processes that no longer exist."""
     for path in Path("/run/netns").glob("fo-*"):
         owner = _OWNED.match(path.name)
         if owner is not None and not Path("/proc", owner[1]).exists():
@@ -111,23 +113,25 @@ def remove_orphans() -> None:
 
 
 def ip(namespace: str, *lines: str) -> None:
-    """Carry out lines of `ip`'s own language in a namespace, in one process."""
+    """Run `ip` commands in a namespace, as one batch."""
     run("ip", "-n", namespace, "-batch", "-", text="\n".join(lines))
 
 
 def inside(namespace: str) -> list[str]:
-    """What to put before a command that is to run in the namespace."""
+    """Return the prefix that runs a command in the namespace."""
     return ["ip", "netns", "exec", namespace]
 
 
 def set_kernel_values(namespace: str, values: dict[str, object]) -> None:
-    """Write what `sysctl` would: {"net.ipv4.ip_forward": 1}."""
+    """Set sysctl values in a namespace, such as `{"net.ipv4.ip_forward": 1}`."""
     script = "; ".join(f"echo {value} > /proc/sys/{name.replace('.', '/')}" for name, value in values.items())
     run(*inside(namespace), "sh", "-ec", script)
 
 
 def call_inside(namespace: str, function: Callable[[], T]) -> T:
-    """Call it in the namespace: a socket that it makes stays there. In a thread of its own, which then ends."""
+    """Call `function` in a temporary thread that has entered the namespace. Sockets that it opens stay in
+    there.
+    """
     results: list[T] = []
     errors: list[BaseException] = []
 
@@ -150,7 +154,7 @@ def call_inside(namespace: str, function: Callable[[], T]) -> T:
 
 
 def udp_socket(namespace: str, address: str = "0.0.0.0", port: int = 0, timeout_s: float = 0.3) -> socket.socket:
-    """A bare UDP socket in the namespace, for tests of the network itself."""
+    """Open a plain UDP socket in the namespace, for tests of the network itself."""
 
     def make() -> socket.socket:
         made = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM)
@@ -162,6 +166,5 @@ def udp_socket(namespace: str, address: str = "0.0.0.0", port: int = 0, timeout_
 
 
 def close_all(sockets: Iterable[socket.socket]) -> None:
-    """Close them."""
     for each in sockets:
         each.close()

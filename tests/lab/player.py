@@ -1,4 +1,4 @@
-"""One member of a lab: the worker of the process tests, that also plays at a steady pace and times itself."""
+"""A member process for the lab: the process tests' worker, extended to make and time requests at a fixed rate."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ import failover
 from tests.processes import worker
 
 UNDER_WAY_MAX = 60
-"""The library takes 64 requests at once; what would be more is left out, and counted as `skipped`."""
+"""The most requests in flight, just below the library's limit of 64. Further requests are counted as `skipped`."""
 
 
 class Player(worker.Worker):
-    """Makes so many requests a second, whatever becomes of them."""
+    """A worker that makes requests at a fixed rate, regardless of their outcomes."""
 
     def __init__(self, options: dict[str, Any]) -> None:
         super().__init__(options)
@@ -27,7 +27,9 @@ class Player(worker.Worker):
         self._rested = trio.Event()
 
     async def do_play(self, rate: float) -> dict[str, Any]:
-        """Make requests until `rest`: evenly, without waiting for answers."""
+        """Make `rate` evenly spaced requests per second, without waiting for replies, until `do_rest` is
+        called.
+        """
         assert self.member is not None
         number, began = 0, trio.current_time()
         async with trio.open_nursery() as nursery:
@@ -53,7 +55,7 @@ class Player(worker.Worker):
         except (failover.OutcomeUnknown, failover.NotHost):
             self._unknown += 1
         except failover.FailoverError:
-            pass  # it is closing
+            pass  # the member is closing
         else:
             now = time.monotonic()
             self._timed.append((now, 1000 * (now - sent), was_host and self.member.is_host))
@@ -61,13 +63,16 @@ class Player(worker.Worker):
             self._under_way -= 1
 
     async def do_rest(self) -> dict[str, Any]:
-        """End it, and return when nothing is under way any more."""
+        """Stop making requests, and wait until none is in flight."""
         self._playing.cancel()
         await self._rested.wait()
         return {}
 
     async def do_news(self) -> dict[str, Any]:
-        """What was accepted since this was last asked: when, after how many ms, whether by this member as host."""
+        """Return this member's status and the requests committed since the last call.
+
+        Each entry in `timed` holds the completion time, the latency in ms, and whether this member was the host.
+        """
         assert self.member is not None
         timed, self._timed = self._timed, []
         status = self.member.status()

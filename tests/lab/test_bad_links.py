@@ -1,4 +1,4 @@
-"""Real members on slow, lossy links survive a crash and a change of address.
+"""Real members on slow, lossy links survive a host crash and address changes.
 
 `python -m tests.lab` measures commit latency on such links, and tests/simulation/test_calm.py bounds it.
 """

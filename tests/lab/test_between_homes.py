@@ -1,4 +1,4 @@
-"""Real members in homes of their own: through the routers where they let them, else by way of a common member."""
+"""Real members behind NATs connect directly if hole punching succeeds, and otherwise through a relaying member."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from tests.tiers import long
 
 
 def path(cluster: Cluster, one: Child, other: Child) -> str:
-    """How the first reaches the second."""
+    """Return the kind of path from `one` to `other`: "lan", "direct" or "relayed"."""
     return str(one.ask("status")["paths"][cluster.ids[other]])
 
 
 def wait_for_paths(cluster: Cluster, one: Child, other: Child, wanted: str) -> None:
-    """Until both reach each other so."""
+    """Wait until both members report the `wanted` kind of path to each other."""
     cluster.wait_for(
         lambda: path(cluster, one, other) == path(cluster, other, one) == wanted,
         f"{one.name} and {other.name} do not reach each other: {wanted}",
@@ -25,7 +25,7 @@ def wait_for_paths(cluster: Cluster, one: Child, other: Child, wanted: str) -> N
 
 
 def let_host(cluster: Cluster, member: Child) -> None:
-    """Hand over to that very member."""
+    """Hand over to `member` unless it is already the host."""
     if cluster.host is not member:
         cluster.host.ask("hand_over", to=cluster.ids[member])
         cluster.wait_for(lambda: bool(member.ask("look")["is_host"]), f"{member.name} does not host")
@@ -43,7 +43,7 @@ def test_two_homes_behind_ordinary_routers_find_the_direct_path(open_homes, play
     public, a, b = cluster.members
     wait_for_paths(cluster, a, b, "direct")
     wait_for_paths(cluster, a, public, "direct")
-    for host in (a, b):  # the host may sit behind either router
+    for host in (a, b):  # the host can be behind either NAT
         let_host(cluster, host)
         with under_load(a, b, public):
             beat((a, b, public), 20)
@@ -74,7 +74,7 @@ def test_a_game_continues_after_a_nat_drops_its_mappings(open_homes, play_in, tm
     wait_for_paths(cluster, a, b, "direct" if router is Router.CONE else "relayed")
     let_host(cluster, a)
     with under_load(a, b):
-        for home in (homes.members[1].home, homes.members[2].home):  # the host's, and the other's
+        for home in (homes.members[1].home, homes.members[2].home):  # the host's NAT, then the follower's
             beat((a, b), 50)
             homes.drop_mappings(home)
         beat((a, b), 50)

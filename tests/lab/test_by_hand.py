@@ -1,4 +1,4 @@
-"""`python -m tests.lab`: what can be written, and what is shown and written in the end."""
+"""Tests the lab's command line, `python -m tests.lab`: option parsing, the final table and the JSON output."""
 
 from __future__ import annotations
 

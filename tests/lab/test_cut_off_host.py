@@ -1,4 +1,4 @@
-"""Three members in three network namespaces: the host is cut off, and there is never more than one host."""
+"""Partitions three members in separate network namespaces, and checks that there is never more than one host."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ WORKER = "tests.processes.worker"
 
 @pytest.fixture
 def cluster(lan, tmp_path) -> Iterator[Cluster]:
-    """A member in each namespace; all are killed before the network is taken apart."""
+    """Start a member in each namespace, and kill them all before the network is removed."""
     places = iter({"prefix": lan.inside(number), "bind": address} for number, address in enumerate(lan.addresses))
     with Cluster(
         3, tmp_path, worker=WORKER, folder_=str(tmp_path), places=places, settings=RELAXED.to_toml()
@@ -26,17 +26,17 @@ def cluster(lan, tmp_path) -> Iterator[Cluster]:
 
 
 def heard_after(child: Child, kind: str, moment: float) -> float:
-    """When the member first heard this after `moment`, on the clock that counts suspend."""
+    """Return the CLOCK_BOOTTIME time of the member's first event of this kind after `moment`."""
     return min(event["at"] for event in events_of(child, kind) if event["at"] > moment)
 
 
 def boot_time() -> float:
-    """The clock of the workers' stamps."""
+    """Return the time on the clock that the workers use for their event timestamps."""
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
 def check_the_others_go_on(cluster: Cluster, host: Child, cut_at: float) -> Child:
-    """One of the others hosts, and began only when the old host had heard of its end; returns the new host."""
+    """Check that another member became the host only after the old host received `StopHost`, and return it."""
     others = [child for child in cluster.members if child is not host]
     cluster.wait_for(lambda: any(child.ask("look")["is_host"] for child in others), "the others have no host")
     new_host = next(child for child in others if child.ask("look")["is_host"])

@@ -1,4 +1,4 @@
-"""Two machines on one real network: a code read aloud, and two members that both come back with new addresses."""
+"""Tests LAN discovery with real sockets: joining by short code, and reconnecting after both addresses change."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ trio.run(main)
 
 @contextmanager
 def member(lan: Any, place: int, **options: Any) -> Iterator[Any]:
-    """A member in a namespace; yields what reads the next line that it says."""
+    """Run a member in a namespace, and yield a function that reads its next line of JSON output."""
     command = [*lan.inside(place), sys.executable, "-c", MEMBER, json.dumps(options)]
     process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, cwd=ROOT)
 

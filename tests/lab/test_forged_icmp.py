@@ -1,4 +1,6 @@
-"""A forged ICMP "too big" from somebody on the network: it shrinks the datagrams of others, not ours."""
+"""A forged ICMP "fragmentation needed" message makes an ordinary socket fragment datagrams, but not
+`UdpTransport`.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,7 @@ SIZE = 1200
 
 
 def forge_too_big(namespace: str, victim: tuple[str, int], target: tuple[str, int]) -> None:
-    """Tell `victim` that its datagrams to `target` are too big for the way."""
+    """Send `victim` an ICMP error that claims its datagrams to `target` exceed the path MTU."""
     ends = socket.inet_aton(victim[0]) + socket.inet_aton(target[0])
     head = struct.pack(">BBHHHBBH", 0x45, 0, 28 + SIZE, 1, 0x4000, 64, socket.IPPROTO_UDP, 0) + ends
     said = head + struct.pack(">HHHH", victim[1], target[1], 8 + SIZE, 0)
@@ -34,7 +36,7 @@ def forge_too_big(namespace: str, victim: tuple[str, int], target: tuple[str, in
 
 
 def fragments_made(namespace: str) -> int:
-    """By this namespace, since it is there."""
+    """Return the number of IP fragments that the namespace has created so far."""
 
     def look() -> int:
         names, values = (
@@ -49,7 +51,7 @@ def fragments_made(namespace: str) -> int:
 
 @pytest.mark.parametrize("bind", ["10.77.0.1", "::"])
 def test_a_forged_icmp_too_big_changes_nothing(lan, bind):
-    """Also where one socket serves both families, as those of members do."""
+    """The "::" case covers dual-stack sockets, which members use."""
     victim, peer, attacker = lan.namespaces
     with (
         udp_socket(peer, lan.addresses[1], timeout_s=DEADLINE_S) as receiver,
@@ -58,7 +60,7 @@ def test_a_forged_icmp_too_big_changes_nothing(lan, bind):
         target = receiver.getsockname()
         ours = call_inside(victim, lambda: UdpTransport(bind))
         for source in (ordinary.getsockname(), (lan.addresses[0], ours.address.port)):
-            ordinary.sendto(b"known", target)  # the way is in use
+            ordinary.sendto(b"known", target)  # make sure that the route is in use
             receiver.recv(2048)
             forge_too_big(attacker, source, target)
         ordinary.sendto(bytes(SIZE), target)

@@ -1,4 +1,4 @@
-"""The homes themselves, with bare sockets: each kind of router does what it says."""
+"""Verifies the lab's home networks with plain sockets: each kind of NAT behaves as documented."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ Heard = tuple[bytes, str, int]
 
 
 def hears(receiver: socket.socket) -> Heard | None:
-    """What came, from which address and port; None if nothing comes."""
+    """Return the next datagram with its source address and port, or None on timeout."""
     try:
         data, (ip, port) = receiver.recvfrom(2048)
     except TimeoutError:
@@ -23,7 +23,7 @@ def hears(receiver: socket.socket) -> Heard | None:
 
 
 def seen_as(sender: socket.socket, observer: socket.socket, observer_at: tuple[str, int]) -> tuple[str, int]:
-    """From where the observer hears the sender."""
+    """Return the source address and port that `observer` sees on datagrams from `sender`."""
     sender.sendto(b"who am I?", observer_at)
     heard = hears(observer)
     assert heard is not None
@@ -32,7 +32,7 @@ def seen_as(sender: socket.socket, observer: socket.socket, observer_at: tuple[s
 
 @pytest.fixture
 def sockets():
-    """A list of which everything is closed at the end."""
+    """Provide a list of sockets that are closed after the test."""
     opened: list[socket.socket] = []
     yield opened
     for each in opened:
@@ -62,7 +62,7 @@ def test_a_hole_is_punched_where_neither_router_changes_ports_per_target(open_ho
     common_at = (homes.members[2].address, PORT)
     a_seen, b_seen = seen_as(a, common, common_at), seen_as(b, common, common_at)
     assert a_seen[0] == homes.homes[0].public
-    for _ in range(2):  # the first of each opens the sender's router, and is lost at the other's
+    for _ in range(2):  # the first round opens each NAT's mapping, and the other NAT may drop it
         a.sendto(b"from a", b_seen)
         b.sendto(b"from b", a_seen)
     assert (hears(b), hears(a)) == (((b"from a", *a_seen), (b"from b", *b_seen)) if is_punched else (None, None))
@@ -118,7 +118,7 @@ def test_a_mapping_that_nobody_answers_is_forgotten_after_its_lifetime(open_home
     homes.set_mapping_lifetimes(homes.homes[0], unanswered_s=1)
     seen = seen_as(inner, outer, at)
     assert seen_as(inner, outer, at) == seen
-    time.sleep(2.2)  # the kernel counts in whole seconds of its own
+    time.sleep(2.2)  # the kernel's timeouts have a resolution of whole seconds
     assert seen_as(inner, outer, at) != seen
 
 
@@ -154,7 +154,7 @@ def test_a_cut_cable_and_a_cut_line_carry_nothing_until_they_are_mended(open_hom
 
 
 def gets_through(sender: socket.socket, receiver: socket.socket, at: tuple[str, int]) -> bool:
-    """Whether something does within three seconds: a mended cable needs up to one to be noticed."""
+    """Return True if a datagram arrives within three seconds. A restored link may take one second to come up."""
     for _ in range(30):
         sender.sendto(b"hello again", at)
         receiver.settimeout(0.1)

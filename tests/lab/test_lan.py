@@ -1,4 +1,4 @@
-"""The switch itself, with bare sockets: who is deaf hears nothing, and is heard."""
+"""Verifies the lab's LAN with plain sockets: a one-way partition blocks only one direction."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ PORT = 7777
 
 @pytest.fixture
 def sockets(lan):
-    """A socket of each member."""
+    """Provide one socket in each member's namespace."""
     opened = [udp_socket(namespace, port=PORT) for namespace in lan.namespaces]
     yield opened
     for each in opened:

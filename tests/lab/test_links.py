@@ -1,4 +1,4 @@
-"""Bad links: the plan that is made for each datagram, in virtual time; then the emulator, in real time."""
+"""Tests the link model in virtual time, and the emulator process in real time."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ PORT = 7777
 
 
 def carry(links: Links, count: int, *, every_s: float, size: int = 100, to: int = 2) -> list[tuple[int, float]]:
-    """Send numbered datagrams at a steady pace from home 1; returns those that arrive, with their travel times."""
+    """Send numbered datagrams from home 1 at a fixed rate, and return the number and latency of each arrival."""
     sent, arrived, now = {}, [], 0.0
     for number in range(count + 1):
         now = number * every_s

@@ -1,4 +1,6 @@
-"""Live handshakes of `failover.net.noise` with Debian's `wireguard-go`, data both ways, its cookie under load."""
+"""Tests the library's Noise handshake against Debian's `wireguard-go`, with data in both directions and
+cookies.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +27,7 @@ BURST, BURSTS_MAX = 400, 50
 
 @pytest.fixture
 def go(require) -> Iterator[WireGuardGo]:
-    """One, waiting for us."""
+    """Provide a running `wireguard-go` that has this test as its only peer."""
     with ExitStack() as stack:
         try:
             check_machine("wireguard-go")
@@ -37,14 +39,14 @@ def go(require) -> Iterator[WireGuardGo]:
 
 
 def connect(go: WireGuardGo, index: int = 7) -> Tunnel:
-    """As initiator."""
+    """Perform a handshake as the initiator, and return the tunnel."""
     started, body = wireguard.initiation(OURS, go.static, index)
     go.send(wireguard.with_macs(go.static, body))
     return complete(started, go.receive(RESPONSE), index)
 
 
 def complete(started: noise.Initiator, response: bytes, index: int) -> Tunnel:
-    """Read the second message."""
+    """Verify the handshake response, and return the tunnel."""
     kind, remote_index, named = struct.unpack_from("<III", response)
     assert (kind, named, len(response)) == (RESPONSE, index, SIZES[RESPONSE])
     assert response[60:76] == wireguard.mac1(noise.public_key(OURS), response[:60])
@@ -54,7 +56,7 @@ def complete(started: noise.Initiator, response: bytes, index: int) -> Tunnel:
 
 
 def receive_packet(go: WireGuardGo, tunnel: Tunnel) -> wireguard.Packet:
-    """The next packet; keepalives are none."""
+    """Return the next packet from the tunnel, skipping keepalives."""
     while True:
         packet = tunnel.open(go.receive(DATA))
         if packet:
@@ -75,7 +77,7 @@ def test_we_initiate_and_a_ping_goes_through_the_tunnel_and_back(go):
 
 def test_wireguard_go_initiates_and_a_ping_goes_through_the_tunnel_and_back(go):
     command = [*inside(go.namespace), "ping", "-c", "1", "-W", "60", wireguard.HERE]
-    if shutil.which("ping") is None:  # a UDP packet does as well, but nobody there waits for its answer
+    if shutil.which("ping") is None:  # a UDP packet also triggers the handshake, but expects no reply
         command = [*inside(go.namespace), "bash", "-c", f"echo hello > /dev/udp/{wireguard.HERE}/9"]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL) as pinging:
         asked = go.receive(INITIATION)
@@ -115,7 +117,7 @@ def test_a_wrong_mac1_gets_nothing(go):
 
 
 def cookie_under_load(go: WireGuardGo) -> bytes:
-    """Flood it until it answers our own initiation with a cookie."""
+    """Flood `wireguard-go` until it answers a valid initiation with a cookie, and return the cookie."""
     garbage = [
         wireguard.with_macs(
             go.static, struct.pack("<II", INITIATION, 1000 + number) + Random(number).randbytes(108)
@@ -141,7 +143,7 @@ def cookie_under_load(go: WireGuardGo) -> bytes:
 
 
 def asked_with_a_wrong_cookie(go: WireGuardGo, index: int) -> bool:
-    """Whether it still insists on cookies: it stays under load for a second (its `UnderLoadAfterTime`)."""
+    """Return True if `wireguard-go` still demands cookies. It does so for a second (`UnderLoadAfterTime`)."""
     _, body = wireguard.initiation(OURS, go.static, index)
     go.send(wireguard.with_macs(go.static, body, b"another's cookie"))
     try:
@@ -155,7 +157,7 @@ def asked_with_a_wrong_cookie(go: WireGuardGo, index: int) -> bool:
 def test_its_cookie_under_load_is_read_and_mac2_lets_us_in(go):
     go.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 20)
     cookie = cookie_under_load(go)
-    while not asked_with_a_wrong_cookie(go, 11):  # the machine was busy elsewhere for a second
+    while not asked_with_a_wrong_cookie(go, 11):  # this computer stalled until the load period had ended
         cookie = cookie_under_load(go)
     go.socket.settimeout(DEADLINE_S)
     started, body = wireguard.initiation(OURS, go.static, 12)

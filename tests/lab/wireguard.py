@@ -1,7 +1,7 @@
-"""WireGuard's messages around `failover.net.noise`, and Debian's `wireguard-go` in a namespace, to talk to.
+"""Wraps the library's Noise handshake in WireGuard's message formats, and runs `wireguard-go` in a namespace.
 
-The layouts are those of the WireGuard paper, 5.4. Nothing here is used by the library: it shows that its handshake
-and its cookies are those of others.
+The layouts follow section 5.4 of the WireGuard paper. The library does not use this module. It exists to show that
+the library's handshake and cookies interoperate with an independent implementation.
 """
 
 from __future__ import annotations
@@ -26,33 +26,33 @@ INITIATION, RESPONSE, COOKIE, DATA = 1, 2, 3, 4
 SIZES = {INITIATION: 148, RESPONSE: 92, COOKIE: 64}
 PORT = 51820
 HERE, THERE = "10.99.0.1", "10.99.0.2"
-"""Inside the tunnel: ours, and wireguard-go's."""
+"""The addresses inside the tunnel: the test's and wireguard-go's."""
 
 
 def timestamp() -> bytes:
-    """TAI64N, 12 bytes: what WireGuard has instead of an incarnation."""
+    """Return the current time as 12 bytes of TAI64N. WireGuard sends it where the library sends an incarnation."""
     now = time.time_ns()
     return struct.pack(">QI", 2**62 + 10 + now // 10**9, now % 10**9)
 
 
 def mac1(receiver_static: bytes, body: bytes) -> bytes:
-    """16 bytes; the gate is missing here."""
+    """Return WireGuard's 16-byte mac1. Unlike the library's, it does not depend on an entry key."""
     return blake2s(body, key=blake2s(b"mac1----" + receiver_static).digest(), digest_size=16).digest()
 
 
 def mac2(cookie: bytes, body: bytes) -> bytes:
-    """16 bytes over everything up to mac1, that included."""
+    """Return the 16-byte mac2 of `body`, which must already end with mac1."""
     return blake2s(body, key=cookie, digest_size=16).digest()
 
 
 def with_macs(receiver_static: bytes, body: bytes, cookie: bytes = b"") -> bytes:
-    """A whole handshake message."""
+    """Append mac1 and mac2 to `body` to form a complete handshake message."""
     body += mac1(receiver_static, body)
     return body + (mac2(cookie, body) if cookie else bytes(16))
 
 
 def initiation(static: bytes, receiver_static: bytes, index: int) -> tuple[noise.Initiator, bytes]:
-    """The first message, without its macs."""
+    """Start a handshake, and return the initiator and its first message without the MACs."""
     started = noise.Initiator(
         static=static,
         ephemeral=os.urandom(32),
@@ -64,14 +64,14 @@ def initiation(static: bytes, receiver_static: bytes, index: int) -> tuple[noise
 
 
 def open_cookie(responder_static: bytes, message: bytes, asked_mac1: bytes) -> bytes:
-    """The cookie in a message of type 3."""
+    """Decrypt the cookie in a cookie reply (message type 3)."""
     key = blake2s(b"cookie--" + responder_static).digest()
     cipher, nonce = cookies.xchacha20poly1305(key, message[8:32])
     return cipher.decrypt(nonce, message[32:64], asked_mac1)
 
 
 class Tunnel:
-    """The keys of a handshake that is complete, as DATA uses them."""
+    """Encrypts and decrypts data messages with the keys of a completed handshake."""
 
     def __init__(self, send_key: bytes, receive_key: bytes, remote_index: int) -> None:
         self._send, self._receive = ChaCha20Poly1305(send_key), ChaCha20Poly1305(receive_key)
@@ -79,7 +79,7 @@ class Tunnel:
         self._counter = 0
 
     def seal(self, packet: bytes) -> bytes:
-        """A message of type 4; an empty packet is a keepalive."""
+        """Encrypt `packet` into a data message (type 4). An empty packet is a keepalive."""
         padded = packet + bytes(-len(packet) % 16)
         nonce = self._counter.to_bytes(8, "little")
         self._counter += 1
@@ -90,12 +90,12 @@ class Tunnel:
         )
 
     def open(self, message: bytes) -> bytes:
-        """The packet in it, padding included."""
+        """Decrypt a data message, and return the packet with its padding."""
         return self._receive.decrypt(bytes(4) + message[8:16], message[16:], b"")
 
 
 def checksum(data: bytes) -> int:
-    """Of the internet (RFC 1071)."""
+    """Return the Internet checksum of `data` (RFC 1071)."""
     total = sum(struct.unpack(f">{(len(data) + 1) // 2}H", data + bytes(len(data) % 2)))
     while total >> 16:
         total = (total & 0xFFFF) + (total >> 16)
@@ -103,21 +103,21 @@ def checksum(data: bytes) -> int:
 
 
 def ip_packet(protocol: int, content: bytes) -> bytes:
-    """From here to there, inside the tunnel."""
+    """Return an IPv4 packet from `HERE` to `THERE`."""
     ends = socket.inet_aton(HERE) + socket.inet_aton(THERE)
     head = struct.pack(">BBHHHBBH", 0x45, 0, 20 + len(content), 1, 0, 64, protocol, 0) + ends
     return head[:10] + struct.pack(">H", checksum(head)) + head[12:] + content
 
 
 def ping(number: int, *, is_answer: bool = False, like: bytes = b"") -> bytes:
-    """An ICMP echo request; or the answer to the one that is the content of `like`."""
+    """Return an ICMP echo request or, with `is_answer`, the echo reply to the request `like`."""
     content = like[4:] if is_answer else struct.pack(">HH", 7, number) + b"failover"
     head = struct.pack(">BBH", 0 if is_answer else 8, 0, 0)
     return head[:2] + struct.pack(">H", checksum(head + content)) + content
 
 
 class Packet(NamedTuple):
-    """What a tunnel carried."""
+    """An IPv4 packet received through the tunnel."""
 
     protocol: int
     source: str
@@ -125,13 +125,13 @@ class Packet(NamedTuple):
 
 
 def read_packet(packet: bytes) -> Packet:
-    """An IPv4 packet, without WireGuard's padding."""
+    """Parse an IPv4 packet, discarding WireGuard's padding."""
     (size,) = struct.unpack_from(">H", packet, 2)
     return Packet(packet[9], socket.inet_ntoa(packet[12:16]), packet[4 * (packet[0] & 15) : size])
 
 
 class WireGuardGo:
-    """`wireguard-go` with one peer, in a namespace of its own, and a socket beside it that is this peer's."""
+    """Runs `wireguard-go` in its own namespace, with a UDP socket that acts as its only peer."""
 
     def __init__(self, peer_static: bytes, psk: bytes) -> None:
         self.private_key = os.urandom(32)
@@ -140,7 +140,7 @@ class WireGuardGo:
         self._stack = ExitStack()
 
     def __enter__(self) -> WireGuardGo:
-        """Start it."""
+        """Start and configure `wireguard-go`."""
         with ExitStack() as stack:
             made = Namespaces()
             stack.callback(made.close)
@@ -184,7 +184,9 @@ class WireGuardGo:
         ip(self.namespace, f"addr add {THERE}/24 dev {self.interface}", f"link set {self.interface} up")
 
     def ask(self, question: str) -> dict[str, str]:
-        """Through its own socket, in its own plain text; of doubled names the last counts."""
+        """Send a command to the control socket and parse the `key=value` reply. For repeated keys, the last
+        wins.
+        """
         path = Path("/var/run/wireguard", f"{self.interface}.sock")
         until = time.monotonic() + COMMAND_S
         while not path.exists():
@@ -201,11 +203,11 @@ class WireGuardGo:
         return dict(line.split("=", 1) for line in answer.decode().split())
 
     def send(self, message: bytes) -> None:
-        """From the peer's socket."""
+        """Send a message to `wireguard-go` from the peer's socket."""
         self.socket.sendto(message, ("127.0.0.1", PORT))
 
     def receive(self, kind: int, within_s: float = 3.0) -> bytes:
-        """The next message of this type; others are dropped, as a peer may send what we do not wait for."""
+        """Return the next message of type `kind`, discarding any others that `wireguard-go` sends in between."""
         until = time.monotonic() + within_s
         while time.monotonic() < until:
             message = self.socket.recv(4096)
