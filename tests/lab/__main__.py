@@ -48,12 +48,12 @@ def main() -> int:
     try:
         run_lab(arguments, show)
     except KeyboardInterrupt:
-        CONSOLE.print("over")
+        CONSOLE.print("stopped")
     except NoLab as error:
-        CONSOLE.print(f"no lab here: {error}")
+        CONSOLE.print(f"cannot run the lab: {error}")
         return 2
     except ChildFailed as error:
-        CONSOLE.print(f"it did not go well: {error}", markup=False)
+        CONSOLE.print(f"the lab failed: {error}", markup=False)
         return 1
     if show.news:
         CONSOLE.print(show.table())
@@ -66,42 +66,76 @@ def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="python -m tests.lab", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--members", type=int, default=4, help="how many play (4)")
-    links = parser.add_argument_group("links", "between every two members; each direction has its own chance")
+    parser.add_argument("--members", type=int, default=4, help="number of members (default: 4)")
+    links = parser.add_argument_group(
+        "links", "These apply between every pair of members. Each direction is randomized independently."
+    )
     links.add_argument(
-        "--delay", type=float, default=0.0, metavar="MS", help="of the ROUND TRIP: each way takes half of it (0)"
+        "--delay",
+        type=float,
+        default=0.0,
+        metavar="MS",
+        help="round-trip delay; each direction adds half of it (default: 0)",
     )
     links.add_argument(
         "--jitter",
         type=float,
         default=0.0,
         metavar="MS",
-        help="EACH WAY takes 0 to so much longer, for each datagram anew; the order stays (0)",
+        help="maximum random extra delay per datagram in each direction; preserves the order (default: 0)",
     )
-    links.add_argument("--loss", type=percent, default=0.0, metavar="PERCENT", help="lost, each way (0)")
-    links.add_argument("--double", type=percent, default=0.0, metavar="PERCENT", help="arrive twice, each way (0)")
     links.add_argument(
-        "--reorder", type=percent, default=0.0, metavar="PERCENT", help="are held up by 10 ms and overtaken (0)"
+        "--loss",
+        type=percent,
+        default=0.0,
+        metavar="PERCENT",
+        help="datagrams lost in each direction (default: 0)",
+    )
+    links.add_argument(
+        "--double",
+        type=percent,
+        default=0.0,
+        metavar="PERCENT",
+        help="datagrams duplicated in each direction (default: 0)",
+    )
+    links.add_argument(
+        "--reorder",
+        type=percent,
+        default=0.0,
+        metavar="PERCENT",
+        help="datagrams delayed by another 10 ms, so that later ones overtake them (default: 0)",
     )
     links.add_argument(
         "--rate",
         type=bits_per_second,
         default=0.0,
         metavar="RATE",
-        help="of each member's line, up and down, like 10mbit or 512kbit; all its traffic shares it (no limit)",
+        help="upload and download bandwidth of each member, such as 10mbit or 512kbit (default: unlimited)",
     )
     links.add_argument(
         "--queue",
         type=queue,
         default={"queue_s": 0.1},
         metavar="SIZE",
-        help="before each line: what would wait longer than 100ms, or make it exceed 64kB, is dropped (100ms)",
+        help="queue limit of each member's link, as a wait (100ms) or a size (64kB); excess datagrams are "
+        "dropped (default: 100ms)",
     )
-    links.add_argument("--seed", type=int, default=0, help="of all that chance decides on the links (0)")
-    parser.add_argument("--requests", type=float, default=10.0, metavar="N", help="of each member, a second (10)")
-    parser.add_argument("--settings", choices=list(SETTINGS), default="internet", help="of the members (internet)")
-    parser.add_argument("--seconds", type=float, help="end after so long (at Ctrl+C)")
-    parser.add_argument("--json", type=Path, metavar="FILE", help="write what was seen there at the end")
+    links.add_argument("--seed", type=int, default=0, help="random seed for the links (default: 0)")
+    parser.add_argument(
+        "--requests",
+        type=float,
+        default=10.0,
+        metavar="N",
+        help="requests per second from each member (default: 10)",
+    )
+    parser.add_argument(
+        "--settings",
+        choices=list(SETTINGS),
+        default="internet",
+        help="settings preset for the members (default: internet)",
+    )
+    parser.add_argument("--seconds", type=float, help="stop after this many seconds (default: run until Ctrl+C)")
+    parser.add_argument("--json", type=Path, metavar="FILE", help="write the results to this JSON file on exit")
     return parser.parse_args()
 
 
@@ -109,7 +143,7 @@ def percent(text: str) -> float:
     """Parse a percentage into a fraction between 0 and 1."""
     value = float(text.rstrip("%")) / 100
     if not 0 <= value <= 1:
-        raise argparse.ArgumentTypeError("from 0 to 100")
+        raise argparse.ArgumentTypeError(f"percentage must be between 0 and 100, got {text!r}")
     return value
 
 
@@ -117,7 +151,7 @@ def bits_per_second(text: str) -> float:
     """Parse a rate such as `10mbit` or `512kbit`."""
     found = re.fullmatch(r"([0-9.]+)(bit|kbit|mbit|gbit)", text.lower())
     if found is None:
-        raise argparse.ArgumentTypeError(f"{text!r} is no rate; write 10mbit or 512kbit")
+        raise argparse.ArgumentTypeError(f"invalid rate {text!r}; use a value such as 10mbit or 512kbit")
     return float(found[1]) * UNITS[found[2]]
 
 
@@ -125,7 +159,7 @@ def queue(text: str) -> dict[str, Any]:
     """Parse a queue limit such as `100ms` or `64kB` into keyword arguments for `Line`."""
     found = re.fullmatch(r"([0-9.]+)(ms|b|kb)", text.lower())
     if found is None:
-        raise argparse.ArgumentTypeError(f"{text!r} is no queue; write 100ms or 64kB")
+        raise argparse.ArgumentTypeError(f"invalid queue limit {text!r}; use a value such as 100ms or 64kB")
     if found[2] == "ms":
         return {"queue_s": float(found[1]) / 1000}
     return {"queue_s": 3600.0, "queue_bytes": int(float(found[1]) * (1000 if found[2] == "kb" else 1))}
@@ -144,7 +178,7 @@ def run_lab(arguments: argparse.Namespace, show: Show) -> None:
     with Homes(*[Router.NONE] * arguments.members) as homes, tempfile.TemporaryDirectory() as folder:
         emulation = homes.emulate(way, up=line, down=line, seed=arguments.seed)
         settings = SETTINGS[arguments.settings]().to_toml()
-        CONSOLE.print(f"{arguments.members} members meet; this takes some seconds")
+        CONSOLE.print(f"starting {arguments.members} members; this takes a few seconds")
         with Cluster(
             arguments.members,
             Path(folder),
@@ -216,16 +250,16 @@ class Show:
         late = self.links.get("late_us", {"p50": 0, "p99": 0, "max": 0})
         table = Table(
             "member",
-            "is",
+            "role",
             "term",
             "promise, ms",
             "round trips, ms",
-            "unknown",
-            title=f"{time.monotonic() - self.began:.0f} s, {self.changes} changes of host",
-            caption=f"requests of the last {RECENT_S:.0f} s, in ms: of the host {commits}\n"
-            f"of the others {requests}\n"
-            f"datagrams: {link['carried']} carried, {link['lost']} lost, {link['queue full']} at full queues;\n"
-            f"given on {late['p50']} us late (p50), {late['p99']} us (p99), {late['max']} us (longest)",
+            "unknown outcomes",
+            title=f"{time.monotonic() - self.began:.0f} s, {self.changes} host migrations",
+            caption=f"request latency in the last {RECENT_S:.0f} s, in ms:\nhost {commits}\nothers "
+            f"{requests}\ndatagrams: {link['carried']} delivered, {link['lost']} lost, "
+            f"{link['queue full']} dropped by full queues\nemulator lag: {late['p50']} us (p50), "
+            f"{late['p99']} us (p99), {late['max']} us (max)",
             caption_justify="left",
         )
         for name, news in self.news.items():

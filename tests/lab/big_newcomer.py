@@ -49,7 +49,7 @@ def measure(homes: Homes, folder: Path, megabytes: float, settings: Settings) ->
     with Cluster(3, folder, settings=settings.to_toml(), places=homes.places()) as cluster:
         host = cluster.host
         host.ask("ballast", count=pieces, size=PIECE_SIZE)
-        cluster.wait_for(lambda: host.ask("status")["snapshot"] > 0, "no snapshot was taken")
+        cluster.wait_for(lambda: host.ask("status")["snapshot"] > 0, "the host has not taken a snapshot")
         line = Line(rate=BITS_PER_S, queue_s=BUFFER_S)
         homes.emulate(Way(delay_s=ROUND_TRIP_S / 2, loss=LOSS), up=line, down=line, seed=5)
         time.sleep(3.0)  # let the promise length adapt to the slower links
@@ -58,7 +58,7 @@ def measure(homes: Homes, folder: Path, megabytes: float, settings: Settings) ->
         number = host.send("commit_latency", **play, seconds=size * 8 / BITS_PER_S * 1.2 + 5)
         cluster.ready_s += 2 * size * 8 / BITS_PER_S
         new = cluster.join()
-        cluster.wait_for(lambda: new.ask("status")["keys"] >= pieces, "the state did not come")
+        cluster.wait_for(lambda: new.ask("status")["keys"] >= pieces, "the joiner has not received the state")
         seconds = cluster.opened_s[new]
         took = host.wait(number, 300)["took"]
         changes = host.ask("status")["term"] - term
@@ -69,7 +69,7 @@ def measure(homes: Homes, folder: Path, megabytes: float, settings: Settings) ->
 def main() -> int:
     """Build the network, run one transfer and print the results as JSON."""
     parser = argparse.ArgumentParser(prog="python -m tests.lab.big_newcomer", description=__doc__)
-    parser.add_argument("--megabytes", type=float, default=50.0, help="of state; 50")
+    parser.add_argument("--megabytes", type=float, default=50.0, help="size of the state in MB (default: 50)")
     megabytes = parser.parse_args().megabytes
     with Homes(*[Router.NONE] * 4) as homes, tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
         print(json.dumps(asdict(measure(homes, Path(folder), megabytes, Settings.internet())), indent=1))

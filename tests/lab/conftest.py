@@ -26,7 +26,7 @@ def lan(require) -> Iterator[Lan]:
             check_machine()
             lan.open()
         except (NoLab, RuntimeError) as error:
-            require(False, f"this machine gives no network namespaces: {error}")
+            require(False, f"cannot create network namespaces on this computer: {error}")
         yield lan
     finally:
         lan.close()
@@ -43,7 +43,7 @@ def open_homes(require) -> Iterator[OpenHomes]:
             try:
                 return stack.enter_context(Homes(*homes))
             except (NoLab, RuntimeError) as error:
-                require(False, f"this machine gives no homes with routers: {error}")
+                require(False, f"cannot create NAT networks on this computer: {error}")
                 raise
 
         yield build

@@ -175,7 +175,7 @@ class Homes:
 
     def drop_mappings(self, home: Home) -> None:
         """Flush all of the NAT's mappings, as a router restart does."""
-        assert home.router is not Router.NONE, "there is no router"
+        assert home.router is not Router.NONE, "this home has no NAT"
         run(*inside(home.namespace), "conntrack", "-F")
 
     def mappings(self, home: Home) -> list[str]:
@@ -226,7 +226,7 @@ class Homes:
             down: The downlink of each home, or None for no limit.
             seed: The seed for the emulator's random numbers.
         """
-        assert self._emulation is None, "one is enough"
+        assert self._emulation is None, "the emulator is already running"
         emulation = self._emulation = Emulation(inside(self.internet), seed)
         ip(
             self.internet,
@@ -306,7 +306,9 @@ def _wait_until_plugged_in(what: Place | Home) -> None:
     until = time.monotonic() + PLUGGED_IN_S
     while "state disabled" in run("bridge", "-n", home.namespace, "link", "show", "dev", port):
         if time.monotonic() > until:
-            raise RuntimeError(f"the cable {port} of home {home.number} stays dead")
+            raise RuntimeError(
+                f"bridge port {port} of home {home.number} is still disabled after {PLUGGED_IN_S:g} s"
+            )
         time.sleep(0.01)
 
 

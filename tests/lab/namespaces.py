@@ -29,11 +29,11 @@ class NoLab(Exception):
 def check_machine(*programs: str) -> None:
     """Raise `NoLab` unless this process can create network namespaces and `programs` are installed."""
     if sys.platform != "linux" or os.geteuid() != 0:
-        raise NoLab("network namespaces need root on Linux")
+        raise NoLab("network namespaces require root on Linux")
     packages = {"ip": "iproute2", "nft": "nftables", "conntrack": "conntrack"}
     for program in ("ip", *programs):
         if shutil.which(program) is None:
-            raise NoLab(f"the program {program} is missing; it is in the package {packages.get(program, program)}")
+            raise NoLab(f"{program} is not installed; install the package {packages.get(program, program)}")
 
 
 def run(*command: str, text: str | None = None) -> str:

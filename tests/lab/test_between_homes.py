@@ -20,7 +20,7 @@ def wait_for_paths(cluster: Cluster, one: Child, other: Child, wanted: str) -> N
     """Wait until both members report the `wanted` kind of path to each other."""
     cluster.wait_for(
         lambda: path(cluster, one, other) == path(cluster, other, one) == wanted,
-        f"{one.name} and {other.name} do not reach each other: {wanted}",
+        f"the path between {one.name} and {other.name} is not {wanted}",
     )
 
 
@@ -28,7 +28,7 @@ def let_host(cluster: Cluster, member: Child) -> None:
     """Hand over to `member` unless it is already the host."""
     if cluster.host is not member:
         cluster.host.ask("hand_over", to=cluster.ids[member])
-        cluster.wait_for(lambda: bool(member.ask("look")["is_host"]), f"{member.name} does not host")
+        cluster.wait_for(lambda: bool(member.ask("look")["is_host"]), f"{member.name} is not the host")
 
 
 def beat(members: tuple[Child, ...], entries: int) -> None:

@@ -40,5 +40,5 @@ def test_two_members_play_for_a_moment_and_leave_numbers_and_nothing_else(monkey
     assert seen["members"]["member 1"]["round_trips_ms"]["member 2"] >= 20
     assert "changes_of_host" in seen
     assert seen["links"]["carried"] > 0
-    assert "changes of host" in capsys.readouterr().out
+    assert "host migrations" in capsys.readouterr().out
     assert f"fo-{os.getpid()}-" not in run("ip", "netns", "list")

@@ -38,12 +38,14 @@ def boot_time() -> float:
 def check_the_others_go_on(cluster: Cluster, host: Child, cut_at: float) -> Child:
     """Check that another member became the host only after the old host received `StopHost`, and return it."""
     others = [child for child in cluster.members if child is not host]
-    cluster.wait_for(lambda: any(child.ask("look")["is_host"] for child in others), "the others have no host")
+    cluster.wait_for(
+        lambda: any(child.ask("look")["is_host"] for child in others), "the other members have no host"
+    )
     new_host = next(child for child in others if child.ask("look")["is_host"])
     for child in others:
         assert child.ask("request", body=f"meanwhile {child.name}")["reply"] == "1"
     stopped, began = heard_after(host, "StopHost", cut_at), heard_after(new_host, "BecomeHost", cut_at)
-    assert stopped < began, f"two hosts for {(stopped - began) * 1e3:.1f} ms"
+    assert stopped < began, f"two hosts overlapped for {(stopped - began) * 1e3:.1f} ms"
     return new_host
 
 
@@ -62,16 +64,20 @@ def test_a_host_that_is_cut_off_stops_before_another_begins(lan, cluster, tmp_pa
         term = new_host.ask("status")["term"]
     finally:
         lan.mend(place)
-    cluster.wait_for(lambda: host.ask("status")["host"] is not None, "it does not follow")
+    cluster.wait_for(
+        lambda: host.ask("status")["host"] is not None, "the old host has not learned of the new host"
+    )
     cluster.wait_until_complete()
     if (now := new_host.ask("status")["term"]) != term:
         told = {child.name: [e for e in events_of(child) if e["at"] > cut_at] for child in cluster.members}
-        raise AssertionError(f"another host after the cut: term {term}, now {now}; {told}")
+        raise AssertionError(
+            f"an election followed the reconnection: the term was {term} and is now {now}; events: {told}"
+        )
     assert len([event for event in events_of(host, "BecomeHost") if event["at"] > cut_at]) == 0
     assert host.ask("request", body="after")["reply"] == "1"
     assert check_exactly_once(cluster, tmp_path) == 3
     done = [body for body in new_host.ask("counts")["counts"] if body.startswith("cut off")]
-    assert not done, f"refused, and done: {done}"
+    assert not done, f"rejected commands were applied: {done}"
 
 
 def test_a_host_that_nobody_hears_stops_before_another_begins(lan, cluster, tmp_path):

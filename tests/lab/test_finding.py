@@ -39,7 +39,7 @@ def member(lan: Any, place: int, **options: Any) -> Iterator[Any]:
 
     def next_line() -> dict[str, Any]:
         line = process.stdout.readline()
-        assert line, "it ended"
+        assert line, "the member process exited"
         return json.loads(line)
 
     try:
@@ -52,7 +52,7 @@ def member(lan: Any, place: int, **options: Any) -> Iterator[Any]:
 
 def test_a_code_read_aloud_lets_in_and_members_that_both_moved_find_each_other(lan, tmp_path):
     files = [str(tmp_path / f"{number}.db") for number in (0, 1)]
-    with member(lan, 0, storage=files[0], found=True, name="Ada", gives_code=True) as ada:
+    with member(lan, 0, storage=files[0], create=True, name="Ada", gives_code=True) as ada:
         code = ada()["code"]
         with member(lan, 1, storage=files[1], ticket=code, name="Bob") as bob:
             assert bob()["open"]

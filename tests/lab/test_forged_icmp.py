@@ -66,7 +66,7 @@ def test_a_forged_icmp_too_big_changes_nothing(lan, bind):
         ordinary.sendto(bytes(SIZE), target)
         assert len(receiver.recv(2048)) == SIZE
         made = fragments_made(victim)
-        assert made > 0, "the forged message fooled nobody, so this test shows nothing"
+        assert made > 0, "the forged message did not affect the ordinary socket, so this test proves nothing"
         ours.send(bytes(SIZE), type(ours.address)(*target))
         assert len(receiver.recv(2048)) == SIZE
         assert fragments_made(victim) == made

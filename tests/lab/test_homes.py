@@ -24,7 +24,7 @@ def hears(receiver: socket.socket) -> Heard | None:
 
 def seen_as(sender: socket.socket, observer: socket.socket, observer_at: tuple[str, int]) -> tuple[str, int]:
     """Return the source address and port that `observer` sees on datagrams from `sender`."""
-    sender.sendto(b"who am I?", observer_at)
+    sender.sendto(b"probe", observer_at)
     heard = hears(observer)
     assert heard is not None
     return heard[1:]

@@ -33,7 +33,7 @@ def go(require) -> Iterator[WireGuardGo]:
             check_machine("wireguard-go")
             go = stack.enter_context(WireGuardGo(noise.public_key(OURS), PSK))
         except (NoLab, RuntimeError) as error:
-            require(False, f"this machine gives no WireGuard: {error}")
+            require(False, f"cannot run wireguard-go on this computer: {error}")
             raise
         yield go
 

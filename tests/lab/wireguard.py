@@ -180,7 +180,7 @@ class WireGuardGo:
         }
         answer = self.ask("set=1\n" + "".join(f"{name}={value}\n" for name, value in settings.items()))
         if answer != {"errno": "0"}:
-            raise RuntimeError(f"wireguard-go refused its settings: {answer}")
+            raise RuntimeError(f"wireguard-go rejected its configuration: {answer}")
         ip(self.namespace, f"addr add {THERE}/24 dev {self.interface}", f"link set {self.interface} up")
 
     def ask(self, question: str) -> dict[str, str]:
@@ -191,7 +191,7 @@ class WireGuardGo:
         until = time.monotonic() + COMMAND_S
         while not path.exists():
             if self._process.poll() is not None or time.monotonic() > until:
-                raise RuntimeError("wireguard-go does not start: it needs /dev/net/tun and root")
+                raise RuntimeError("wireguard-go did not start; it requires /dev/net/tun and root")
             time.sleep(0.01)
         with socket.socket(socket.AF_UNIX) as talk:
             talk.settimeout(COMMAND_S)
