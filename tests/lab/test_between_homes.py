@@ -37,7 +37,7 @@ def beat(members: tuple[Child, ...], entries: int) -> None:
         wait_for_commits(member, entries)
 
 
-def test_two_homes_behind_ordinary_routers_find_the_direct_path(open_homes, play_in, tmp_path):
+def test_members_behind_two_cone_nats_connect_directly(open_homes, play_in, tmp_path):
     homes = open_homes(Router.NONE, Router.CONE, Router.CONE)
     cluster = play_in(homes)
     public, a, b = cluster.members
@@ -51,7 +51,7 @@ def test_two_homes_behind_ordinary_routers_find_the_direct_path(open_homes, play
     assert check_exactly_once(cluster, tmp_path) > 30
 
 
-def test_behind_routers_that_change_ports_a_common_member_passes_on_and_may_leave(open_homes, play_in, tmp_path):
+def test_members_behind_symmetric_nats_use_a_relay_and_survive_its_crash(open_homes, play_in, tmp_path):
     homes = open_homes(Router.NONE, Router.RANDOM, Router.RANDOM, Router.NONE)
     cluster = play_in(homes)
     first, a, b, _second = cluster.members
@@ -81,7 +81,7 @@ def test_a_game_continues_after_a_nat_drops_its_mappings(open_homes, play_in, tm
     assert check_exactly_once(cluster, tmp_path) > 80
 
 
-def test_two_in_one_home_speak_to_each_other_at_home(open_homes, play_in):
+def test_members_behind_the_same_nat_connect_over_their_lan(open_homes, play_in):
     homes = open_homes(Router.NONE, Home(Router.CONE, members=2))
     cluster = play_in(homes)
     _public, a, b = cluster.members

@@ -10,7 +10,7 @@ from tests.lab.big_newcomer import measure
 from tests.lab.homes import Router
 
 
-def test_a_large_snapshot_over_a_thin_line_drowns_no_heartbeats(open_homes, tmp_path):
+def test_a_large_snapshot_on_a_slow_link_does_not_starve_heartbeats(open_homes, tmp_path):
     measured = measure(open_homes(*[Router.NONE] * 4), tmp_path, 4.0, RELAXED)
     assert measured.changes_of_term == 0
     assert measured.commits > 0

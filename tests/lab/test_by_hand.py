@@ -13,19 +13,19 @@ from tests.lab.__main__ import bits_per_second, main, percent, queue
 from tests.lab.namespaces import NoLab, check_machine, run
 
 
-def test_rates_queues_and_parts_are_read_as_people_write_them():
+def test_rates_queue_limits_and_percentages_are_parsed_with_their_units():
     assert [bits_per_second(text) for text in ("10mbit", "512kbit", "1.5Gbit")] == [10e6, 512e3, 1.5e9]
     assert (queue("50ms"), queue("64kB")) == ({"queue_s": 0.05}, {"queue_s": 3600.0, "queue_bytes": 64_000})
     assert (percent("2"), percent("0.5%")) == (0.02, 0.005)
 
 
 @pytest.mark.parametrize(("read", "text"), [(bits_per_second, "fast"), (queue, "long"), (percent, "101")])
-def test_what_makes_no_sense_is_refused(read, text):
+def test_invalid_option_values_are_rejected(read, text):
     with pytest.raises(argparse.ArgumentTypeError):
         read(text)
 
 
-def test_two_members_play_for_a_moment_and_leave_numbers_and_nothing_else(monkeypatch, require, tmp_path, capsys):
+def test_a_short_run_reports_its_measurements_and_removes_its_namespaces(monkeypatch, require, tmp_path, capsys):
     try:
         check_machine("nft", "conntrack")
     except NoLab as error:

@@ -49,7 +49,7 @@ def check_the_others_go_on(cluster: Cluster, host: Child, cut_at: float) -> Chil
     return new_host
 
 
-def test_a_host_that_is_cut_off_stops_before_another_begins(lan, cluster, tmp_path):
+def test_a_partitioned_host_stops_before_the_next_host_starts(lan, cluster, tmp_path):
     host = cluster.host
     place = cluster.members.index(host)
     assert host.ask("commit", body="before")["reply"] == "1"
@@ -80,7 +80,7 @@ def test_a_host_that_is_cut_off_stops_before_another_begins(lan, cluster, tmp_pa
     assert not done, f"rejected commands were applied: {done}"
 
 
-def test_a_host_that_nobody_hears_stops_before_another_begins(lan, cluster, tmp_path):
+def test_a_host_that_can_receive_but_not_send_stops_before_the_next_host_starts(lan, cluster, tmp_path):
     host = cluster.host
     place = cluster.members.index(host)
     cut_at = boot_time()
@@ -94,7 +94,7 @@ def test_a_host_that_nobody_hears_stops_before_another_begins(lan, cluster, tmp_
     check_exactly_once(cluster, tmp_path)
 
 
-def test_a_follower_that_is_cut_off_changes_nothing(lan, cluster, tmp_path):
+def test_a_partitioned_follower_causes_no_election(lan, cluster, tmp_path):
     host, follower = cluster.host, cluster.others[0]
     term, place = host.ask("status")["term"], cluster.members.index(follower)
     lan.cut(place)

@@ -50,7 +50,7 @@ def member(lan: Any, place: int, **options: Any) -> Iterator[Any]:
         process.stdout.close()
 
 
-def test_a_code_read_aloud_lets_in_and_members_that_both_moved_find_each_other(lan, tmp_path):
+def test_a_member_joins_by_short_code_and_reconnects_after_both_addresses_change(lan, tmp_path):
     files = [str(tmp_path / f"{number}.db") for number in (0, 1)]
     with member(lan, 0, storage=files[0], create=True, name="Ada", gives_code=True) as ada:
         code = ada()["code"]

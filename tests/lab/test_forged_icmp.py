@@ -50,7 +50,7 @@ def fragments_made(namespace: str) -> int:
 
 
 @pytest.mark.parametrize("bind", ["10.77.0.1", "::"])
-def test_a_forged_icmp_too_big_changes_nothing(lan, bind):
+def test_a_forged_icmp_too_big_message_does_not_cause_fragmentation(lan, bind):
     """The "::" case covers dual-stack sockets, which members use."""
     victim, peer, attacker = lan.namespaces
     with (

@@ -55,7 +55,7 @@ def opener(homes: Homes, sockets: list[socket.socket]):
         ((Router.RANDOM, Router.RANDOM), False),
     ],
 )
-def test_a_hole_is_punched_where_neither_router_changes_ports_per_target(open_homes, sockets, routers, is_punched):
+def test_hole_punching_succeeds_only_if_neither_nat_is_symmetric(open_homes, sockets, routers, is_punched):
     homes = open_homes(*routers, Router.NONE)
     open_socket = opener(homes, sockets)
     a, b, common = (open_socket(place) for place in homes.members)
@@ -68,7 +68,7 @@ def test_a_hole_is_punched_where_neither_router_changes_ports_per_target(open_ho
     assert (hears(b), hears(a)) == (((b"from a", *a_seen), (b"from b", *b_seen)) if is_punched else (None, None))
 
 
-def test_a_cone_shows_one_port_to_all_and_a_random_router_many(open_homes, sockets):
+def test_a_cone_nat_keeps_one_public_port_and_a_symmetric_nat_uses_one_per_destination(open_homes, sockets):
     homes = open_homes(Router.CONE, Router.RANDOM, Router.NONE, Router.NONE)
     open_socket = opener(homes, sockets)
     cone, random, *observers = (open_socket(place) for place in homes.members)
@@ -80,7 +80,7 @@ def test_a_cone_shows_one_port_to_all_and_a_random_router_many(open_homes, socke
     assert seen[1][0] != seen[1][1]
 
 
-def test_two_members_behind_one_cone_with_one_port_are_told_apart(open_homes, sockets):
+def test_two_members_with_the_same_port_behind_one_nat_get_different_public_ports(open_homes, sockets):
     homes = open_homes(Home(Router.CONE, members=2), Router.NONE)
     open_socket = opener(homes, sockets)
     one, two, observer = (open_socket(place) for place in homes.members)
@@ -88,7 +88,7 @@ def test_two_members_behind_one_cone_with_one_port_are_told_apart(open_homes, so
     assert seen_as(one, observer, at) != seen_as(two, observer, at)
 
 
-def test_what_comes_unasked_is_dropped_and_leaves_no_trace(open_homes, sockets):
+def test_a_nat_drops_unsolicited_datagrams_without_creating_a_mapping(open_homes, sockets):
     homes = open_homes(Router.CONE, Router.NONE)
     inner, stranger = (opener(homes, sockets)(place) for place in homes.members)
     stranger.sendto(b"unasked", (homes.homes[0].public, PORT))
@@ -97,7 +97,7 @@ def test_what_comes_unasked_is_dropped_and_leaves_no_trace(open_homes, sockets):
 
 
 @pytest.mark.parametrize("router", [Router.CONE, Router.RANDOM])
-def test_dropped_mappings_shut_out_who_was_let_in(open_homes, sockets, router):
+def test_dropping_mappings_blocks_a_peer_until_the_member_sends_to_it_again(open_homes, sockets, router):
     homes = open_homes(router, Router.NONE)
     inner, outer = (opener(homes, sockets)(place) for place in homes.members)
     at = (homes.members[1].address, PORT)
@@ -111,7 +111,7 @@ def test_dropped_mappings_shut_out_who_was_let_in(open_homes, sockets, router):
     assert hears(inner) == (b"and again", *at)
 
 
-def test_a_mapping_that_nobody_answers_is_forgotten_after_its_lifetime(open_homes, sockets):
+def test_an_unanswered_mapping_expires_after_its_lifetime(open_homes, sockets):
     homes = open_homes(Router.RANDOM, Router.NONE)
     inner, outer = (opener(homes, sockets)(place) for place in homes.members)
     at = (homes.members[1].address, PORT)
@@ -122,7 +122,7 @@ def test_a_mapping_that_nobody_answers_is_forgotten_after_its_lifetime(open_home
     assert seen_as(inner, outer, at) != seen
 
 
-def test_who_moves_has_another_address_and_the_same_socket(open_homes, sockets):
+def test_a_socket_keeps_working_at_the_new_address_after_a_move(open_homes, sockets):
     homes = open_homes(Home(Router.CONE, members=2), Router.NONE)
     place, _, other = homes.members
     open_socket = opener(homes, sockets)
@@ -138,7 +138,7 @@ def test_who_moves_has_another_address_and_the_same_socket(open_homes, sockets):
 
 
 @pytest.mark.parametrize("is_whole_home", [False, True])
-def test_a_cut_cable_and_a_cut_line_carry_nothing_until_they_are_mended(open_homes, sockets, is_whole_home):
+def test_a_cut_link_carries_no_traffic_until_it_is_restored(open_homes, sockets, is_whole_home):
     homes = open_homes(Home(Router.CONE, members=2), Router.NONE)
     one, two, other = (opener(homes, sockets)(place) for place in homes.members)
     neighbour, outside = (homes.members[1].address, PORT), (homes.members[2].address, PORT)
@@ -163,7 +163,7 @@ def gets_through(sender: socket.socket, receiver: socket.socket, at: tuple[str, 
     return False
 
 
-def test_members_of_one_home_see_each_other_by_both_families(open_homes, sockets):
+def test_members_of_one_home_reach_each_other_over_ipv4_and_ipv6(open_homes, sockets):
     homes = open_homes(Home(Router.CONE, members=2))
     one, two = homes.members
     for attribute in ("address", "address6"):
@@ -175,7 +175,7 @@ def test_members_of_one_home_see_each_other_by_both_families(open_homes, sockets
         assert (data, source[0]) == (b"hello", mine)
 
 
-def test_nothing_is_left_when_the_homes_are_closed(open_homes):
+def test_closing_the_homes_removes_their_namespaces(open_homes):
     from tests.lab.namespaces import run
 
     homes = Homes(Router.CONE)

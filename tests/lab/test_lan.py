@@ -26,7 +26,7 @@ def reaches(lan, sockets, sender: int, receiver: int) -> bool:
         return False
 
 
-def test_a_member_that_was_made_deaf_to_another_is_heard_by_it(lan, sockets):
+def test_a_one_way_partition_blocks_only_incoming_packets_from_the_listed_members(lan, sockets):
     lan.make_deaf(0, {1})
     assert not reaches(lan, sockets, 1, 0)
     assert reaches(lan, sockets, 0, 1)

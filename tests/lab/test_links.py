@@ -28,7 +28,7 @@ def carry(links: Links, count: int, *, every_s: float, size: int = 100, to: int 
     return [(number, at - sent[number]) for at, number in arrived]
 
 
-def test_every_datagram_takes_the_delay_and_up_to_the_jitter_and_none_overtakes():
+def test_delay_and_jitter_stay_within_bounds_and_preserve_order():
     links = Links(seed=1)
     links.way = Way(delay_s=0.020, jitter_s=0.010)
     arrived = carry(links, 2000, every_s=0.004)
@@ -39,7 +39,7 @@ def test_every_datagram_takes_the_delay_and_up_to_the_jitter_and_none_overtakes(
     assert 0.024 < sum(took) / len(took) < 0.028
 
 
-def test_loss_doubles_and_stragglers_come_as_often_as_they_should():
+def test_loss_duplication_and_reordering_occur_at_the_configured_rates():
     links = Links(seed=2)
     links.way = Way(delay_s=0.020, loss=0.05, double=0.03, straggle=0.02, straggle_s=0.015)
     arrived = carry(links, 20_000, every_s=0.001)
@@ -53,7 +53,7 @@ def test_loss_doubles_and_stragglers_come_as_often_as_they_should():
     assert {round(took, 4) for _, took in arrived} == {0.020, 0.035}
 
 
-def test_a_seed_decides_the_fate_of_each_datagram_of_each_direction_alone():
+def test_losses_depend_only_on_the_seed_and_the_traffic_in_the_same_direction():
     def fates(seed: int, *, others: bool = False, jitter_s: float = 0.0) -> set[int]:
         links = Links(seed)
         links.way = Way(loss=0.3, jitter_s=jitter_s)
@@ -66,7 +66,7 @@ def test_a_seed_decides_the_fate_of_each_datagram_of_each_direction_alone():
     assert fates(1) != fates(2)
 
 
-def test_a_line_carries_its_rate_and_its_queue_is_bounded_in_time_or_in_bytes():
+def test_a_line_enforces_its_rate_and_limits_its_queue_by_time_or_by_bytes():
     size = 1200
     per_datagram_s = 8 * (size + HEADERS_SIZE) / 10e6
     for line, longest_s in (
@@ -81,7 +81,7 @@ def test_a_line_carries_its_rate_and_its_queue_is_bounded_in_time_or_in_bytes():
         assert links.counters["queue full"] == 4000 - len(arrived)
 
 
-def test_who_sends_to_one_home_from_many_shares_its_line():
+def test_all_senders_to_a_home_share_its_downlink():
     links = Links()
     links.down = Line(rate=1e6, queue_s=1.0)
     for sender in (1, 2, 3):
@@ -94,7 +94,7 @@ def test_who_sends_to_one_home_from_many_shares_its_line():
     assert links.deadline is None
 
 
-def test_the_emulator_delays_what_goes_between_homes_and_loses_what_it_should(open_homes):
+def test_the_emulator_delays_and_drops_packets_between_homes_as_configured(open_homes):
     homes = open_homes(Router.NONE, Router.CONE)
     links = homes.emulate(Way(delay_s=0.020), seed=3)
     outer, inner = (homes.udp_socket(place, PORT, timeout_s=DEADLINE_S) for place in homes.members)

@@ -63,7 +63,7 @@ def receive_packet(go: WireGuardGo, tunnel: Tunnel) -> wireguard.Packet:
             return wireguard.read_packet(packet)
 
 
-def test_we_initiate_and_a_ping_goes_through_the_tunnel_and_back(go):
+def test_the_library_initiates_a_handshake_and_a_ping_gets_a_reply(go):
     tunnel = connect(go)
     for number in range(3):
         asked = wireguard.ping(number)
@@ -75,7 +75,7 @@ def test_we_initiate_and_a_ping_goes_through_the_tunnel_and_back(go):
     assert int(told["last_handshake_time_sec"]) > 0 and int(told["rx_bytes"]) > 0 and int(told["tx_bytes"]) > 0
 
 
-def test_wireguard_go_initiates_and_a_ping_goes_through_the_tunnel_and_back(go):
+def test_wireguard_go_initiates_a_handshake_and_a_ping_gets_a_reply(go):
     command = [*inside(go.namespace), "ping", "-c", "1", "-W", "60", wireguard.HERE]
     if shutil.which("ping") is None:  # a UDP packet also triggers the handshake, but expects no reply
         command = [*inside(go.namespace), "bash", "-c", f"echo hello > /dev/udp/{wireguard.HERE}/9"]
@@ -99,7 +99,7 @@ def test_wireguard_go_initiates_and_a_ping_goes_through_the_tunnel_and_back(go):
         assert pinging.wait(DEADLINE_S) == 0
 
 
-def test_a_wrong_preshared_key_completes_nothing(go):
+def test_a_wrong_preshared_key_fails_the_handshake(go):
     started, body = wireguard.initiation(OURS, go.static, 7)
     go.send(wireguard.with_macs(go.static, body))
     response = go.receive(RESPONSE)
@@ -108,7 +108,7 @@ def test_a_wrong_preshared_key_completes_nothing(go):
     assert complete(started, response, 7)
 
 
-def test_a_wrong_mac1_gets_nothing(go):
+def test_an_initiation_with_a_wrong_mac1_gets_no_response(go):
     _, body = wireguard.initiation(OURS, go.static, 7)
     go.send(body + bytes(32))
     go.socket.settimeout(0.3)
@@ -154,7 +154,7 @@ def asked_with_a_wrong_cookie(go: WireGuardGo, index: int) -> bool:
     return True
 
 
-def test_its_cookie_under_load_is_read_and_mac2_lets_us_in(go):
+def test_a_cookie_from_wireguard_go_under_load_yields_a_valid_mac2(go):
     go.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 20)
     cookie = cookie_under_load(go)
     while not asked_with_a_wrong_cookie(go, 11):  # this computer stalled until the load period had ended
