@@ -21,9 +21,9 @@ async def test_the_monitor_proxies_requests_to_its_members(nursery):
     async with failover.open_member(ServiceMachine(), found=True, bind="127.0.0.1") as member:
         url = await nursery.start(partial(serve_http, member, port=0, token=TOKEN))
         (closed,) = await trio.open_tcp_listeners(0, host="127.0.0.1")
-        nobody = f"http://127.0.0.1:{closed.socket.getsockname()[1]}"
+        unreachable = f"http://127.0.0.1:{closed.socket.getsockname()[1]}"
         await closed.aclose()
-        serve = partial(serve_monitor, [url, nobody], port=0, token=TOKEN, start=started.append)
+        serve = partial(serve_monitor, [url, unreachable], port=0, token=TOKEN, start=started.append)
         monitor_url = await nursery.start(serve)
         monitor = await connect(monitor_url)
         assert b'data-members="/at/0 /at/1"' in (await monitor.ask("GET", "/")).body

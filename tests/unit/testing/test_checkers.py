@@ -172,7 +172,7 @@ def test_a_committed_entry_must_be_durable_on_a_quorum():
         held.commits(A, LogIndex(4), [JOINT], [A, D, E])
 
 
-class TestStoredBeforeSaid:
+class TestPersistedBeforeSent:
     def test_a_vote_is_persisted_before_it_is_sent(self):
         vote = VoteResponse(Term(4), Term(4), granted=True)
         stored_before_said(A, B, vote, HardState(Term(4), B))
