@@ -256,10 +256,10 @@ class Show:
             "round trips, ms",
             "unknown outcomes",
             title=f"{time.monotonic() - self.began:.0f} s, {self.changes} host migrations",
-            caption=f"request latency in the last {RECENT_S:.0f} s, in ms:\nhost {commits}\nothers "
-            f"{requests}\ndatagrams: {link['carried']} delivered, {link['lost']} lost, "
-            f"{link['queue full']} dropped by full queues\nemulator lag: {late['p50']} us (p50), "
-            f"{late['p99']} us (p99), {late['max']} us (max)",
+            caption=f"request latency in the last {RECENT_S:.0f} s, in ms:\nhost {commits}\nothers {requests}\n"
+            f"datagrams: {link['carried']} delivered, {link['lost']} lost, "
+            f"{link['queue full']} dropped by full queues\n"
+            f"emulator lag: {late['p50']} us (p50), {late['p99']} us (p99), {late['max']} us (max)",
             caption_justify="left",
         )
         for name, news in self.news.items():

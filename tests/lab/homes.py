@@ -21,9 +21,9 @@ As on real networks, private addresses collide: every home behind a NAT uses 192
 member 192.168.1.10. Public addresses have the form 11.22.HOME.x and never leave the namespaces. The ranges
 reserved for documentation would not work here, because Python classifies them as private.
 
-    links = homes.emulate(Way(delay_s=0.020, loss=0.02), up=Line(rate=10e6))    # the defaults for all homes
-    links.set_way(a.home, b.home, Way(loss=1.0))    # only the direction from a's home to b's
-    links.report()                                  # packet counters and the emulator's lag
+    links = homes.emulate(Route(delay_s=0.020, loss=0.02), up=Line(rate=10e6))  # the defaults for all homes
+    links.set_route(a.home, b.home, Route(loss=1.0))  # only the direction from a's home to b's
+    links.report()                                    # packet counters and the emulator's lag
 
 The routers are nftables rules, and test_homes.py verifies them with plain sockets:
 

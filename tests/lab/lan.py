@@ -2,8 +2,8 @@
 
     lan = Lan(5)
     lan.open()
-    lan.cut(0)                # unplug member 0 from the switch; undo with lan.mend(0)
-    lan.make_deaf(0, {1, 2})  # drop packets from 1 and 2 to member 0; undo with lan.make_deaf(0, ())
+    lan.cut(0)                    # unplug member 0 from the switch; undo with lan.mend(0)
+    lan.drop_incoming(0, {1, 2})  # drop packets from 1 and 2 to member 0; undo with lan.drop_incoming(0, ())
 
 The LAN carries only IPv4 and is otherwise lossless. For delay, jitter and random loss, use `homes` and `emulator`.
 """
