@@ -68,7 +68,7 @@ class Played:
     agreement: Agreement = field(default_factory=Agreement)
     ticket: str = ""
     code: str = ""
-    code_trouble: str = ""
+    code_error: str = ""
     pending: Any = None
     pending_s: float = 1.0
     error: str = ""
@@ -285,7 +285,7 @@ def shots() -> Iterator[Shot]:
     yield "menu-running-many", _with_running(7)
     yield "running-games", _with_running(20, card=True)
     yield "menu-error", _joined_in_vain
-    yield "menu-trouble", at(lambda g: Menu(g, "This game is open in another window of this computer."), None)
+    yield "menu-trouble", at(lambda g: Menu(g, "This game is already open in another window."), None)
     yield "menu-long-name", _long_name
     yield "opening", at(OpeningScreen, played(table_of(4, 0)))
     few = replace(

@@ -37,14 +37,15 @@ def test_a_first_game_from_its_first_hint_to_the_statistics(screen: Screen) -> N
     my_turn(window)
     assert not {advice.CHOOSE, advice.ATTACK, advice.END} & set(window.words), "it has learned that"
     played_to_the_end(window)
-    said = window.see(lambda f: next((t[0] for t in f["texts"] if t[0].startswith("You")), None), "how it ended")
+    headlines = ("You won!", "You placed ")
+    said = window.see(lambda f: next((t[0] for t in f["texts"] if t[0].startswith(headlines)), None), "the result")
     window.click("menu")
     window.sees_scene("menu")
     window.click("statistics")
-    window.sees_words("1 · 100 %" if said == "You won!" else "0 · 0 %")
+    window.sees_words("1 · 100%" if said == "You won!" else "0 · 0%")
     window.keys("Escape")
     window.click("replays")
     window.sees_words(" won")
     window.click("watch 0")
-    window.sees_words("verified")
+    window.sees_words("Verified")
     assert window.close() == 0

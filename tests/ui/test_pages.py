@@ -56,14 +56,15 @@ MAY_BE_CUT = (
     *NAMES,
     "failover1-",
     "K7QF-3MDA or",
-    "Looking for",
+    "Joining the",
+    "No games found yet. Searching",
     "Opening the",
-    "Making the",
-    "Looking at",
+    "Generating the",
+    "Checking for",
     "Attack sent",
-    "state …",
-    "against ",
-    "with Wilhelmina",
+    "State …",
+    "vs. ",
+    "With Wilhelmina",
 )
 """What people chose, which may be too long; and what ends with an ellipsis by itself."""
 

@@ -107,7 +107,7 @@ def test_ended_in_the_middle_it_leaves_nothing_behind(
         director = next(line.split()[0] for line in windows(display) if "showcase" in line)
         display.run("wmctrl", "-i", "-c", director)
     out, errors = show.communicate(timeout=DEADLINE_S)
-    assert show.returncode == 1 and "ended early" in errors and "Traceback" not in errors
+    assert show.returncode == 1 and "stopped early" in errors and "Traceback" not in errors
     assert json.loads(out)["kills"] == []
     assert not players_in(tmp_path) and not windows(display)
 
@@ -119,4 +119,4 @@ def test_a_display_that_cannot_be_used_is_named_in_one_line(display: Display, tm
         command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False, timeout=DEADLINE_S
     )
     assert done.returncode == 1 and len(done.stderr.splitlines()) == 1
-    assert "no window can be opened" in done.stderr and not list(tmp_path.iterdir())
+    assert "cannot open a window" in done.stderr and not list(tmp_path.iterdir())

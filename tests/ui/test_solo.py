@@ -84,8 +84,8 @@ def test_solo_by_the_mouse(screen: Screen) -> None:
     window.click_at(*window.table["spots"][source])
     window.see(lambda f: f["table"]["chosen"] == source or None, "the territory chosen")
     window.point_at(*window.table["spots"][target])
-    odds = window.sees_words(" %")
-    assert 1 <= int(odds.split()[-2]) <= 100
+    odds = window.sees_words("%")
+    assert 1 <= int(odds.strip("<>%")) <= 100
     window.click_at(*window.table["spots"][target])
     window.see(lambda f: f["table"]["step"] > step or None, "the attack")
     turn = window.table["turn"]
@@ -146,11 +146,11 @@ def test_solo_by_keys(screen: Screen) -> None:
     window.keys("space")
     window.see(lambda f: f["table"]["turn"] > turn or None, "the end of the turn")
     window.keys("m")
-    window.sees_words("Sounds")
+    window.see(lambda f: any(t[0] in ("Sound on.", "Sound off.") for t in f["texts"]), "the sound toast")
     window.keys("a")
     window.sees_words("Animations:")
     window.keys("F12")
-    window.sees_words("Screenshot:")
+    window.sees_words("Screenshot saved to")
     assert [path.suffix for path in (window.folder / "hexhold" / "screenshots").iterdir()] == [".png"]
     window.keys("Escape")
     window.sees_overlay("pause")

@@ -144,10 +144,9 @@ def moved_from(host: Window, seen_by: Window, since: float) -> tuple[str, float,
     facts = seen_by.facts
     if look(facts) == moves:
         source, target, gap_ms, cause, *_ = moves[-1]
-        hosts = "hosts again" if source == target else "hosts now"
-        words = f"{target} {hosts}: {gap_ms:.0f} ms. Same dice."
-        if target == seen_by.name:
-            words = f"You {hosts.replace('hosts', 'host')}: {gap_ms:.0f} ms. Same dice."
+        role = "the host again" if source == target else "now the host"
+        subject = "You are" if target == seen_by.name else f"{target} is"
+        words = f"{subject} {role} ({gap_ms:.0f} ms). Same dice."
         if source != target:
             verb = "timed out" if cause == "silent" else cause
             words = f"{'You' if source == seen_by.name else source} {verb}. {words}"
@@ -185,7 +184,7 @@ def test_three_windows_the_code_typed_and_the_hosts_process_killed(screen: Scree
         target, gap_ms, cause = moved_from(host, window, killed_at)
         assert target in {other.name for other in left} and cause == "crashed"
         assert gap_ms > 0
-        chat = re.compile(rf"{target} hosts now. Same dice. \d+ ms")
+        chat = re.compile(rf"{target} is now the host. Same dice. \d+ ms")
         assert chat.search(" ".join(window.words)), "the chat tells it, with the milliseconds"
     # Who is gone misses his turn: the others end theirs, and a bot plays his after half a minute.
     mover = turn_of(left) if left[0].table["seat"] in {w.table["place"] for w in left} else None
@@ -316,7 +315,7 @@ def test_the_hosts_cable_is_pulled_and_put_back(screen: Screen, require: Require
         lan.cut(names.index(host.name))
         for window in left:
             moved_from(host, window, cut_at)
-        host.sees_words("play waits")
+        host.sees_words(" to reconnect")
         assert host.table["banner"][0] == "alone" and not host.table["is_host"]
         lan.mend(names.index(host.name))
         host.see(lambda f: f["table"]["banner"][:1] != ["alone"] or None, "the others again")
@@ -349,7 +348,7 @@ def test_two_players_and_a_witness_survive_a_crash(screen: Screen) -> None:
         windows = [ada, bjorn]
         started(windows)
         ada.keys("F2")
-        ada.sees_words("witness")
+        ada.sees_words("Witness")
         ada.keys("F2")
         host = host_of(windows)
         other = bjorn if host is ada else ada
@@ -378,7 +377,7 @@ def test_two_players_one_crashes_and_the_other_continues_alone(screen: Screen) -
     host = host_of(windows)
     other = next(window for window in windows if window is not host)
     host.kill()
-    other.sees_words(f"{host.name} does not answer: play waits")
+    other.sees_words(f"Waiting for {host.name} to reconnect")
     assert other.table["banner"][0] == "alone"
     turn = other.table["turn"]
     if other.table["seat"] == other.table["place"]:
@@ -387,7 +386,8 @@ def test_two_players_one_crashes_and_the_other_continues_alone(screen: Screen) -
         assert other.table["turn"] == turn, "without a quorum nothing is accepted"
     other.click("alone")
     other.sees_overlay("alone")
-    other.sees_words("lost")
+    verdicts = ("No missing moves detected.", "This computer is missing ")
+    other.see(lambda f: any(t[0].startswith(verdicts) for t in f["texts"]), "whether moves would be lost")
     other.click("go on")
     other.see(lambda f: f["table"]["is_host"] or None, "that it hosts")
     back = screen.open(host.name, "menu", "--anim", "off")
@@ -407,7 +407,7 @@ def test_a_game_is_found_in_the_list_and_the_lobby_survives_its_host(screen: Scr
         joined(window, lambda: window.click("game 0"))  # noqa: B023 - called at once
         others.append(window)
     watcher = screen.open("Dmitri", "join", host.table["ticket"], "--anim", "off")
-    watcher.sees_words("You are watching")
+    watcher.sees_words("Spectating. All seats are taken.")
     wait_for_votes([host, *others])
     host.kill()
     new = host_of(others)
@@ -420,7 +420,7 @@ def test_a_game_is_found_in_the_list_and_the_lobby_survives_its_host(screen: Scr
     third.sees_scene("lobby")
     started([*others, third])
     watcher.sees_scene("board")
-    watcher.sees_words("Watching")
+    watcher.sees_words("Spectating")
 
 
 def test_joining_a_table_that_is_gone_can_be_cancelled(screen: Screen) -> None:

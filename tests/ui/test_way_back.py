@@ -31,7 +31,7 @@ def test_the_same_command_leads_back_after_a_mistyped_code_and_a_crash(screen: S
     chloe = screen.open("Chloé", "menu", "--anim", "off", "--data", data)
     chloe.sees_scene("menu")
     type_code(chloe, "AAAA-AAAA")
-    chloe.sees_words("not this one")
+    chloe.sees_words("A different short code")
     assert "AAAA-AAAA" in chloe.words
     joined(chloe, lambda: type_code(chloe, ada.see(lambda f: f["table"]["code"] or None, "a code")))
     started([ada, bjorn, chloe])
@@ -57,7 +57,7 @@ def test_the_game_that_goes_on_is_on_top_whatever_was_opened_since(screen: Scree
     ada.sees_scene("board")
     ada.kill()
     ada = screen.open("Ada", "menu", "--anim", "off")
-    ada.sees_words("with Björn and Chloé")
+    ada.sees_words("With Björn and Chloé")
     ada.click("rejoin")
     ada.sees_scene("board")
     play_on([ada, *others])

@@ -43,15 +43,15 @@ def table_from_the_menu(screen: Screen) -> Window:
     window.sees_scene("lobby")
     window.see(lambda f: (f["table"]["code"] and f["table"]["place"] >= 0) or None, "a code and a seat")
     window.click("map -")
-    window.sees_words("small")
+    window.sees_words("Small")
     # Each click steps from the value on the screen, so it must be applied before the next.
     for rounds in ("20", "15", "10", "5"):
         window.click("rounds -")
         window.see(lambda f, wanted=rounds: wanted in [text[0] for text in f["texts"]], f"{rounds} rounds")
-    for clock in ("30 s", "15 s", "no clock"):
+    for clock in ("30 s", "15 s", "No limit"):
         window.click("turn -")
         window.sees_words(clock)
-    for skill in ("hard", "easy"):
+    for skill in ("Hard", "Easy"):
         window.click("skill")
         window.sees_words(skill)
     for bots in (1, 2):
@@ -76,7 +76,7 @@ def test_two_people_two_bots_the_host_killed_twice_and_the_game_played_to_its_en
     # Two people whose machine dies one after the other need a third vote: a friend who watches.
     bjorn = joined_by_code(screen, "Björn", [ada])
     watcher = joined_by_code(screen, "Chloé", [ada, bjorn])
-    watcher.sees_words("You are watching")
+    watcher.sees_words("Spectating. All seats are taken.")
     started_by = [ada, bjorn]
     started(started_by)
     windows = {"Ada": ada, "Björn": bjorn, "Chloé": watcher}
@@ -98,9 +98,9 @@ def test_two_people_two_bots_the_host_killed_twice_and_the_game_played_to_its_en
     games = []
     for window in windows.values():
         window.sees_words(" won")
-        window.sees_words("All 3 machines saw this end.")
+        window.sees_words("Result confirmed by all 3 computers.")
         window.click("save")
-        window.sees_words("Saved as")
+        window.sees_words("Replay saved to")
         folder = window.folder / "hexhold" / "replays"
         games.append(load_untrusted(next(folder.glob("*.hexhold"))))
     for game in games:

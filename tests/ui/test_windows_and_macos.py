@@ -15,16 +15,17 @@ import sys, tempfile
 from pathlib import Path
 import pyglet
 from pyglet.display.xlib import XlibScreen
-from demo_game.play.session import Opening
-from demo_game.window.main import GameWindow, Wish
+from demo_game.play.session import SessionConfig
+from demo_game.window.main import GameWindow, WindowOptions
 from demo_game.window.member.saved import Saved
 
 sys.platform, dots = sys.argv[1], int(sys.argv[2])
 XlibScreen.get_dpi = lambda self: dots
 home = Path(sys.argv[3])
 place = (10, 10) if len(sys.argv) > 4 else None
-opening = Opening("Ada", home), ()
-window = GameWindow(Wish(lambda *_: opening, Saved(home), lambda game: None, place=place, sound=False))
+opening = SessionConfig("Ada", home), ()
+options = WindowOptions(lambda *_: opening, Saved(home), lambda game: None, place=place, sound=False)
+window = GameWindow(options)
 window.on_key_press(None, 0)
 window.on_key_release(None, 0)
 print(*window.get_framebuffer_size())

@@ -88,7 +88,7 @@ async def write_storage(path: Path) -> None:
     storage = failover.SqliteStorage(path, machine=lambda: None)  # to be opened on any machine
     serve = server(Pace(bot_delay_ms=0), lambda: None)
     async with failover.open_member(
-        Hexhold(), storage=storage, found=True, name="Ada", serve=serve, bind="127.0.0.1"
+        Hexhold(), storage=storage, create=True, name="Ada", serve=serve, bind="127.0.0.1"
     ) as member:
         serial, moves = 0, 0
         player = Player(member.id, "Ada", pace_s=0.0)

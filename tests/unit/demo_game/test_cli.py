@@ -36,7 +36,7 @@ def run(*arguments: str, **more: Any) -> Any:
 def test_sim_prints_what_each_seat_won() -> None:
     result = run("sim", "--games", "10", "--map", "small", "--skill", "easy", "--skill", "hard")
     assert result.exit_code == 0, result.output
-    assert "10 games" in result.output and "hard won" in result.output
+    assert "10 games" in result.output and "Hard bots won" in result.output
 
 
 @pytest.mark.parametrize("command", ["host", "join", "solo", "bot", "showcase", "sim"])
@@ -48,15 +48,15 @@ def test_every_command_has_help(command: str) -> None:
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [
-        (("bot",), "there is no ticket"),
-        (("bot", "-"), "there is no ticket"),
+        (("bot",), "no ticket or code given"),
+        (("bot", "-"), "no ticket or code given"),
         (("bot", "@/no/such/file"), "No such file"),
-        (("host", "--bots", "4"), "--players at least 5"),
-        (("host", "--turn", "5"), "--turn 10"),
+        (("host", "--bots", "4"), "--players to at least 5"),
+        (("host", "--turn", "5"), "--turn must be at least 10 seconds, or 0 for no turn timer, got 5"),
         (("sim", "--players", "9"), "2<=x<=8"),
         (("fly",), "No such command"),
         (("--fly",), "No such option"),
-        (("--size", "1x1"), "960x540 is the least"),
+        (("--size", "1x1"), "at least 960x540"),
         (("--name", "Ada", "host"), "unexpected extra argument (host)"),
     ],
 )
@@ -70,7 +70,7 @@ def test_mistakes_get_one_clear_line_and_a_status(arguments: tuple[str, ...], wo
 def test_a_name_that_is_too_long_is_cut_with_a_word(monkeypatch: pytest.MonkeyPatch) -> None:
     windows = Windows(monkeypatch)
     result = run("--name", "Wilhelmina Aurelia von Württemberg")
-    assert "at most 32 letters" in result.output and result.exit_code == 0
+    assert "limited to 32 characters" in result.output and result.exit_code == 0
     assert windows.shown[0][3] == "Wilhelmina Aurelia von Württembe"
 
 
@@ -112,7 +112,7 @@ def test_without_a_display_no_window_is_tried(monkeypatch: pytest.MonkeyPatch) -
     windows = Windows(monkeypatch)
     monkeypatch.setattr(start, "has_display", lambda: False)
     result = run("--dev")
-    assert result.exit_code == 2 and "there is no display" in result.output and not windows.shown
+    assert result.exit_code == 2 and "no display is available" in result.output and not windows.shown
 
 
 @pytest.mark.parametrize(
@@ -162,8 +162,8 @@ def test_a_window_gives_the_addresses_to_its_member(tmp_path: Path, monkeypatch:
 
 def test_an_address_that_is_none_is_named_before_anything_is_made(tmp_path: Path) -> None:
     for addresses, words in (
-        (["here"], "'here' is not an address"),
-        (["a.b:1", "c.d:2", "e.f:3"], "2 of them names"),
+        (["here"], "invalid address 'here'"),
+        (["a.b:1", "c.d:2", "e.f:3"], "at most 2 may be host names"),
     ):
         options = [word for each in addresses for word in ("--address", each)]
         result = run("host", "--headless", "--data", str(tmp_path), "--bind", "127.0.0.1", *options)
@@ -197,7 +197,7 @@ def test_lines_typed_by_players_are_understood(room: Any) -> None:
     ):
         assert console.parse_command(line, room.table, player) == command
     for line in ("", "attack!", "Z9xA1", "turn soon", "start now"):
-        with pytest.raises(ValueError, match="type help"):
+        with pytest.raises(ValueError, match="Type help"):
             console.parse_command(line, Table(), player)
 
 
@@ -239,7 +239,7 @@ async def test_a_game_at_which_nobody_can_type_goes_on(
     given: io.StringIO, goes_on: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("sys.stdin", given)
-    seat: Any = SimpleNamespace(say=lambda text: None)
+    seat: Any = SimpleNamespace(notify=lambda text: None)
     with trio.move_on_after(0.5) as patience:
         await console._TerminalPlayer.read_commands(seat)
     assert patience.cancelled_caught is goes_on
@@ -252,7 +252,7 @@ def test_an_account_without_a_home_gets_one_clear_line(command: Any, monkeypatch
 
     monkeypatch.setattr("platformdirs.user_data_path", no_home)
     result = CliRunner().invoke(command, ["host", "--headless"] if command is main else [])
-    assert result.exit_code == 1 and result.output.startswith("Error: this account has no home folder: set HOME")
+    assert result.exit_code == 1 and result.output.startswith("Error: cannot find your home folder: set HOME")
 
 
 def test_names_that_the_code_page_does_not_have_end_no_command(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -276,4 +276,4 @@ async def test_the_terminal_says_why_the_host_changed(cause: str, verb: str) -> 
 
     seat = SimpleNamespace(member=SimpleNamespace(state=table, events=events), banner="")
     await console._TerminalPlayer.watch_events(seat)
-    assert seat.banner == f"Ada {verb}. Björn hosts now: 25 ms. Same dice."
+    assert seat.banner == f"Ada {verb}. Björn is now the host (25 ms). Same dice."

@@ -97,9 +97,10 @@ def test_verify_prints_what_the_game_was_and_that_it_is_verified(game: Replay, f
     assert result.exit_code == 0, result.output
     told = {line[2:18].strip(): line[18:].strip() for line in result.output.splitlines() if line.startswith("  ")}
     assert set(told["players"].split(", ")) == {"Ada", "Björn"}
-    assert told["rounds"] == "3; the game is over" and told["changes of host"] == "1"
+    assert told["rounds"] == "3; game finished" and told["host migrations"] == "1"
     assert (
-        told["entries"].startswith(f"{len(game.entries)}, 8 to ") and told["final digest"] == game.digest[:4].hex()
+        told["entries"].startswith(f"{len(game.entries)} (log indexes 8 to ")
+        and told["final digest"] == game.digest[:4].hex()
     )
     assert "verified" in told
 
@@ -120,7 +121,7 @@ def test_verify_names_what_is_wrong_and_has_a_status(game: Replay, file: Path, t
     assert len(errors) == 1
     for words in (
         f"changed.hexhold: entry {entries[9].index}: ",
-        "other: this is no replay",
+        "other: not a Hexhold replay",
         "none: No such file",
     ):
         assert words in errors[0]
@@ -132,10 +133,10 @@ def test_replay_tells_the_story(game: Replay, file: Path) -> None:
     lines = result.output.splitlines()
     assert lines == list(transcript(game))
     text = result.output
-    assert lines[0].endswith("The game begins: the nonces are shown.") and " The map is dealt, seal " in text
-    for words in ("Round 2 of 3.", "Björn hosts now. Same dice.", "Björn: “still there?”", " beats "):
+    assert lines[0].endswith("The game is starting.") and " The map is dealt (dice seal " in text
+    for words in ("Round 2 of 3.", "Björn is now the host. Same dice.", "Björn: “still there?”", " beats "):
         assert words in text
-    assert "wins: " in lines[-1]
+    assert lines[-1].endswith((" wins by conquest!", " wins after the final round!"))
 
 
 def test_replay_without_a_terminal_prints_lines_too(file: Path) -> None:
@@ -153,7 +154,7 @@ def test_the_boards_show_each_step_and_the_new_host_across_the_top(game: Replay)
     steps = list(showing.scenes(game, "ada.hexhold"))
     assert len(game.entries) // 2 < len(steps) <= len(game.entries)
     banners = [scene.banner for scene in steps if scene.banner]
-    assert set(banners) == {"Björn hosts now. Same dice."} and len(banners) == showing.BANNER_STEPS
+    assert set(banners) == {"Björn is now the host. Same dice."} and len(banners) == showing.BANNER_STEPS
     assert steps[-1].table.phase is Phase.OVER and steps[-1].digest.startswith("ada.hexhold: ")
 
 
@@ -163,7 +164,7 @@ def test_the_story_of_a_game_met_in_the_middle_says_so(game: Replay) -> None:
     lines = list(
         transcript(replace(game, start=replace(start, phase=Phase.REVEAL), entries=(entry,), is_cut=True))
     )
-    assert lines[0].endswith("In the middle of the game's beginning.") and "no more was kept" in lines[-1]
+    assert lines[0].endswith("The recording starts during game setup.") and "The recording ends here" in lines[-1]
     assert kept.replay() is None
 
 
@@ -183,7 +184,7 @@ def test_new_lines_are_found_when_old_ones_go() -> None:
 
 def test_a_replay_needs_a_folder_to_be_saved_in(tmp_path: Path) -> None:
     result = run("solo", "--headless", "--save-replay", tmp_path / "nowhere" / "file")
-    assert result.exit_code == 2 and "no folder" in result.output
+    assert result.exit_code == 2 and "does not exist; create it first" in result.output
 
 
 @pytest.mark.parametrize("command", ["verify", "replay", "witness"])
@@ -197,7 +198,7 @@ def test_every_command_has_help(command: str) -> None:
     [
         (("verify",), "Missing argument"),
         (("replay", "x", "--speed", "0"), "0.1<=x<=100"),
-        (("witness",), "there is no ticket"),
+        (("witness",), "no ticket or code given"),
         (("witness", "@/no/such/file"), "No such file"),
         (("witness", "hello"), "ticket"),
     ],

@@ -190,5 +190,5 @@ def test_a_class_with_later_fields_reads_and_writes_what_was_stored_without_them
     old, new = encode(Old(7, "x")), encode(New(7, "x", 4))
     assert encode(New(7, "x")) == old and decode_untrusted(New, old) == New(7, "x")
     assert decode_untrusted(New, new) == New(7, "x", 4) and len(new) == len(old) + 2
-    with pytest.raises(Malformed, match="longer"):
+    with pytest.raises(Malformed, match="extension marker is set"):
         decode_untrusted(New, new[:-1] + b"\x03")

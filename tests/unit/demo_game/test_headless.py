@@ -84,7 +84,7 @@ def said(
         yield member
 
     async def run() -> None:
-        opening = session.SessionConfig("Ada", folder, **({"found": True} | how), journal=Journal(out))
+        opening = session.SessionConfig("Ada", folder, **({"create": True} | how), journal=Journal(out))
         with trio.move_on_after(END_AT_S):
             await session.headless(opening, lambda key: Player(key, "Ada"), (), lines.append)
 
@@ -123,7 +123,7 @@ def test_no_code_is_opened_for_a_game_that_is_going_on(tmp_path, monkeypatch):
 
 
 def test_who_joins_says_nothing(tmp_path, monkeypatch):
-    assert said(monkeypatch, tmp_path, found=False, ticket="failover1-abc")[0] == []
+    assert said(monkeypatch, tmp_path, create=False, ticket="failover1-abc")[0] == []
 
 
 @pytest.mark.parametrize(

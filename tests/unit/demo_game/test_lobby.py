@@ -133,7 +133,7 @@ def test_a_start_waits_for_everybody_present(room: Any) -> None:
 
 def test_one_seat_is_no_game(room: Any) -> None:
     room.gather(1)
-    assert "two seats" in room.refused(Start(), 0)
+    assert "at least two players" in room.refused(Start(), 0)
 
 
 def test_the_seed_comes_from_all_nonces(room: Any, new_room: Any) -> None:
@@ -152,9 +152,9 @@ def test_a_nonce_has_to_be_the_one_committed_to(room: Any) -> None:
     room.gather(2)
     room.do(Start(), 0)
     for nonce in (b"", b"x" * 16, b"\1" * 16, bytes(17)):
-        assert "committed" in room.refused(Reveal(nonce), 0)
+        assert "does not match the player's commitment" in room.refused(Reveal(nonce), 0)
     room.do(Reveal(bytes(16)), 0)
-    assert "has shown" in room.refused(Reveal(bytes(16)), 0)
+    assert "already revealed" in room.refused(Reveal(bytes(16)), 0)
 
 
 def test_who_shows_no_nonce_in_two_seconds_is_left_out_of_the_seed_and_named(room: Any) -> None:
@@ -162,7 +162,7 @@ def test_who_shows_no_nonce_in_two_seconds_is_left_out_of_the_seed_and_named(roo
     room.do(Start(), 0)
     room.do(Reveal(bytes(16)), 0)
     room.now_ms += 1_999
-    assert "time left" in room.refused(Timeout(room.table.turn, 1))
+    assert "has not expired" in room.refused(Timeout(room.table.turn, 1))
     room.now_ms += 1
     room.do(Timeout(room.table.turn, 1))
     assert room.table.phase is Phase.PLAY and len(room.table.seats) == 3
@@ -183,7 +183,7 @@ def test_a_change_of_host_gives_two_new_seconds_for_the_nonces(room: Any) -> Non
     room.now_ms += 1_900
     room.do(HostChanged(room.members[1]))
     room.now_ms += 1_900
-    assert "time left" in room.refused(Timeout(room.table.turn, 2))
+    assert "has not expired" in room.refused(Timeout(room.table.turn, 2))
 
 
 def test_who_leaves_while_nonces_are_shown_is_not_waited_for(room: Any) -> None:
@@ -202,11 +202,11 @@ def test_chat_is_cleaned_bounded_and_rate_limited(room: Any) -> None:
     assert line.kind is LineKind.CHAT and line.text.startswith("hi[2J") and len(line.text) == 200
     for _ in range(4):
         room.do(Chat("again"), 0)
-    assert "not so fast" in room.refused(Chat("again"), 0)
+    assert "wait a moment" in room.refused(Chat("again"), 0)
     room.do(Chat("I may"), 1)
     room.now_ms += 2_000
     room.do(Chat("now"), 0)
-    assert "nothing to say" in room.refused(Chat("\n"), 1)
+    assert "message is empty" in room.refused(Chat("\n"), 1)
 
 
 def test_fifty_lines_are_kept(room: Any) -> None:
@@ -227,7 +227,7 @@ def test_who_leaves_a_game_can_come_back_and_who_surrenders_cannot(room: Any) ->
     room.do(Join("Back"), 2)
     assert room.table.seats[place[room.members[1]]].standing is Standing.PLAYING
     assert room.table.seats[place[room.members[2]]].standing is Standing.SURRENDERED
-    assert "watch" in room.refused(Join("New"), 5)
+    assert "in progress; you can join the next one" in room.refused(Join("New"), 5)
 
 
 def test_a_rematch_is_a_lobby_with_the_same_people(room: Any) -> None:

@@ -232,7 +232,7 @@ def test_a_snapshot_of_a_table_that_no_game_leads_to_is_refused(room: Any) -> No
     table, machine = room.table, Hexhold()
     machine.restore([encode(table)])
     seat = replace(table.seats[0], name="\x1b]0;mine\x07")
-    with pytest.raises(Malformed, match="a seat that nobody can have"):
+    with pytest.raises(Malformed, match="a seat is invalid"):
         machine.restore([encode(replace(table, seats=(seat, *table.seats[1:])))])
     assert machine.view() == table
 

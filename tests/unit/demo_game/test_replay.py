@@ -321,8 +321,8 @@ def test_the_first_entry_that_differs_is_named(game: Replay) -> None:
             finding = verify(changed)
             assert finding.index == entry.index and f"entry {entry.index}: " in finding.problem
             assert finding.entries == number
-    assert verify(replace(game, start=replace(game.start, hosts=7))).problem.startswith("the start: ")
-    assert verify(replace(game, names=("Eve", *game.names[1:]))).problem.startswith("the end: ")
+    assert verify(replace(game, start=replace(game.start, hosts=7))).problem.startswith("start of replay: ")
+    assert verify(replace(game, names=("Eve", *game.names[1:]))).problem.startswith("end of replay: ")
 
 
 def test_entries_left_out_doubled_or_swapped_are_found(game: Replay) -> None:
@@ -341,23 +341,25 @@ def test_a_forgery_is_in_order_by_itself_and_another_players_file_shows_it(game:
     assert verify(forgery).is_valid
     assert compare(game, game) == compare(game, forged(game.start, game.entries))
     comparison = compare(game, forgery)
-    assert comparison.problem == f"they differ at entry {game.entries[20].index}" and comparison.common == 20
+    assert (
+        comparison.problem == f"the replays differ at entry {game.entries[20].index}" and comparison.common == 20
+    )
 
 
 def test_two_games_have_nothing_in_common(game: Replay) -> None:
     later = tuple(replace(entry, index=entry.index + 10_000) for entry in game.entries)
-    assert compare(game, forged(game.start, later)).problem == "they have no entry in common"
+    assert compare(game, forged(game.start, later)).problem == "the replays have no entries in common"
 
 
 @pytest.mark.parametrize(
     ("data", "words"),
     [
-        (b"", "no replay of Hexhold"),
-        (b"This is something else", "no replay of Hexhold"),
+        (b"", "not a Hexhold replay"),
+        (b"This is something else", "not a Hexhold replay"),
         (b"Hexhold replay\n", "version 0"),
         (b"Hexhold replay\n\x00\x03", "version 3"),
-        (b"Hexhold replay\n\x00\x01", "damaged: cut off"),
-        (bytes(17 * 2**20), "larger than 16 MiB"),
+        (b"Hexhold replay\n\x00\x01", "damaged: the data is truncated"),
+        (bytes(17 * 2**20), "the limit is 16 MiB"),
     ],
 )
 def test_what_is_no_replay_is_named_in_one_line(data: bytes, words: str, tmp_path: Path) -> None:
@@ -378,7 +380,7 @@ def test_cut_off_files_and_files_with_more_are_bad(game: Replay) -> None:
     for size in range(0, len(data), 61):
         with pytest.raises(BadReplay):
             decode_replay_untrusted(data[:size])
-    with pytest.raises(BadReplay, match="too long"):
+    with pytest.raises(BadReplay, match="trailing bytes"):
         decode_replay_untrusted(data + b"\x00")
 
 

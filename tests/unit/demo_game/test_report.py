@@ -61,7 +61,7 @@ def test_what_does_not_work_is_in_the_text_and_nobody_is_named(
     secret = f"{Path.home()}/game.db of {getpass.getuser()} at 192.0.2.7 and fe80::1, failover1-abc {'0f' * 16}"
     monkeypatch.setattr(command, "run", lambda _: Figures(complaints=[f"Ada ended: {secret}"]))
     result, text = asked(tmp_path, "--headless")
-    assert result.exit_code == 1 and "not everything works" in result.output
+    assert result.exit_code == 1 and "some checks failed" in result.output
     assert "FAILS   showcase as text: CheckFailed: Ada ended: (removed)" in text
     assert "skipped showcase in windows" in text
     assert not [part for part in (str(Path.home()), "192.0.2.7", "fe80", "failover1-", "0f0f") if part in text]

@@ -57,15 +57,15 @@ def told(table: Table, place: int, mine: SeatStats) -> str:
 
 def test_the_reasons_come_from_the_numbers(over: Table) -> None:
     winner, second, *_ = ranked(over)
-    assert "A turn brought you 2 dice" in told(over, second, account(brought=2))
-    assert "A turn brought you 12 dice" in told(over, winner, account(brought=12))
-    assert "bad luck" in told(over, second, account(won=2))
-    assert "bad luck" not in told(over, second, account(won=5))
-    assert "the dice helped" in told(over, winner, account(won=10))
-    assert "chance of 40\u00a0%" in told(over, second, account(hoped=4.0, won=4))
+    assert "You got 2 dice per turn" in told(over, second, account(brought=2))
+    assert "You got 12 dice per turn" in told(over, winner, account(brought=12))
+    assert "Bad luck" in told(over, second, account(won=2))
+    assert "Bad luck" not in told(over, second, account(won=5))
+    assert "The dice were on your side" in told(over, winner, account(won=10))
+    assert "average odds of 40%" in told(over, second, account(hoped=4.0, won=4))
     beaten = account()
     beaten.lost = {3: {winner: 7}}
-    assert f"In round 3 {over.seats[winner].name} took 7 of your territories." in told(over, second, beaten)
+    assert f"In round 3, {over.seats[winner].name} took 7 of your territories." in told(over, second, beaten)
 
 
 def test_who_was_as_good_as_the_winner_is_told_no_reason_that_is_none(over: Table) -> None:
@@ -73,12 +73,12 @@ def test_who_was_as_good_as_the_winner_is_told_no_reason_that_is_none(over: Tabl
 
 
 def test_the_best_moment_is_told_unless_it_was_the_beginning() -> None:
-    assert best_moment(SeatStats(best=(14, 4))) == "At your best you held 14 territories, in round 4."
+    assert best_moment(SeatStats(best=(14, 4))) == "You peaked at 14 territories in round 4."
     assert best_moment(SeatStats(best=(10, 1))) == ""
 
 
 @pytest.mark.parametrize(
-    ("pips", "words"), [(300, "very bad"), (330, "bad"), (350, "average"), (375, "good"), (400, "very good")]
+    ("pips", "words"), [(300, "Very bad"), (330, "Bad"), (350, "Average"), (375, "Good"), (400, "Very good")]
 )
 def test_luck_is_a_word_and_most_of_it_is_average(over: Table, pips: int, words: str) -> None:
     assert luck(replace(over.seats[0], dice_thrown=100, pips=pips)) == words

@@ -84,9 +84,9 @@ def test_what_is_not_allowed_is_refused_with_a_reason() -> None:
         (start, Attack(-1, 0), "no such"),
         (start, Attack(0, 255), "no such"),
         (start, Attack(foreign[0], own[0]), "of your own"),
-        (start, Attack(own[0], own[1]), "yours already"),
+        (start, Attack(own[0], own[1]), "already own"),
         (weak, near, "two dice"),
-        (start, Attack(strong, far), "do not touch"),
+        (start, Attack(strong, far), "not adjacent"),
     ):
         with pytest.raises(IllegalMove, match=words):
             rules.play(where, move)
@@ -186,7 +186,7 @@ def test_moves_are_written_as_players_say_them() -> None:
 
 @pytest.mark.parametrize("text", ["", "A1", "A1xI1", "A9xB1", "a1xb1", "A1xB1 ", "end\n", "\0" * 9])
 def test_what_is_no_move_is_not_read_as_one(text: str) -> None:
-    with pytest.raises(ValueError, match="no move"):
+    with pytest.raises(ValueError, match="invalid move"):
         rules.parse_move(text)
 
 

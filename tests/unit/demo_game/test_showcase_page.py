@@ -67,8 +67,10 @@ FULL = Overview(
     players=tuple(
         PlayerRow(f"Player {k}", "host" if k == 2 else "gone" if k == 3 else "player", k < 3) for k in range(8)
     ),
-    story=tuple((k * 1_000, f"Player {k} left. Player {k + 1} hosts now: 84 ms. Same dice.") for k in range(9)),
-    banner="Player 1 left. Player 2 hosts now: 84 ms. Same dice.",
+    story=tuple(
+        (k * 1_000, f"Player {k} left. Player {k + 1} is now the host (84 ms). Same dice.") for k in range(9)
+    ),
+    banner="Player 1 left. Player 2 is now the host (84 ms). Same dice.",
     now_ms=754_000,
     round=12,
 )
@@ -94,8 +96,10 @@ def test_everything_is_on_the_page(facts: Overview, size: tuple[float, float]) -
 
 def test_the_figures_are_to_be_seen() -> None:
     seen = words(shown(FULL))
-    assert {"12,345", "0", "8 of 8", "digest 9c1e77a0", "12:34", "quit", "crashed", "went silent"} <= set(seen)
-    captions = [f"to the next request after {what}" for what in ("a quit", "a crash", "silence")]
+    assert {"12,345", "0", "8 of 8", "digest 9c1e77a0", "12:34", "quit", "crashed", "stopped responding"} <= set(
+        seen
+    )
+    captions = [f"to the next request after {what}" for what in ("a quit", "a crash", "a freeze")]
     assert [seen[seen.index(caption) - 1] for caption in captions] == ["119 ms", "132 ms", "145 ms"]
     assert FULL.banner in seen
 
@@ -105,9 +109,9 @@ def test_what_is_not_known_yet_is_no_number() -> None:
 
 
 def test_the_end_says_what_was_wrong_if_anything_was() -> None:
-    assert any("nothing lost" in each for each in words(shown(replace(FULL, is_over=True))))
+    assert any("no moves lost" in each for each in words(shown(replace(FULL, is_over=True))))
     bad = words(shown(replace(FULL, is_over=True, complaints=("2 accepted requests were lost",))))
-    assert "2 accepted requests were lost" in bad and not any("nothing lost" in each for each in bad)
+    assert "2 accepted requests were lost" in bad and not any("no moves lost" in each for each in bad)
 
 
 def test_without_a_window_it_is_shown_as_text(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -128,7 +132,7 @@ def test_without_a_window_it_is_shown_as_text(monkeypatch: pytest.MonkeyPatch) -
     assert [(show.players, show.windows) for show in shows] == [(5, 0)]
     for words in (["--headless"], ["--plain"]):
         refused = CliRunner().invoke(main, ["showcase", "--record", "pictures", *words])
-        assert refused.exit_code == 2 and "--record needs windows" in refused.output
+        assert refused.exit_code == 2 and "--record requires a display" in refused.output
 
 
 @pytest.mark.parametrize(

@@ -56,11 +56,11 @@ def test_every_territory_shows_its_glyph_and_dice(room: Any) -> None:
 
 def test_a_map_that_is_cut_says_how_large_the_terminal_must_be(room: Any) -> None:
     room.deal(4, map=land.SIZES.index(LARGE))
-    told = re.search(r"needs a terminal of (\d+) x (\d+)", shown(Scene(room.table), 80, 24))
+    told = re.search(r"needs a (\d+) x (\d+) terminal", shown(Scene(room.table), 80, 24))
     assert told is not None
     width, height = int(told[1]), int(told[2])
     text = shown(Scene(room.table), width, height)
-    assert "needs a terminal" not in text
+    assert "This map needs" not in text
     assert sum(text.count(f"{glyph}{dice}") for glyph in GLYPHS for dice in range(1, 9)) == LARGE.territories
 
 
@@ -77,8 +77,8 @@ def test_players_host_dice_seal_and_story_are_there(room: Any) -> None:
     scene = Scene(room.table, room.now_ms, digest="9c1e77a0 on 3 of 3", me=room.members[room.on_turn()])
     text = shown(scene, 100, 30)
     for words in (
-        "round 1/30", "your turn", "Player 1 ♛", "9c1e77a0 on 3 of 3", f"seal {room.table.seal.hex()}",
-        "Player 1 hosts now.", "STORY",
+        "Round 1/30", "Your turn", "Player 1 ♛", "9c1e77a0 on 3 of 3", f"Seal {room.table.seal.hex()}",
+        "Player 1 is now the host.", "EVENTS",
     ):  # fmt: skip
         assert words in text
     assert f"= {sum(room.table.battle.attack)}" in text
@@ -86,21 +86,21 @@ def test_players_host_dice_seal_and_story_are_there(room: Any) -> None:
 
 def test_the_banner_takes_the_top_line(room: Any) -> None:
     room.deal(2)
-    words = "Björn left. Ada hosts now: 84 ms. Same dice."
+    words = "Björn left. Ada is now the host (84 ms). Same dice."
     assert words in shown(Scene(room.table, banner=words), 80, 24).split("\n")[0]
 
 
 def test_an_absent_player_is_marked(room: Any) -> None:
     room.deal(2)
     table: Table = with_seat(room.table, 0, replace(room.table.seats[0], away_ms=1_000))
-    assert "away 0:12, bot at 0:30" in shown(Scene(table, 13_000), 132, 30)
-    assert "away 0:12" in shown(Scene(table, 13_000), 100, 30)
+    assert "offline 0:12, bot at 0:30" in shown(Scene(table, 13_000), 132, 30)
+    assert "offline 0:12" in shown(Scene(table, 13_000), 100, 30)
 
 
 def test_the_lobby_shows_seats_and_who_is_ready(room: Any) -> None:
     room.gather(2, players=4)
     text = shown(Scene(room.table), 80, 24)
-    assert text.count("open seat") == 2 and text.count("ready") == 2 and "standard map" in text
+    assert text.count("Open seat") == 2 and text.count("Ready") == 2 and "Standard map" in text
 
 
 def test_the_invitation_keeps_the_ticket_out_of_the_command() -> None:

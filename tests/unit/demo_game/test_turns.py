@@ -40,7 +40,7 @@ def test_only_who_is_on_turn_moves(room: Any) -> None:
     room.deal(3)
     other = (room.on_turn() + 1) % 3
     assert "not your turn" in room.refused(a_move(room), other)
-    assert "a person plays" in room.refused(a_move(room), None)
+    assert "a human player controls" in room.refused(a_move(room), None)
     assert room.do(a_move(room), room.on_turn()).battle == room.table.battle is not None
 
 
@@ -75,17 +75,17 @@ def test_refused_commands_leave_the_dice_as_they_are(room: Any, new_room: Any) -
 def test_a_turn_times_out_when_its_time_is_over_and_not_before(room: Any) -> None:
     room.deal(2, turn=20)
     room.now_ms += 19_999
-    assert "time left" in room.refused(time_out(room))
+    assert "has not expired" in room.refused(time_out(room))
     room.now_ms += 1
     late = time_out(room)
     room.do(late)
-    assert "another turn" in room.refused(late)
+    assert "different turn or host" in room.refused(late)
 
 
 def test_without_a_clock_nothing_times_out(room: Any) -> None:
     room.deal(2, turn=0)
     room.now_ms += 10**9
-    assert "another turn" in room.refused(time_out(room))
+    assert "different turn or host" in room.refused(time_out(room))
     room.do(a_move(room), room.on_turn())
 
 
@@ -127,7 +127,7 @@ def test_a_new_host_leaves_at_least_ten_seconds_three_times_a_turn(room: Any) ->
 
 
 def test_a_host_of_any_length_is_none(room: Any) -> None:
-    assert "no member" in room.refused(HostChanged(bytes(33)))
+    assert "member ID is invalid" in room.refused(HostChanged(bytes(33)))
 
 
 def test_a_timeout_of_the_old_host_does_nothing(room: Any) -> None:
@@ -135,8 +135,8 @@ def test_a_timeout_of_the_old_host_does_nothing(room: Any) -> None:
     old = time_out(room)
     room.now_ms += 20_000
     room.do(HostChanged(room.members[1]))
-    assert "another host's clock" in room.refused(old)
-    assert "time left" not in room.refused(Tick(old.turn, old.epoch, 1))
+    assert "different turn or host" in room.refused(old)
+    assert "has not expired" not in room.refused(Tick(old.turn, old.epoch, 1))
 
 
 def test_a_change_of_host_keeps_seal_and_dice(room: Any, new_room: Any) -> None:
@@ -160,13 +160,13 @@ def test_an_absent_player_on_turn_is_waited_for_thirty_seconds(room: Any) -> Non
     absent = room.on_turn()
     room.do(Away(room.members[absent]))
     room.now_ms += 29_999
-    assert "a person plays" in room.refused(a_move(room))
+    assert "a human player controls" in room.refused(a_move(room))
     room.now_ms += 1
     room.do(a_move(room))
     assert room.table.on_turn.missed == 0
     room.do(a_move(room), absent)  # he is back, in the middle of it
     assert not room.table.on_turn.away_ms
-    assert "a person plays" in room.refused(a_move(room))
+    assert "a human player controls" in room.refused(a_move(room))
 
 
 def test_after_two_missed_turns_a_bot_plays_at_once_until_any_input(room: Any) -> None:
@@ -180,7 +180,7 @@ def test_after_two_missed_turns_a_bot_plays_at_once_until_any_input(room: Any) -
     room.do(a_move(room))
     room.do(Back(b""), idle)
     assert substitute_bot(room.table) is None
-    assert "a person plays" in room.refused(a_move(room))
+    assert "a human player controls" in room.refused(a_move(room))
 
 
 def test_a_turn_in_which_something_was_done_is_not_missed(room: Any) -> None:
@@ -195,10 +195,10 @@ def test_a_turn_in_which_something_was_done_is_not_missed(room: Any) -> None:
 def test_the_host_notes_who_is_away_and_who_is_back_once(room: Any) -> None:
     room.deal(2)
     room.do(Away(room.members[0]))
-    assert "away already" in room.refused(Away(room.members[0]))
+    assert "already disconnected" in room.refused(Away(room.members[0]))
     room.do(Back(room.members[0]))
-    assert "never was away" in room.refused(Back(room.members[0]))
-    assert "nobody here" in room.refused(Away(b"stranger"))
+    assert "already connected" in room.refused(Back(room.members[0]))
+    assert "has no seat" in room.refused(Away(b"stranger"))
 
 
 def test_a_bot_plays_a_surrendered_seat_to_the_end(room: Any) -> None:
@@ -206,8 +206,8 @@ def test_a_bot_plays_a_surrendered_seat_to_the_end(room: Any) -> None:
     who = room.on_turn()
     room.do(Surrender(), who)
     assert substitute_bot(room.table) == (Skill.MEDIUM, 0)
-    assert "a bot plays" in room.refused(a_move(room), who)
-    assert "a bot plays" in room.refused(Surrender(), who)
+    assert "a bot controls" in room.refused(a_move(room), who)
+    assert "a bot already controls" in room.refused(Surrender(), who)
     room.do(Join("again"), who)
     room.do(a_move(room))
 
@@ -238,11 +238,11 @@ def test_bots_give_up_when_one_player_is_sure_to_win_and_no_other_person_plays_o
     almost_won(room)
     turn, table = room.table.turn, room.table
     winner, other, third = table.seats
-    assert "somebody who plays on" in room.refused(GiveUp(turn, 0)), "a person is on turn"
+    assert "a human player is still in the game" in room.refused(GiveUp(turn, 0)), "a person is on turn"
     room.do(EndTurn(turn, 0), room.on_turn())
     room.do(Surrender(), room.members.index(other.member))
     turn = room.table.turn
-    assert "somebody who plays on" in room.refused(GiveUp(turn, 0)), "another person is left"
+    assert "a human player is still in the game" in room.refused(GiveUp(turn, 0)), "another person is left"
     room.do(Surrender(), room.members.index(third.member))
     assert "too late" in room.refused(GiveUp(turn - 1, 0))
     assert plan(room.table, room.now_ms + 700, Pace()).command == GiveUp(turn, 0)

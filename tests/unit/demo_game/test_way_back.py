@@ -45,8 +45,8 @@ def test_every_game_that_still_runs_is_on_top_with_its_players_and_its_round(des
     alone = left(desk.game.saved, "four", "round 3")
     desk.game.show(Menu(desk.game))
     shown = words_on(desk)
-    assert "Back to your game (round 7)" in shown and "with Björn and Chloé · just now" in shown
-    assert "Back to your table (lobby)" in shown and not any("(lobby)" in each and "two" in each for each in shown)
+    assert "Rejoin your game (round 7)" in shown and "With Björn and Chloé · just now" in shown
+    assert "Rejoin your table (lobby)" in shown and not any("(lobby)" in each and "two" in each for each in shown)
     desk.press("rejoin 1")
     desk.press("rejoin")
     desk.keys("enter")
@@ -56,7 +56,7 @@ def test_every_game_that_still_runs_is_on_top_with_its_players_and_its_round(des
 def test_a_game_reads_the_same_however_its_seats_were_drawn(desk: Desk) -> None:
     left(desk.game.saved, "one", "round 1", "Chloé", "ben")
     desk.game.show(Menu(desk.game))
-    assert "with ben and Chloé · just now" in words_on(desk)
+    assert "With ben and Chloé · just now" in words_on(desk)
 
 
 def test_many_games_are_all_on_a_card_and_can_be_forgotten(desk: Desk) -> None:
@@ -83,12 +83,12 @@ def test_the_named_folder_is_used_until_a_game_is_in_it(tmp_path: Path) -> None:
     opener = start._Opener(Saved(tmp_path), lambda: (SessionConfig("Ada", named), ()), named)
     first, _ = opener("failover1-mistyped", False, None)
     second, _ = opener("failover1-right", False, None)
-    assert first.data == second.data == named and not second.found
+    assert first.data == second.data == named and not second.create
     named.mkdir()
     (named / STORAGE).touch()
     os.utime(named / STORAGE, (1, 1))
     third, _ = opener(None, False, None)
-    assert third.data.parent == named and third.found
+    assert third.data.parent == named and third.create
     third.data.mkdir()
     (third.data / STORAGE).touch()
     assert latest_game(named) == start.LaunchOptions(data=named).folder == third.data, (
@@ -98,10 +98,10 @@ def test_the_named_folder_is_used_until_a_game_is_in_it(tmp_path: Path) -> None:
 
 def test_what_was_typed_stays_in_its_line_with_the_error_below(desk: Desk) -> None:
     desk.game.typed = "K7QF-3MDB"
-    desk.game.show(Menu(desk.game, "Nobody has this code open."))
+    desk.game.show(Menu(desk.game, "No game matches that code."))
     assert desk.game.screen.fields["ticket"].text == "K7QF-3MDB"
     page = desk.page()
-    [error] = [item for item in page.items if getattr(item, "words", "") == "Nobody has this code open."]
+    [error] = [item for item in page.items if getattr(item, "words", "") == "No game matches that code."]
     line = page.box_of("ticket")
     assert line.x <= error.x <= line.right and line.bottom < error.y < line.bottom + 40
 
@@ -110,8 +110,8 @@ def test_a_name_that_is_too_long_is_said_to_be(desk: Desk) -> None:
     desk.game.show(Menu(desk.game))
     desk.press("name")
     desk.game.type("W" * 32)
-    assert "32 letters at most" not in words_on(desk)
+    assert "Up to 32 characters" not in words_on(desk)
     desk.game.type("W")
-    assert "32 letters at most" in words_on(desk)
+    assert "Up to 32 characters" in words_on(desk)
     desk.game.edit("backspace")
-    assert "32 letters at most" not in words_on(desk)
+    assert "Up to 32 characters" not in words_on(desk)

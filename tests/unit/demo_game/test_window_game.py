@@ -173,7 +173,7 @@ def test_refusals_are_told(desk: Desk) -> None:
     link.table = with_turn_of(link.table, 0)
     link.pending = EndTurn(0, 0)
     desk.keys("space")
-    assert any("waits for its answer" in told for told, _ in desk.game._toasts)
+    assert any("Still waiting for your last move" in told for told, _ in desk.game._toasts)
 
 
 def test_who_slept_takes_the_seat_back_by_any_press(desk: Desk) -> None:

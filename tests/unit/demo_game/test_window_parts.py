@@ -175,13 +175,13 @@ def test_a_press_chooses_attacks_or_says_why_not() -> None:
     here, aim = position(), Aim()
     source = attackers(here)[0]
     target = targets(here, source)[0]
-    assert aim.press(here, target) == "Choose a territory of yours first."
+    assert aim.press(here, target) == "Select one of your territories first."
     assert aim.press(here, source) == "" and aim.chosen == source
     assert aim.press(here, target) == rules.Attack(source, target)
     far = next(
         t for t, owner in enumerate(here.owners) if owner != here.seat and t not in here.land.neighbours[source]
     )
-    assert "do not touch" in str(aim.press(here, far))
+    assert "not adjacent" in str(aim.press(here, far))
     assert aim.press(here, source) == "" and aim.chosen == SEA, "pressed again, it is let go"
     lonely = [t for t, owner in enumerate(here.owners) if owner == here.seat and here.dice[t] == 1]
     assert not lonely or "two dice" in str(aim.press(here, lonely[0]))
@@ -223,7 +223,7 @@ def test_the_keyboard_reaches_every_territory_and_tab_those_that_matter() -> Non
 
 @pytest.mark.parametrize(
     ("ours", "theirs", "said"),
-    [(3, 3, "45 %"), (5, 1, "> 99 %"), (7, 1, "100 %"), (1, 4, "< 1 %"), (1, 6, "0 %")],
+    [(3, 3, "45%"), (5, 1, ">99%"), (7, 1, "100%"), (1, 4, "<1%"), (1, 6, "0%")],
 )
 def test_odds_are_those_of_the_dice_and_only_what_is_certain_is_called_so(
     ours: int, theirs: int, said: str
@@ -297,16 +297,16 @@ def test_the_banner_says_who_left_who_hosts_the_milliseconds_and_that_the_dice_a
     story.on_table(before, 9.0)
     story.on_event(host_changed(), before, 10.0)
     first = story.banner(10.0, before)
-    assert first is not None and first.words == "Björn timed out. Ada hosts now: 84 ms.", (
+    assert first is not None and first.words == "Björn timed out. Ada is now the host (84 ms).", (
         "the dice are not known yet"
     )
     story.on_table(after, 10.01)
     shown = story.banner(10.02, after)
     assert shown is not None and (shown.tone, shown.words) == (
         "moved",
-        "Björn timed out. Ada hosts now: 84 ms. Same dice.",
+        "Björn timed out. Ada is now the host (84 ms). Same dice.",
     )
-    assert story.format_line(after.lines[-1]) == "Ada hosts now. Same dice. 84 ms"
+    assert story.format_line(after.lines[-1]) == "Ada is now the host. Same dice. 84 ms"
     assert story.banner(10.0 + BANNER_S, after) is None
     [move] = story.recent
     assert move.game == before.game
@@ -317,9 +317,9 @@ def test_the_banner_says_you_to_whom_it_means() -> None:
     story, (before, after) = HostChanges(), before_and_after()
     story.me = member_id(0)
     for cause, words in (
-        ("silent", "Björn timed out. You host now: 84 ms. Same dice."),
-        ("crashed", "Björn crashed. You host now: 84 ms. Same dice."),
-        ("handed over", "Björn handed over. You host now: 84 ms. Same dice."),
+        ("silent", "Björn timed out. You are now the host (84 ms). Same dice."),
+        ("crashed", "Björn crashed. You are now the host (84 ms). Same dice."),
+        ("handed over", "Björn handed over. You are now the host (84 ms). Same dice."),
     ):
         story.on_table(before, 9.0)
         story.on_event(host_changed(cause=cause), before, 10.0)
@@ -328,7 +328,7 @@ def test_the_banner_says_you_to_whom_it_means() -> None:
         story._last_host = b""
     story.me = member_id(1)
     told = story.migration_banner(story.recent[-1], after).words
-    assert told == "You handed over. Ada hosts now: 84 ms. Same dice."
+    assert told == "You handed over. Ada is now the host (84 ms). Same dice."
 
 
 def test_whoever_hosted_for_a_moment_only_is_not_told_that_it_hosts() -> None:
@@ -339,7 +339,7 @@ def test_whoever_hosted_for_a_moment_only_is_not_told_that_it_hosts() -> None:
     story.on_table(after, 10.01)  # Ada spoke first
     assert (
         story.migration_banner(story.recent[-1], after).words
-        == "Björn timed out. Ada hosts now: 84 ms. Same dice."
+        == "Björn timed out. Ada is now the host (84 ms). Same dice."
     )
 
 
@@ -379,10 +379,13 @@ def test_a_silent_host_is_amber_only_once_it_is_felt_and_no_quorum_is_red() -> N
     story.set_has_host(False, 10.0)
     assert story.banner(10.1, table) is None
     silent = story.banner(10.3, table)
-    assert silent is not None and (silent.tone, silent.words) == ("silent", "Host silent for 0.3 s, clock paused")
+    assert silent is not None and (silent.tone, silent.words) == (
+        "silent",
+        "Host not responding (0.3 s), clock paused",
+    )
     story.on_event(failover.QuorumLost(1, 2, ("Ada",)), table, 10.5)
     red = story.banner(10.6, table)
-    assert red is not None and red.tone == "alone" and red.words == "Ada does not answer: play waits."
+    assert red is not None and red.tone == "alone" and red.words == "Waiting for Ada to reconnect"
     assert [name for name, _ in red.actions] == ["wait", "alone"]
     story.wait()
     waiting = story.banner(10.7, table)
@@ -399,7 +402,7 @@ def test_who_only_watches_has_a_name_too() -> None:
     story.record_names([replace(status_of(table).members[0], member=watcher, name="Grace")])
     assert story.name_of(watcher, table) == "Grace" and story.name_of(member_id(0), table) == "Ada"
     line = Line(1, LineKind.HOST, 255, f"Ada left. {watcher.hex()[:8]} hosts now.")
-    assert story.format_line(line) == "Grace hosts now."
+    assert story.format_line(line) == "Grace is now the host."
 
 
 # --- words, agreement, what is saved, sounds ---
@@ -407,8 +410,8 @@ def test_who_only_watches_has_a_name_too() -> None:
 
 def test_who_would_host_next_and_why() -> None:
     table = table_of(4, 3)
-    assert texts.next_host(status_of(table)) == ("Björn", "up to date, fittest (90 %), 4 ms away")
-    assert texts.next_host(status_of(table, gone=(1,))) == ("Chloé", "up to date, fittest (82 %), 7 ms away")
+    assert texts.next_host(status_of(table)) == ("Björn", "up to date, best fitness 90%, 4 ms ping")
+    assert texts.next_host(status_of(table, gone=(1,))) == ("Chloé", "up to date, best fitness 82%, 7 ms ping")
     assert texts.next_host(status_of(table, gone=(1, 2, 3))) is None
 
 
