@@ -1,4 +1,4 @@
-"""A table without a network: orders go straight to the table, at a time the test sets."""
+"""Fixtures that apply commands directly to a game table, with no network and a clock that the test controls."""
 
 from __future__ import annotations
 
@@ -32,26 +32,28 @@ MEMBERS = tuple(bytes([number]) * 32 for number in range(1, 9))
 
 @dataclass
 class Room:
-    """A table, and the time."""
+    """A game table and the current cluster time, with helpers for applying commands."""
 
     table: Table = field(default_factory=Table)
     now_ms: int = 1_000
     members: tuple[bytes, ...] = MEMBERS
 
     def ask(self, command: Command, who: int | None = None, number: int = 0) -> Reply:
-        """Give an order as the `who`-th member; None is the host itself."""
+        """Apply a command from the member at index `who`, or from the host if `who` is None, and return the
+        reply.
+        """
         sender = None if who is None else self.members[who]
         self.table, reply = apply_order(self.table, Order(command, number), sender, self.now_ms)
         return reply
 
     def do(self, command: Command, who: int | None = None, number: int = 0) -> Accepted:
-        """Give an order that must be accepted."""
+        """Apply a command and assert that it is accepted."""
         reply = self.ask(command, who, number)
         assert isinstance(reply, Accepted), reply
         return reply
 
     def refused(self, command: Command, who: int | None = None, number: int = 0) -> str:
-        """Give an order that must be refused and change nothing; return the reason."""
+        """Apply a command, assert that it is refused and changes nothing, and return the reason."""
         before = self.table
         reply = self.ask(command, who, number)
         assert isinstance(reply, Refused), reply
@@ -59,7 +61,7 @@ class Room:
         return reply.reason
 
     def gather(self, people: int, **options: int) -> None:
-        """Seat so many people, all ready."""
+        """Seat `people` players, set the game options and mark all players as ready."""
         self.do(HostChanged(self.members[0]))
         for who in range(people):
             self.do(Join(f"Player {who}"), who)
@@ -72,7 +74,7 @@ class Room:
         self.do(Ready(luck.nonce_hash(bytes([who]) * 16, self.members[who], 0)), who)
 
     def deal(self, people: int, **options: int) -> None:
-        """Seat so many people and deal a game."""
+        """Seat `people` players and start a game."""
         self.gather(people, **options)
         self.begin(people)
 
@@ -83,13 +85,13 @@ class Room:
         assert self.table.phase is Phase.PLAY
 
     def on_turn(self) -> int:
-        """Return whose turn it is, as the number of the member."""
+        """Return the member index of the player whose turn it is."""
         seat = self.table.on_turn
         assert seat is not None
         return self.members.index(seat.member)
 
     def play(self, moves: int, skill: Skill = Skill.HARD) -> None:
-        """Let whoever is on turn make so many moves, or play to the end."""
+        """Play `moves` moves as a bot of the given skill would, stopping early if the game ends."""
         for _ in range(moves):
             if self.table.phase is not Phase.PLAY:
                 return

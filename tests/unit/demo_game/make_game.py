@@ -1,6 +1,6 @@
-"""Writes a replay and a storage as Hexhold of this version leaves them, to be kept in `data/` for a release.
+"""Writes a replay and a storage file with this version of Hexhold, as compatibility fixtures for `data/`.
 
-`python -m tests.unit.demo_game.make_game FOLDER` at the release's commit.
+Run `python -m tests.unit.demo_game.make_game FOLDER` at the release commit.
 """
 
 from __future__ import annotations
@@ -35,11 +35,13 @@ from tests.ui.replays import RecordedTable
 PEOPLE = tuple(bytes([number]) * 32 for number in (1, 2, 3))
 NAMES = ("Ada", "Björn", "Chloé")
 MOVES_STORED = 25
-"""Of the game in the storage: it is in the middle."""
+"""Number of moves to play before closing the storage file, so that the game is left unfinished."""
 
 
 def write_replay(path: Path) -> None:
-    """Let three people and a bot play, ask for what they may not, and change the host twice."""
+    """Save the replay of a game with three humans and a bot, including refused commands and two host
+    migrations.
+    """
     kept, count = RecordedTable(), 0
 
     def do(command: Command, sender: bytes | None = None) -> None:
@@ -84,8 +86,8 @@ def write_replay(path: Path) -> None:
 
 
 async def write_storage(path: Path) -> None:
-    """Play alone against two bots, and close the window in the middle of the game."""
-    storage = failover.SqliteStorage(path, machine=lambda: None)  # to be opened on any machine
+    """Play a solo game against two bots, and close the member in the middle of the game."""
+    storage = failover.SqliteStorage(path, machine=lambda: None)  # so that any computer can open the file
     serve = server(Pace(bot_delay_ms=0), lambda: None)
     async with failover.open_member(
         Hexhold(), storage=storage, create=True, name="Ada", serve=serve, bind="127.0.0.1"

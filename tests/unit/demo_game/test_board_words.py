@@ -1,4 +1,4 @@
-"""What the board tells its player: hints, what was taken, new dice, and when giving up is an option."""
+"""The board's hints, its markers for lost territories and new dice, and its offer to give up."""
 
 from __future__ import annotations
 

@@ -47,7 +47,7 @@ def test_each_skill_beats_the_one_below_it() -> None:
 @pytest.mark.parametrize(("players", "size"), [(2, SMALL), (3, SMALL)])
 def test_no_seat_is_far_above_its_fair_share(players: int, size: land.Size) -> None:
     tally = balance.measure(100, size, [Skill.MEDIUM] * players)
-    assert max(tally.share(seat) for seat in range(players)) < 1.85  # 1.6, and the noise of 100 games
+    assert max(tally.share(seat) for seat in range(players)) < 1.85  # 1.6 plus sampling noise for 100 games
 
 
 def test_without_compensation_the_first_seat_wins_most_games() -> None:

@@ -75,7 +75,7 @@ def test_a_name_that_is_too_long_is_cut_with_a_word(monkeypatch: pytest.MonkeyPa
 
 
 class Windows:
-    """In place of the window: what it was opened with."""
+    """Replaces the window and records the options that it would have been opened with."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.shown: list[tuple[start.DisplayOptions, start.LaunchOptions, SessionConfig, str | None]] = []
@@ -226,7 +226,7 @@ def test_the_figures_are_those_measured() -> None:
 
 
 class Unreadable(io.StringIO):
-    """What `nohup` gives a program that was started at a terminal."""
+    """Simulates the unreadable standard input that `nohup` gives a program started from a terminal."""
 
     def readline(self, size: int | None = -1, /) -> str:
         raise OSError("Bad file descriptor")
@@ -256,7 +256,7 @@ def test_an_account_without_a_home_gets_one_clear_line(command: Any, monkeypatch
 
 
 def test_names_that_the_code_page_does_not_have_end_no_command(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Windows gives a pipe or a file the old one."""
+    """Windows uses a legacy code page for output to pipes and files."""
     tell = click.command()(lambda: click.echo("Zoë 王小明"))
     monkeypatch.setattr("demo_game.cli.sim.sim", tell)
     result = CliRunner(charset="cp1252").invoke(main, ["sim"])

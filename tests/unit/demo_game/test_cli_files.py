@@ -53,7 +53,7 @@ def run(*arguments: object, **more: Any) -> Any:
 
 @pytest.fixture(scope="module")
 def game() -> Replay:
-    """Two players, three rounds, one change of host, some chat."""
+    """Return the replay of a three-round game with two players, one host migration and a chat message."""
     kept = RecordedTable()
     index = 0
 

@@ -145,7 +145,7 @@ def test_every_command_is_read_back(kind: type[Command]) -> None:
 
 
 def example(kind: type[Command]) -> Command:
-    """Return a command of this kind with something in every field."""
+    """Return a command of the given type with a sample value in every field."""
     filled = {"str": "Zoë", "bytes": b"\1\2", "Option": Option.TURN, "Skill": 2}
     hints = kind.__annotations__
     return kind(**{name: filled.get(str(hint), 7) for name, hint in hints.items()})  # type: ignore[arg-type]

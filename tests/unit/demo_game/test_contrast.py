@@ -1,4 +1,4 @@
-"""Every text on every screen stands out by 4.5 to 1, as WCAG asks for, by the colours that are drawn."""
+"""All text on every screen has the contrast ratio of at least 4.5:1 that WCAG requires."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def test_every_text_stands_out(show: Callable[[Game], None], tmp_path: Path) -> 
     game.saved.settings = Settings(name="Ada", learned=2)
     show(game)
     page = game.page(FrameContext(1280.0, 720.0, lambda text, size, bold: len(text) * size * 0.56))
-    # What a card lies on is darkened, and not to be read.
+    # Content under an overlay is dimmed and not meant to be read.
     weak = [
         (text.words, ratio)
         for text, ratio in contrasts(page, OVERLAY_LAYERS * len(game.overlays))

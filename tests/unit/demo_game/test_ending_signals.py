@@ -1,4 +1,4 @@
-"""What ends the game, and what must not."""
+"""Which signals shut the game down."""
 
 import signal
 

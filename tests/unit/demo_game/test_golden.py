@@ -1,4 +1,6 @@
-"""Values that must never change: a member with other dice than its peers would diverge from them."""
+"""Golden values that must never change, because a member that rolls different dice would diverge from its
+peers.
+"""
 
 from __future__ import annotations
 

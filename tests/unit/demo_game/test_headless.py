@@ -1,4 +1,4 @@
-"""What a headless host says to those who would join: the ticket, and a short code until the game begins."""
+"""A headless host prints its ticket, and offers a short code until the game starts."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ END_AT_S = 60.0
 
 
 class Member:
-    """A member whose game begins after a while; nobody answers its requests."""
+    """A fake member whose game starts at `PLAY_AT_S` and whose requests never get a reply."""
 
     id = bytes(32)
 
@@ -76,7 +76,7 @@ def said(
     phase: Phase = Phase.LOBBY,
     **how: Any,
 ) -> tuple[list[str], Member, list[dict[str, Any]]]:
-    """Run a headless host for ten minutes; return its lines, its member and its journal."""
+    """Run a headless host for `END_AT_S` virtual seconds, and return its output lines, member and journal."""
     member, lines, out = Member(refusal, phase), [], io.StringIO()
 
     @asynccontextmanager

@@ -141,7 +141,7 @@ def test_the_watch_notes_each_change_once(room: Any) -> None:
 
 
 def alone(room: Any, bots: int = 2, **options: int) -> None:
-    """Seat one person and bots, and deal a game."""
+    """Start a game with one human and `bots` bots."""
     room.do(HostChanged(room.members[0]))
     room.do(Join("Ada"), 0)
     for name, value in {"players": bots + 1, "map": 0, **options}.items():

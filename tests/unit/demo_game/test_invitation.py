@@ -1,4 +1,4 @@
-"""The lobby's short code: who has one open, and for how long."""
+"""The lobby's short code and tickets: which member offers them, and for how long."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ ADA, BJOERN = member_id(0), member_id(1)
 
 
 class FakeMember:
-    """What a window asks its member for; each code is another one."""
+    """A fake member that issues tickets and short codes. Each short code is different."""
 
     def __init__(self, member: bytes) -> None:
         self.id, self.is_host, self.codes, self.is_open = member, False, 0, False
         self.tickets: list[bytes] = []
-        """Of the whole table."""
+        """The IDs of the open invites, shared by all members at the table."""
 
     def invite(self, **_: Any) -> Future[str]:
         self.tickets.append(b"%d" % len(self.tickets))
@@ -44,7 +44,7 @@ class FakeMember:
         self.is_open = False
 
     def relist(self, title: str) -> None:
-        """Nobody looks at it here."""
+        """Ignore the title, which these tests do not check."""
 
 
 def done(value: str) -> Future[str]:
@@ -65,7 +65,7 @@ class Lobby:
         self.gone: tuple[int, ...] = ()
 
     def hosted_by(self, host: bytes) -> tuple[str, str]:
-        """Let this one host for some pictures; return the codes that the two windows show."""
+        """Poll for a few frames with `host` as the host, and return the codes that the two windows show."""
         status = replace(status_of(self.table, self.gone), host=failover.MemberId(host))
         for member in self.members.values():
             member.is_host = member.id == host

@@ -32,7 +32,8 @@ def test_dice_are_fair() -> None:
     faces = Counter(face for k in range(3_000) for face in luck.roll(SEED, "attack", 0, k, 8))
     assert set(faces) == {1, 2, 3, 4, 5, 6}
     fair = 3_000 * 8 / 6
-    assert sum((count - fair) ** 2 / fair for count in faces.values()) < 20.5  # chi squared, 5 degrees, 0.1 %
+    # Chi-squared test, 5 degrees of freedom, p = 0.001.
+    assert sum((count - fair) ** 2 / fair for count in faces.values()) < 20.5
 
 
 def test_a_longer_roll_begins_with_the_shorter_one() -> None:

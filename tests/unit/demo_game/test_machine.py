@@ -76,7 +76,7 @@ def check(table: Table) -> None:
 
 
 class Chaos:
-    """Random commands, most of them plausible, from one seed."""
+    """Generates random, mostly plausible commands from a seed."""
 
     def __init__(self, seed: int) -> None:
         self.dice = random.Random(seed)
@@ -189,7 +189,7 @@ def test_a_snapshot_in_mid_game_is_exact_and_frozen(room: Any) -> None:
     order = Order(bot_move(machine.view(), Skill.HARD))
     sender = room.table.on_turn.member
     machine.apply(encode_order(order), Context(1, sender, 5.0))  # type: ignore[arg-type]
-    copy.restore(pieces)  # made after a change, of the state before it
+    copy.restore(pieces)  # the snapshot is consumed after the move, but must not include it
     assert copy.digest() == digest != machine.digest()
     assert copy.view() == room.table
     copy.apply(encode_order(order), Context(1, sender, 5.0))  # type: ignore[arg-type]
@@ -214,7 +214,7 @@ def test_the_state_is_small(room: Any) -> None:
     for number in range(50):
         room.now_ms += 10_000
         room.do(Chat(f"a line of usual length, number {number:02}, about sixty characters"), number % 8)
-    assert core < 2_600  # seats, map, clock, history, and what the table told so far
+    assert core < 2_600  # seats, map, clock, history and announcements
     assert len(encode(room.table)) < 6_000
 
 
@@ -227,7 +227,7 @@ def test_the_time_is_cut_to_milliseconds_at_the_border() -> None:
 
 
 def test_a_snapshot_of_a_table_that_no_game_leads_to_is_refused(room: Any) -> None:
-    """A stranger's host may have written it."""
+    """The snapshot may come from an untrusted host."""
     room.deal(2)
     table, machine = room.table, Hexhold()
     machine.restore([encode(table)])

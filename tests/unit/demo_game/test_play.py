@@ -1,6 +1,6 @@
-"""Headless players and the host function together, over a stand-in for the library, in virtual time.
+"""Headless players and the host function, run together on a fake cluster in virtual time.
 
-The stand-in keeps one table, gives every entry its index and time, and can end a tenure at any moment.
+The fake cluster holds one table, assigns each entry an index and a time, and can replace the host at any moment.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ MEMBERS = [bytes([n]) * 32 for n in range(1, 5)]
 
 
 class Cluster:
-    """All members in one: requests wait here for whoever hosts."""
+    """A fake cluster with a single copy of the state. Requests are queued here until a host handles them."""
 
     def __init__(self) -> None:
         self.out = io.StringIO()
@@ -67,7 +67,7 @@ class Cluster:
     async def tenure(
         self, member: bytes, seconds: float, pace: Pace, is_paused: Callable[[], bool] = lambda: False
     ) -> None:
-        """Let a member host for so long; then its host function is cancelled, wherever it is."""
+        """Run the host function on `member` for `seconds`, and then cancel it."""
         self.term += 1
         self.resumed = trio.current_time()
         with trio.move_on_after(seconds):
@@ -137,7 +137,9 @@ class Member:
 
 
 async def session(tenures: list[tuple[int, float]], pace_s: float = 0.2) -> tuple[Cluster, dict[str, Any]]:
-    """Let three players play while hosts come and go; return the cluster and everybody's records."""
+    """Run three players under a series of (member index, seconds) hosts, and return the cluster and all
+    journals.
+    """
     cluster = Cluster()
     journals = [io.StringIO() for _ in range(3)]
     async with trio.open_nursery() as nursery:
@@ -157,13 +159,13 @@ async def session(tenures: list[tuple[int, float]], pace_s: float = 0.2) -> tupl
 
 
 async def _play_later(number: int, member: Member, player: Player, journal: Journal) -> None:
-    """Sit down in order: the seats' order is a part of the seed."""
+    """Join in a fixed order, because the seat order affects the seed."""
     await trio.sleep(number)
     await play(member, player, journal)  # type: ignore[arg-type]
 
 
 async def _set(cluster: Cluster, option: Option, value: int) -> None:
-    """Ask until the first player has his seat."""
+    """Wait until the first player has a seat, and then set an option as that player."""
     while not cluster.table.seats:  # noqa: ASYNC110
         await trio.sleep(0.01)
     await Member(cluster, cluster.table.seats[0].member).request(encode_order(Order(SetOption(option, value))))
@@ -207,7 +209,7 @@ async def test_the_host_notes_absence_and_a_bot_plays_on(autojump_clock: trio.te
         while cluster.table.phase is not Phase.PLAY:  # noqa: ASYNC110
             await trio.sleep(0.1)
         nursery.cancel_scope.cancel()
-    cluster.present = frozenset({MEMBERS[0]})  # and nobody plays by himself any more
+    cluster.present = frozenset({MEMBERS[0]})  # the players' tasks have stopped too
     turn = cluster.table.turn
     with trio.move_on_after(100):
         await cluster.tenure(MEMBERS[0], 1e9, Pace(bot_delay_ms=100))

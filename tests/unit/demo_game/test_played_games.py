@@ -1,4 +1,4 @@
-"""What is kept of finished games: results, statistics, replays up to a bound."""
+"""The records of finished games: results, statistics and a limited number of replays."""
 
 from __future__ import annotations
 

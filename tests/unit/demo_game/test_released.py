@@ -1,4 +1,4 @@
-"""What released versions of Hexhold stored opens whole: replays are verified, and games go on."""
+"""Files from released versions of Hexhold still work: replays verify, and saved games resume."""
 
 from __future__ import annotations
 

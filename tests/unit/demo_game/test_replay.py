@@ -73,7 +73,7 @@ class Context:
 
 
 class Log:
-    """Orders for several machines, as a cluster gives them: each index once, the same to everybody."""
+    """Applies the same commands with the same log indexes to several state machines, as a cluster would."""
 
     def __init__(self, *machines: Any) -> None:
         self.machines = list(machines)
@@ -110,7 +110,7 @@ class Log:
         assert self.table.phase is Phase.PLAY
 
     def play(self, moves: int = 10_000) -> None:
-        """Play on, at most to the end; the hosts change once on the way, and some say what is refused."""
+        """Play up to `moves` moves, with one host migration, chat messages and some refused commands."""
         for number in range(moves):
             seat = self.table.on_turn
             if seat is None:
@@ -143,7 +143,7 @@ def replay_of(kept: RecordedTable) -> Replay:
 
 
 def forged(start: Table, entries: tuple[Entry, ...]) -> Replay:
-    """What somebody writes who changes a game and computes all claims anew."""
+    """Return a replay of the given entries with all checksums recomputed, as a forger would produce it."""
     chain, table = start_chain(start), start
     claims = [Claim(chain[:8], digest_of(start))]
     made = build_replay(start, entries, claims, chain, start, is_cut=False)
@@ -334,7 +334,7 @@ def test_entries_left_out_doubled_or_swapped_are_found(game: Replay) -> None:
 
 
 def test_a_forgery_is_in_order_by_itself_and_another_players_file_shows_it(game: Replay) -> None:
-    """What `verify` does not prove, as the docs say."""
+    """Demonstrates the documented limit of `verify`."""
     assert forged(game.start, game.entries) == game
     entries = game.entries[:20] + game.entries[21:]
     forgery = forged(game.start, entries)
@@ -385,7 +385,7 @@ def test_cut_off_files_and_files_with_more_are_bad(game: Replay) -> None:
 
 
 def made_up_tables(table: Table) -> list[Table]:
-    """Tables that no game leads to, each of which would harm somebody."""
+    """Return invalid variants of `table` that no game can produce and that would be unsafe to load."""
     position, seat = table.position, table.seats[0]
     assert position is not None
     seats = table.seats[1:]
@@ -419,7 +419,7 @@ def test_a_made_up_start_is_refused_before_it_is_played() -> None:
 
 @pytest.mark.slow
 def test_a_forged_start_never_breaks_anything_worse_than_the_replay() -> None:
-    """A forger computes all claims anew, so that the start is really played from."""
+    """A forger can recompute all checksums, so playback really does start from the modified state."""
     kept = RecordedTable()
     log = Log(kept)
     log.gather()

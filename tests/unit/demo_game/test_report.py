@@ -1,4 +1,4 @@
-"""The text about a machine that its owner sends to us."""
+"""The system report that `showcase --report` writes for users to send to the developers."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def _few_tries(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def asked(tmp_path: Path, *arguments: str) -> tuple[Any, str]:
-    """Ask for a report; return the result and what was written."""
+    """Run `showcase --report`, and return the command's result and the report."""
     file = tmp_path / "report.txt"
     result = CliRunner().invoke(main, ["showcase", "--report", str(file), *arguments])
     return result, file.read_text(encoding="utf-8")

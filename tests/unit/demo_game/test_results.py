@@ -1,4 +1,4 @@
-"""The end of a game in words: who came where, why, and whose dice were lucky."""
+"""The results dialog's contents: rankings, reasons for the outcome and luck ratings."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The showcase's players: how they are ended, as each system does it, and what is read from their journals."""
+"""The showcase's player processes: shutdown on each platform, journal checks and timeouts."""
 
 from __future__ import annotations
 
@@ -23,7 +23,9 @@ CTRL_BREAK = 1
 
 
 class Process:
-    """On Windows every signal but Ctrl+Break, which needs a console, ends a process at once, with status 1."""
+    """A fake `Popen`. On Windows, any signal but Ctrl+Break, which needs a console, kills a process with status
+    1.
+    """
 
     failure: Exception | None = None
 

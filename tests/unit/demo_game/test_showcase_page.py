@@ -1,4 +1,4 @@
-"""The showcase in windows, as far as it needs no screen: places, the overview page, pictures as bytes."""
+"""The parts of the windowed showcase that need no display: tiling, the overview page and PNG encoding."""
 
 from __future__ import annotations
 

@@ -164,7 +164,7 @@ def test_an_absent_player_on_turn_is_waited_for_thirty_seconds(room: Any) -> Non
     room.now_ms += 1
     room.do(a_move(room))
     assert room.table.on_turn.missed == 0
-    room.do(a_move(room), absent)  # he is back, in the middle of it
+    room.do(a_move(room), absent)  # the player reconnects during the turn
     assert not room.table.on_turn.away_ms
     assert "a human player controls" in room.refused(a_move(room))
 

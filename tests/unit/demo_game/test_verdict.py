@@ -63,7 +63,7 @@ def test_the_gap_ends_with_the_first_acceptance_under_a_later_host() -> None:
         "Ben": [
             BEN,
             answer("02", 9.9),
-            answer("03", 10.001),  # accepted by the old host, still on its way
+            answer("03", 10.001),  # accepted by the old host, reply still in flight
             answer("04", 10.07, NO),
             answer("05", 10.084),
             answer("06", 10.2),

@@ -1,4 +1,4 @@
-"""Back to a game that goes on: which games are offered, and what a join in vain uses up."""
+"""Rejoining from the menu: which saved games are offered, and what a failed join leaves behind."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def desk(tmp_path: Path) -> Desk:
 
 
 def left(saved: Saved, name: str, words: str, *people: str) -> Path:
-    """Note a game that was left, with a storage."""
+    """Add a saved game with an empty storage file, and return its folder."""
     folder = saved.folder / name
     folder.mkdir(exist_ok=True)
     (folder / STORAGE).touch()
@@ -72,7 +72,7 @@ def test_many_games_are_all_on_a_card_and_can_be_forgotten(desk: Desk) -> None:
 
 def test_a_join_in_vain_leaves_the_folder_as_it_was(tmp_path: Path) -> None:
     folder = tmp_path / "data"
-    for ticket in ("failover1-mistyped", None):  # None: an earlier run had begun to join, and resumes now
+    for ticket in ("failover1-mistyped", None):  # None resumes a join that an earlier run started
         link = Link(SessionConfig("Ada", folder, ticket=ticket, bind="127.0.0.1"), lambda: None)
         link.join()
         assert link.error and not has_game(folder)

@@ -1,4 +1,4 @@
-"""What keys and presses mean, without a screen: the game behind the window, with a made-up table."""
+"""Keyboard and mouse handling in the window's `Game` object, with a fake table and no display."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ from tests.ui.scenes import Played, played, table_of, with_turn_of
 
 
 class Desk:
-    """A game with a clock of its own, and what it asked for."""
+    """Drives a `Game` with a fake clock, and records its sounds, clipboard and exit request."""
 
     def __init__(self, folder: Path) -> None:
         self.now, self.sounds, self.clipboard, self.ended = 100.0, [], "", False
@@ -110,7 +110,7 @@ def test_letters_of_a_chat_are_no_commands_not_even_when_the_game_begins_meanwhi
     lobby = Lobby(desk.game)
     desk.game.show(lobby)
     desk.keys("t")
-    desk.game.type("t")  # the letter of the key that opened the line
+    desk.game.type("t")  # the text event of the key that opened the chat
     for letter in "are":
         desk.game.key(letter)
         desk.game.type(letter)
@@ -130,7 +130,7 @@ def test_the_first_letter_of_a_line_is_kept_also_where_letters_come_before_their
     desk.game.type("t")
     desk.game.key("t")
     desk.game.released()
-    for letter in "hi":  # as macOS has it
+    for letter in "hi":  # macOS sends events in this order
         desk.game.type(letter)
         desk.game.key(letter)
         desk.game.released()

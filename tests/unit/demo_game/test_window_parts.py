@@ -1,4 +1,4 @@
-"""What the window is made of, as far as it needs no screen: fields, pages, aim, fights, the story, files."""
+"""Window components that need no display: fields, layout, aiming, animation, banners and saved files."""
 
 from __future__ import annotations
 
@@ -232,11 +232,11 @@ def test_odds_are_those_of_the_dice_and_only_what_is_certain_is_called_so(
     assert odds(here, 0, 1) == said
 
 
-# --- fights ---
+# --- attack animations ---
 
 
 def fought(count: int) -> list[Table]:
-    """Return tables right after so many attacks, one after the other."""
+    """Return the table after each of `count` consecutive attacks."""
     table = table_of(4, 0)
     found: list[Table] = []
     assert table.position is not None
@@ -273,7 +273,7 @@ def test_a_picture_that_lags_gives_up_following(each_s: float) -> None:
     assert shown is not None and not shown.running and shown.position is tables[-1].position
 
 
-# --- the story ---
+# --- host migration banners ---
 
 
 def host_changed(gap_ms: float = 84.0, cause: str = "silent") -> failover.HostChanged:
@@ -336,7 +336,7 @@ def test_whoever_hosted_for_a_moment_only_is_not_told_that_it_hosts() -> None:
     story.me = member_id(2)
     story.on_table(before, 9.0)
     story.on_event(replace(host_changed(), host=member_id(2)), before, 10.0)
-    story.on_table(after, 10.01)  # Ada spoke first
+    story.on_table(after, 10.01)  # Ada's command is the first to be applied
     assert (
         story.migration_banner(story.recent[-1], after).words
         == "Björn timed out. Ada is now the host (84 ms). Same dice."
@@ -405,7 +405,7 @@ def test_who_only_watches_has_a_name_too() -> None:
     assert story.format_line(line) == "Grace is now the host."
 
 
-# --- words, agreement, what is saved, sounds ---
+# --- labels, digest agreement, saved files and sounds ---
 
 
 def test_who_would_host_next_and_why() -> None:
