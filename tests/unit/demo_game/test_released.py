@@ -31,7 +31,7 @@ def test_a_replay_is_verified(stored: Path) -> None:
 
 async def until(seen: Callable[[], bool]) -> None:
     with trio.fail_after(DEADLINE_S):
-        while not seen():  # noqa: ASYNC110 - the table is one reference; nobody sets an event
+        while not seen():  # noqa: ASYNC110 - no event signals a state change
             await trio.sleep(0.01)
 
 

@@ -189,7 +189,7 @@ def test_it_can_be_saved_at_any_time_in_the_game() -> None:
     log = Log(kept)
     assert kept.replay() is None
     log.gather()
-    assert kept.replay() is None, "a lobby is no game"
+    assert kept.replay() is None, "the lobby is not recorded"
     log.begin()
     lengths = []
     for _ in range(20):

@@ -92,7 +92,7 @@ def test_the_named_folder_is_used_until_a_game_is_in_it(tmp_path: Path) -> None:
     third.data.mkdir()
     (third.data / STORAGE).touch()
     assert latest_game(named) == start.LaunchOptions(data=named).folder == third.data, (
-        "it goes on where it was last"
+        "the most recent game is resumed"
     )
 
 

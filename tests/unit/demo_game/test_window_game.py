@@ -292,4 +292,4 @@ def test_a_click_that_comes_before_the_last_answer_is_not_lost(desk: Desk) -> No
     desk.now += DEFERRED_INPUT_S
     link.pending = None
     desk.game.step()
-    assert len(link.asked) == 1, "after a change of host nobody expects it any more"  # type: ignore[attr-defined]
+    assert len(link.asked) == 1, "deferred input expires"  # type: ignore[attr-defined]

@@ -47,7 +47,7 @@ def test_a_line_takes_letters_where_its_cursor_is_and_never_more_than_it_may() -
         field.type(typed)
     field.move(-2)
     field.type("XYZQ")
-    assert (field.text, field.cursor) == ("aXYZbé", 4), "what is too much is left out"
+    assert (field.text, field.cursor) == ("aXYZbé", 4), "excess characters are dropped"
     field.backspace()
     field.delete()
     field.home()
@@ -182,7 +182,7 @@ def test_a_press_chooses_attacks_or_says_why_not() -> None:
         t for t, owner in enumerate(here.owners) if owner != here.seat and t not in here.land.neighbours[source]
     )
     assert "not adjacent" in str(aim.press(here, far))
-    assert aim.press(here, source) == "" and aim.chosen == SEA, "pressed again, it is let go"
+    assert aim.press(here, source) == "" and aim.chosen == SEA, "a second click deselects"
     lonely = [t for t, owner in enumerate(here.owners) if owner == here.seat and here.dice[t] == 1]
     assert not lonely or "two dice" in str(aim.press(here, lonely[0]))
 
@@ -427,7 +427,7 @@ def test_members_agree_on_the_newest_digest_that_can_be_compared() -> None:
     one.receive_untrusted(b"o", told, 1.0)
     assert one.summary(1.0) == ("10101010", 2, 2) and one.summary_text(1.0) == "10101010 on 2 of 2"
     one.receive_untrusted(b"b", stale, 1.0)
-    assert one.summary(1.0) == ("10101010", 2, 3), "another digest of the same entry is not agreement"
+    assert one.summary(1.0) == ("10101010", 2, 3), "a different digest for the same entry is a mismatch"
     assert one.summary(1.1 + FRESH_S) == ("10101010", 1, 1)
     for body in (b"", b"d", b"p" * 25, told[:-1], told + b"x"):
         one.receive_untrusted(b"z", body, 1.0)
