@@ -29,7 +29,7 @@ def words(table: Table, learned: int = HAS_ENDED, *, has_chosen: bool = False, p
     return given.words if given is not None else ""
 
 
-def test_three_hints_come_one_after_the_other_and_no_more(mine: Table) -> None:
+def test_three_hints_are_shown_in_order_and_only_once(mine: Table) -> None:
     assert words(mine, 0) == advice.CHOOSE
     assert words(mine, 0, has_chosen=True) == advice.ATTACK
     assert words(mine, HAS_ATTACKED) == advice.END
@@ -37,14 +37,14 @@ def test_three_hints_come_one_after_the_other_and_no_more(mine: Table) -> None:
     assert words(with_turn_of(mine, 1), 0) == words(mine, 0, place=-1) == ""
 
 
-def test_whose_seat_a_bot_plays_is_told_how_to_take_it_back(mine: Table) -> None:
+def test_player_replaced_by_a_bot_is_shown_how_to_take_over(mine: Table) -> None:
     slept = replace(mine, seats=(replace(mine.seats[0], missed=2), *mine.seats[1:]))
     assert words(slept) == words(with_turn_of(slept, 3)) == advice.BOT_PLAYS
     gone = replace(slept, seats=(replace(slept.seats[0], standing=Standing.SURRENDERED), *slept.seats[1:]))
     assert words(gone) == ""
 
 
-def test_giving_up_is_offered_late_and_with_little_land_alone(mine: Table) -> None:
+def test_giving_up_is_offered_only_late_in_the_game_with_few_territories(mine: Table) -> None:
     assert mine.position is not None
     few = bytes([0] * 4 + [1 + t % 5 for t in range(36)])
     for owners, round_, offered in ((few, 3, True), (few, 2, False), (bytes([0]) + few[:-1], 3, False)):
@@ -57,7 +57,7 @@ def attacked(table: Table, seat: int, foe: int, target: int, *, captured: bool =
     return replace(table, battle=Battle(seat, foe, 0, target, b"\6", b"\1", captured))
 
 
-def test_what_was_taken_meanwhile_is_remembered_until_the_player_attacks(mine: Table) -> None:
+def test_lost_territories_stay_marked_until_the_player_attacks(mine: Table) -> None:
     changes = RecentChanges()
     attacks = [
         attacked(mine, 2, 0, 7),
@@ -71,7 +71,7 @@ def test_what_was_taken_meanwhile_is_remembered_until_the_player_attacks(mine: T
     assert changes.taken == {}
 
 
-def test_new_dice_are_marked_the_players_own_for_longer(room: Any) -> None:
+def test_new_dice_are_marked_and_the_players_own_stay_marked_longer(room: Any) -> None:
     room.deal(2, map=0, turn=0)
     queue, before = AttackQueue(lambda: None), room.table
     room.do(EndTurn(before.turn, 0), room.on_turn())
@@ -88,7 +88,7 @@ def test_new_dice_are_marked_the_players_own_for_longer(room: Any) -> None:
         assert changes.new_dice(100.0 + seconds) == {} and changes.next_expiry_s(100.0 + seconds) is None
 
 
-def test_a_turns_end_forgets_what_was_taken_before_it() -> None:
+def test_ending_the_players_turn_clears_the_lost_territory_markers() -> None:
     changes = RecentChanges()
     changes.taken = {3: 1}
     changes.update([], [NewDice(1, ((5, 1),))], 0, 1.0)

@@ -11,7 +11,7 @@ from demo_game.rules.bots import Skill, chance, decide
 from demo_game.rules.land import SMALL, STANDARD
 
 
-def test_the_chances_are_those_of_counting_all_throws() -> None:
+def test_attack_odds_match_an_enumeration_of_all_rolls() -> None:
     for a, d in itertools.product((1, 2, 3), (1, 2, 3)):
         throws = list(itertools.product(range(1, 7), repeat=a + d))
         wins = sum(sum(throw[:a]) > sum(throw[a:]) for throw in throws)
@@ -19,7 +19,7 @@ def test_the_chances_are_those_of_counting_all_throws() -> None:
 
 
 @pytest.mark.parametrize("skill", Skill)
-def test_a_bot_answers_alike_however_often_it_is_asked_and_only_allowed_moves(skill: Skill) -> None:
+def test_bot_moves_are_deterministic_and_legal(skill: Skill) -> None:
     for number in range(30):
         start = rules.deal(balance.seed_number(number), 4, STANDARD)
         move = decide(start, skill)
@@ -29,7 +29,7 @@ def test_a_bot_answers_alike_however_often_it_is_asked_and_only_allowed_moves(sk
 
 @pytest.mark.long
 @pytest.mark.parametrize(("skill", "low", "high"), [(Skill.EASY, 55, 95), (Skill.HARD, 0, 25)])
-def test_alone_among_four_a_newcomer_beats_easy_bots_and_loses_to_hard_ones(
+def test_beginner_in_a_four_player_game_beats_easy_bots_and_loses_to_hard_ones(
     skill: Skill, low: int, high: int
 ) -> None:
     tally = balance.measure(60, STANDARD, [skill] * 4, with_newcomer=True)
@@ -56,7 +56,7 @@ def test_without_compensation_the_first_seat_wins_most_games() -> None:
 
 
 @pytest.mark.parametrize("module", [rules, bots, luck, land, balance])
-def test_the_pure_rooms_import_nothing_that_is_not_pure(module: object) -> None:
+def test_rules_modules_import_only_pure_modules(module: object) -> None:
     allowed = {
         "__future__",
         "collections",

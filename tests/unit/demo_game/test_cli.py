@@ -60,14 +60,16 @@ def test_every_command_has_help(command: str) -> None:
         (("--name", "Ada", "host"), "unexpected extra argument (host)"),
     ],
 )
-def test_mistakes_get_one_clear_line_and_a_status(arguments: tuple[str, ...], words: str) -> None:
+def test_usage_errors_print_one_line_and_exit_with_a_nonzero_status(
+    arguments: tuple[str, ...], words: str
+) -> None:
     result = run(*arguments, env={cli_options.TICKET_VARIABLE: ""})
     assert result.exit_code != 0 and not isinstance(result.exception, OSError)
     last = [line for line in result.output.splitlines() if line.startswith("Error")]
     assert len(last) == 1 and words in last[0]
 
 
-def test_a_name_that_is_too_long_is_cut_with_a_word(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_overlong_name_is_truncated_with_a_notice(monkeypatch: pytest.MonkeyPatch) -> None:
     windows = Windows(monkeypatch)
     result = run("--name", "Wilhelmina Aurelia von Württemberg")
     assert "limited to 32 characters" in result.output and result.exit_code == 0
@@ -90,7 +92,7 @@ class Windows:
 
 
 @pytest.mark.parametrize("word", [(), ("menu",)])
-def test_options_without_a_command_are_those_of_the_menu(
+def test_options_without_a_command_apply_to_the_menu(
     word: tuple[str, ...], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     windows = Windows(monkeypatch)
@@ -102,13 +104,13 @@ def test_options_without_a_command_are_those_of_the_menu(
     assert dev.dev and small.size == (960, 540) and opening.name == name == "Ada"
 
 
-def test_help_without_a_command_is_of_all_commands() -> None:
+def test_help_without_a_command_lists_all_commands() -> None:
     for word in ("-h", "--help"):
         result = run(word)
         assert result.exit_code == 0 and "Commands:" in result.output and "showcase" in result.output
 
 
-def test_without_a_display_no_window_is_tried(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_window_is_opened_without_a_display(monkeypatch: pytest.MonkeyPatch) -> None:
     windows = Windows(monkeypatch)
     monkeypatch.setattr(start, "has_display", lambda: False)
     result = run("--dev")
@@ -160,7 +162,7 @@ def test_a_window_gives_the_addresses_to_its_member(tmp_path: Path, monkeypatch:
     assert [each["addresses"] for each in given] == [("203.0.113.5:7777",)]
 
 
-def test_an_address_that_is_none_is_named_before_anything_is_made(tmp_path: Path) -> None:
+def test_invalid_address_is_reported_before_any_file_is_created(tmp_path: Path) -> None:
     for addresses, words in (
         (["here"], "invalid address 'here'"),
         (["a.b:1", "c.d:2", "e.f:3"], "at most 2 may be host names"),
@@ -171,7 +173,9 @@ def test_an_address_that_is_none_is_named_before_anything_is_made(tmp_path: Path
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_ticket_comes_from_anywhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ticket_is_read_from_an_argument_a_file_or_the_environment(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     (tmp_path / "ticket").write_text("fo1-abc\n def\n", encoding="utf-8")
     assert cli_options.read_ticket(f"@{tmp_path / 'ticket'}") == "fo1-abcdef"
     for encoding in ("utf-8-sig", "utf-16"):  # as Notepad and PowerShell save it
@@ -182,7 +186,7 @@ def test_a_ticket_comes_from_anywhere(tmp_path: Path, monkeypatch: pytest.Monkey
     assert cli_options.read_ticket(" k7qf 3mda\n") == "k7qf3mda"
 
 
-def test_lines_typed_by_players_are_understood(room: Any) -> None:
+def test_typed_commands_are_parsed(room: Any) -> None:
     room.deal(2)
     player = Player(room.members[0], "Ada", secret=bytes(32))
     turn = room.table.turn
@@ -201,7 +205,7 @@ def test_lines_typed_by_players_are_understood(room: Any) -> None:
             console.parse_command(line, Table(), player)
 
 
-def test_the_figures_are_those_measured() -> None:
+def test_showcase_json_contains_the_measurements() -> None:
     failovers = [
         Failover(Departure.QUIT, "Chloé", "Ada", 12.0),
         Failover(Departure.CRASH, "Ada", "Björn", 84.24),
@@ -235,7 +239,7 @@ class Unreadable(io.StringIO):
 @pytest.mark.parametrize(
     ("given", "goes_on"), [(io.StringIO(""), True), (Unreadable(), True), (io.StringIO("help\n"), False)]
 )
-async def test_a_game_at_which_nobody_can_type_goes_on(
+async def test_game_keeps_running_without_usable_standard_input(
     given: io.StringIO, goes_on: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("sys.stdin", given)
@@ -246,7 +250,7 @@ async def test_a_game_at_which_nobody_can_type_goes_on(
 
 
 @pytest.mark.parametrize("command", [main, witness])
-def test_an_account_without_a_home_gets_one_clear_line(command: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_home_folder_gives_a_one_line_error(command: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     def no_home(name: str) -> Path:
         raise RuntimeError("could not determine the home directory")
 
@@ -255,7 +259,7 @@ def test_an_account_without_a_home_gets_one_clear_line(command: Any, monkeypatch
     assert result.exit_code == 1 and result.output.startswith("Error: cannot find your home folder: set HOME")
 
 
-def test_names_that_the_code_page_does_not_have_end_no_command(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_characters_outside_the_code_page_do_not_crash_a_command(monkeypatch: pytest.MonkeyPatch) -> None:
     """Windows uses a legacy code page for output to pipes and files."""
     tell = click.command()(lambda: click.echo("Zoë 王小明"))
     monkeypatch.setattr("demo_game.cli.sim.sim", tell)
@@ -266,7 +270,7 @@ def test_names_that_the_code_page_does_not_have_end_no_command(monkeypatch: pyte
 @pytest.mark.parametrize(
     ("cause", "verb"), [("handed over", "handed over"), ("crashed", "crashed"), ("silent", "timed out")]
 )
-async def test_the_terminal_says_why_the_host_changed(cause: str, verb: str) -> None:
+async def test_terminal_banner_shows_the_cause_of_a_host_migration(cause: str, verb: str) -> None:
     table = table_of(2, 3)
     epoch = failover.Epoch(failover.Generation(bytes(16)), failover.Term(1))
 

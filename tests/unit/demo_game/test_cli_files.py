@@ -92,7 +92,7 @@ def file(game: Replay, tmp_path: Path) -> Path:
     return tmp_path / "ada.hexhold"
 
 
-def test_verify_prints_what_the_game_was_and_that_it_is_verified(game: Replay, file: Path) -> None:
+def test_verify_prints_a_summary_of_a_valid_replay(game: Replay, file: Path) -> None:
     result = run("verify", file)
     assert result.exit_code == 0, result.output
     told = {line[2:18].strip(): line[18:].strip() for line in result.output.splitlines() if line.startswith("  ")}
@@ -111,7 +111,9 @@ def test_verify_compares_files(game: Replay, file: Path, tmp_path: Path) -> None
     assert result.exit_code == 0 and f"the same game, {len(game.entries)} entries in common" in result.output
 
 
-def test_verify_names_what_is_wrong_and_has_a_status(game: Replay, file: Path, tmp_path: Path) -> None:
+def test_verify_reports_each_invalid_file_and_exits_with_status_1(
+    game: Replay, file: Path, tmp_path: Path
+) -> None:
     entries = (*game.entries[:9], replace(game.entries[9], term=7), *game.entries[10:])
     replace(game, entries=entries).save(tmp_path / "changed.hexhold")
     (tmp_path / "other").write_bytes(b"something else")
@@ -127,7 +129,7 @@ def test_verify_names_what_is_wrong_and_has_a_status(game: Replay, file: Path, t
         assert words in errors[0]
 
 
-def test_replay_tells_the_story(game: Replay, file: Path) -> None:
+def test_replay_prints_a_transcript(game: Replay, file: Path) -> None:
     result = run("replay", file, "--headless")
     assert result.exit_code == 0, result.output
     lines = result.output.splitlines()
@@ -139,7 +141,7 @@ def test_replay_tells_the_story(game: Replay, file: Path) -> None:
     assert lines[-1].endswith((" wins by conquest!", " wins after the final round!"))
 
 
-def test_replay_without_a_terminal_prints_lines_too(file: Path) -> None:
+def test_replay_prints_a_transcript_when_not_on_a_terminal(file: Path) -> None:
     assert run("replay", file).output == run("replay", file, "--headless").output
 
 
@@ -150,7 +152,7 @@ def test_replay_refuses_a_file_that_was_changed(game: Replay, tmp_path: Path) ->
         assert result.exit_code == 1 and result.output.startswith("Error: ") and result.output.count("\n") == 1
 
 
-def test_the_boards_show_each_step_and_the_new_host_across_the_top(game: Replay) -> None:
+def test_terminal_playback_shows_each_step_and_a_banner_for_the_new_host(game: Replay) -> None:
     steps = list(showing.scenes(game, "ada.hexhold"))
     assert len(game.entries) // 2 < len(steps) <= len(game.entries)
     banners = [scene.banner for scene in steps if scene.banner]
@@ -158,7 +160,7 @@ def test_the_boards_show_each_step_and_the_new_host_across_the_top(game: Replay)
     assert steps[-1].table.phase is Phase.OVER and steps[-1].digest.startswith("ada.hexhold: ")
 
 
-def test_the_story_of_a_game_met_in_the_middle_says_so(game: Replay) -> None:
+def test_transcript_notes_a_late_start_and_a_truncated_end(game: Replay) -> None:
     kept = RecordedTable()
     start, entry = game.start, game.entries[0]
     lines = list(
@@ -168,13 +170,13 @@ def test_the_story_of_a_game_met_in_the_middle_says_so(game: Replay) -> None:
     assert kept.replay() is None
 
 
-def test_what_was_refused_is_not_told(game: Replay) -> None:
+def test_transcript_omits_refused_commands(game: Replay) -> None:
     from demo_game.table.commands import Refused
 
     assert lines_of(game.start, game.entries[0], game.start, Refused("no")) == []
 
 
-def test_new_lines_are_found_when_old_ones_go() -> None:
+def test_new_chat_lines_are_detected_when_old_ones_are_dropped() -> None:
     lines = tuple(Line(n, LineKind.CHAT, 0, "hello" if n % 2 else f"{n}") for n in range(60))
     for first, last, count in ((0, 5, 1), (0, 50, 1), (0, 50, 3), (0, 0, 2), (3, 20, 0)):
         before = Table(lines=lines[first:last])
@@ -182,7 +184,7 @@ def test_new_lines_are_found_when_old_ones_go() -> None:
         assert new_lines(before, after) == lines[last : last + count]
 
 
-def test_a_replay_needs_a_folder_to_be_saved_in(tmp_path: Path) -> None:
+def test_save_replay_requires_an_existing_folder(tmp_path: Path) -> None:
     result = run("solo", "--headless", "--save-replay", tmp_path / "nowhere" / "file")
     assert result.exit_code == 2 and "does not exist; create it first" in result.output
 
@@ -203,7 +205,9 @@ def test_every_command_has_help(command: str) -> None:
         (("witness", "hello"), "ticket"),
     ],
 )
-def test_mistakes_get_one_clear_line_and_a_status(arguments: tuple[str, ...], words: str, tmp_path: Path) -> None:
+def test_usage_errors_print_one_line_and_exit_with_a_nonzero_status(
+    arguments: tuple[str, ...], words: str, tmp_path: Path
+) -> None:
     data = ("--data", tmp_path / "data") if arguments[0] == "witness" else ()
     result = run(*arguments, *data, env={cli_options.TICKET_VARIABLE: ""})
     assert result.exit_code != 0

@@ -80,12 +80,12 @@ values = st.builds(
 
 
 @given(values)
-def test_what_is_written_is_read_back(value: Everything) -> None:
+def test_values_round_trip(value: Everything) -> None:
     assert decode_untrusted(Everything, encode(value)) == value
 
 
 @given(values, st.data())
-def test_every_cut_and_every_addition_is_malformed(value: Everything, data: st.DataObject) -> None:
+def test_truncated_or_extended_data_is_malformed(value: Everything, data: st.DataObject) -> None:
     coded = encode(value)
     cut = data.draw(st.integers(0, len(coded) - 1))
     for wrong in (coded[:cut], coded + b"\0"):
@@ -94,7 +94,7 @@ def test_every_cut_and_every_addition_is_malformed(value: Everything, data: st.D
 
 
 @given(st.binary(max_size=120))
-def test_bytes_that_are_read_are_the_only_coding_of_their_value(data: bytes) -> None:
+def test_every_value_has_exactly_one_encoding(data: bytes) -> None:
     for kind in (Everything, Table):
         try:
             value = decode_untrusted(kind, data)
@@ -107,7 +107,7 @@ def commands() -> list[type[Command]]:
     return list(Command.__args__)
 
 
-def test_the_first_byte_of_every_command_stays_what_it_is() -> None:
+def test_command_type_bytes_never_change() -> None:
     names = [kind.__name__ for kind in commands()]
     assert names == [
         "Join",
@@ -134,7 +134,7 @@ def test_the_first_byte_of_every_command_stays_what_it_is() -> None:
 
 
 @pytest.mark.parametrize("kind", commands(), ids=lambda kind: kind.__name__)
-def test_every_command_is_read_back(kind: type[Command]) -> None:
+def test_every_command_round_trips(kind: type[Command]) -> None:
     @given(st.integers(0, 255), st.integers(0, 2**64 - 1))
     def check(number: int, serial: int) -> None:
         sample = example(kind)
@@ -151,7 +151,7 @@ def example(kind: type[Command]) -> Command:
     return kind(**{name: filled.get(str(hint), 7) for name, hint in hints.items()})  # type: ignore[arg-type]
 
 
-def test_the_bytes_of_an_attack_are_these() -> None:
+def test_attack_has_a_fixed_encoding() -> None:
     order = Order(Attack(turn=0x10002, step=3, source=4, target=5), number=1, serial=9)
     assert encode_order(order).hex() == "0901" + "0000000000000009" + "00010002" + "0003" + "0405"
 
@@ -163,7 +163,7 @@ def test_a_command_is_small() -> None:
 
 
 @given(st.binary(max_size=60))
-def test_garbage_is_malformed_or_an_order(data: bytes) -> None:
+def test_random_bytes_are_rejected_or_decode_to_a_canonical_order(data: bytes) -> None:
     try:
         order = decode_order_untrusted(data)
     except Malformed:
@@ -176,7 +176,7 @@ def test_garbage_is_malformed_or_an_order(data: bytes) -> None:
     [Accepted(), Refused("niño"), Accepted(Battle(1, 2, 3, 4, b"\1\2", b"\6", True))],
     ids=["accepted", "refused", "battle"],
 )
-def test_replies_are_read_back(reply: Accepted | Refused) -> None:
+def test_replies_round_trip(reply: Accepted | Refused) -> None:
     coded = encode_reply(reply)
     assert decode_reply_untrusted(coded) == reply
     for cut in range(len(coded)):
@@ -186,7 +186,7 @@ def test_replies_are_read_back(reply: Accepted | Refused) -> None:
         decode_reply_untrusted(b"\2" + coded[1:])
 
 
-def test_a_class_with_later_fields_reads_and_writes_what_was_stored_without_them() -> None:
+def test_extension_fields_are_compatible_with_data_stored_without_them() -> None:
     old, new = encode(Old(7, "x")), encode(New(7, "x", 4))
     assert encode(New(7, "x")) == old and decode_untrusted(New, old) == New(7, "x")
     assert decode_untrusted(New, new) == New(7, "x", 4) and len(new) == len(old) + 2

@@ -17,13 +17,13 @@ from tests.ui.scenes import shots
 LEAST = 4.5
 
 
-def test_the_ratio_is_that_of_wcag() -> None:
+def test_contrast_ratio_matches_wcag_reference_values() -> None:
     assert contrast((255, 255, 255), (0, 0, 0)) == pytest.approx(21.0)
     assert contrast((118, 118, 118), (255, 255, 255)) == pytest.approx(4.54, abs=0.01)
 
 
 @pytest.mark.parametrize("show", [pytest.param(show, id=name) for name, show in shots()])
-def test_every_text_stands_out(show: Callable[[Game], None], tmp_path: Path) -> None:
+def test_all_text_has_enough_contrast(show: Callable[[Game], None], tmp_path: Path) -> None:
     services = Services(
         wake=lambda: None,
         sound=lambda name: None,

@@ -31,7 +31,7 @@ def test_the_median_and_the_longest_gap() -> None:
     assert gap_at(failovers, Departure.QUIT, 0.5) is None
 
 
-def test_moves_are_accepted_requests_that_mean_something_each_counted_once() -> None:
+def test_move_count_includes_each_accepted_move_once_and_excludes_heartbeats() -> None:
     running, records = (
         RunningFigures(),
         {"Ada": [ADA, answer(Chat("hello")), answer(Back(b"")), answer(Chat("x"), 1.0, NO)]},
@@ -44,7 +44,7 @@ def test_moves_are_accepted_requests_that_mean_something_each_counted_once() -> 
     assert running.moves == 2
 
 
-def test_an_answer_read_before_its_entry_does_not_look_lost() -> None:
+def test_reply_read_before_its_log_entry_is_not_counted_as_lost() -> None:
     early = {"Ada": [ADA, entry(1, Chat("a")), answer(Chat("a"), 1.0), answer(Chat("b"), 2.0)]}
     assert len(settled(early, 1.5)["Ada"]) == 3
     running = RunningFigures()
@@ -54,7 +54,7 @@ def test_an_answer_read_before_its_entry_does_not_look_lost() -> None:
     assert running.verdict.lost == 1
 
 
-def test_the_verdict_is_not_made_anew_all_the_time() -> None:
+def test_verdict_is_recomputed_only_periodically() -> None:
     running = RunningFigures()
     running.update({"Ada": [ADA]}, 1.0)
     first = running.verdict

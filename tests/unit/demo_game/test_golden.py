@@ -24,7 +24,7 @@ def digest(data: bytes) -> str:
         (3, "e478ee9fb8cd06db", "0ccd35a940410e20", "11c4b38bc24ee4db"),
     ],
 )
-def test_map_deal_and_first_fifty_rolls_of_a_seed_are_what_they_always_were(
+def test_map_deal_and_first_fifty_rolls_of_a_seed_never_change(
     number: int, of_map: str, of_deal: str, of_rolls: str
 ) -> None:
     seed, size = seed_number(number), land.SIZES[number % 2]

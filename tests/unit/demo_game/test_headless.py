@@ -94,7 +94,7 @@ def said(
     return lines, member, list(parsed(out.getvalue().splitlines()))
 
 
-def test_a_headless_host_says_its_ticket_and_has_a_code_until_the_game_begins(tmp_path, monkeypatch):
+def test_headless_host_prints_its_ticket_and_offers_a_code_until_the_game_starts(tmp_path, monkeypatch):
     lines, member, journal = said(monkeypatch, tmp_path)
     assert lines == ["Ticket: failover1-abc", "Short code: K7QF-3MDA"]
     (opened, is_open), (closed, is_still_open) = member.code_open
@@ -105,24 +105,24 @@ def test_a_headless_host_says_its_ticket_and_has_a_code_until_the_game_begins(tm
 @pytest.mark.parametrize(
     "refusal", [failover.PortInUse("taken"), failover.Unreachable("no IPv4"), failover.OutcomeUnknown("no host")]
 )
-def test_where_no_code_can_be_opened_the_ticket_is_enough(refusal, tmp_path, monkeypatch):
+def test_ticket_is_still_printed_if_a_short_code_cannot_be_created(refusal, tmp_path, monkeypatch):
     lines, _, journal = said(monkeypatch, tmp_path, refusal=refusal)
     assert lines == ["Ticket: failover1-abc"]
     assert [record["ticket"] for record in journal if record["kind"] == "ticket"] == ["failover1-abc"]
 
 
 @pytest.mark.parametrize("bind", ["127.0.0.1", "::1"])
-def test_no_code_is_opened_where_no_other_machine_could_hear_of_it(bind, tmp_path, monkeypatch):
+def test_no_short_code_is_created_when_bound_to_loopback(bind, tmp_path, monkeypatch):
     lines, member, _ = said(monkeypatch, tmp_path, bind=bind)
     assert lines == ["Ticket: failover1-abc"] and member.code_open == []
 
 
-def test_no_code_is_opened_for_a_game_that_is_going_on(tmp_path, monkeypatch):
+def test_no_short_code_is_created_for_a_game_in_progress(tmp_path, monkeypatch):
     lines, member, _ = said(monkeypatch, tmp_path, phase=Phase.PLAY)
     assert lines == ["Ticket: failover1-abc"] and member.code_open == []
 
 
-def test_who_joins_says_nothing(tmp_path, monkeypatch):
+def test_joining_player_prints_no_ticket(tmp_path, monkeypatch):
     assert said(monkeypatch, tmp_path, create=False, ticket="failover1-abc")[0] == []
 
 
@@ -135,7 +135,9 @@ def test_who_joins_says_nothing(tmp_path, monkeypatch):
         (("solo", "--headless"), ""),
     ],
 )
-def test_the_line_goes_to_the_standard_output_but_not_into_a_journal(arguments, output, tmp_path, monkeypatch):
+def test_ticket_is_printed_unless_stdout_carries_the_journal_or_the_game_is_solo(
+    arguments, output, tmp_path, monkeypatch
+):
     async def headless(_: object, __: object, ___: object, say: Any) -> None:
         if say is not None:
             say("Ticket: failover1-abc")

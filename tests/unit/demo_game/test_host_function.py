@@ -33,7 +33,7 @@ def test_there_is_nothing_to_do_in_the_lobby(room: Any) -> None:
     assert plan(room.table, 10**9, PACE) == Plan(None, None)
 
 
-def test_nonces_are_waited_for_two_seconds(room: Any) -> None:
+def test_host_waits_two_seconds_for_nonces(room: Any) -> None:
     room.gather(2)
     room.do(Start(), 0)
     assert plan(room.table, room.now_ms, PACE) == Plan(None, room.now_ms + 2_000)
@@ -41,7 +41,7 @@ def test_nonces_are_waited_for_two_seconds(room: Any) -> None:
     assert todo.command == Timeout(room.table.turn, 1)
 
 
-def test_a_person_on_turn_gets_ticks_and_then_a_timeout(room: Any) -> None:
+def test_human_players_turn_gets_ticks_and_then_a_timeout(room: Any) -> None:
     room.deal(2, turn=12)
     proposed = []
     for _ in range(3):
@@ -56,7 +56,7 @@ def test_a_person_on_turn_gets_ticks_and_then_a_timeout(room: Any) -> None:
     assert proposed == [Tick(turn, 1, 5_000), Tick(turn, 1, 10_000), Timeout(turn, 1)]
 
 
-def test_a_machine_that_sleeps_costs_its_player_no_time(room: Any) -> None:
+def test_time_that_the_computer_sleeps_is_not_charged_to_the_turn(room: Any) -> None:
     room.deal(2, turn=45)
     looked_ms = room.now_ms + 4_000
     assert after_sleep(room.table, looked_ms, looked_ms + 50) is None
@@ -68,7 +68,7 @@ def test_a_machine_that_sleeps_costs_its_player_no_time(room: Any) -> None:
     assert plan(room.table, room.now_ms, PACE) == Plan(None, room.now_ms + 5_000)
 
 
-def test_what_is_due_at_one_host_is_due_at_the_next(room: Any) -> None:
+def test_turn_timer_continues_under_a_new_host(room: Any) -> None:
     room.deal(2, turn=12)
     room.now_ms += 5_000
     room.do(Tick(room.table.turn, 1, 5_000))
@@ -78,7 +78,7 @@ def test_what_is_due_at_one_host_is_due_at_the_next(room: Any) -> None:
     assert plan(room.table, room.now_ms + 10_000, PACE).command == Tick(room.table.turn, 2, 12_000)
 
 
-def test_a_bot_moves_at_its_pace_and_says_for_which_moment(room: Any) -> None:
+def test_bot_moves_after_its_delay_and_its_move_applies_only_once(room: Any) -> None:
     room.deal(2)
     room.do(Surrender(), room.on_turn())
     due = room.table.clock.moved_ms + 700
@@ -122,12 +122,12 @@ def test_an_absent_player_is_replaced_after_thirty_seconds(room: Any) -> None:
     room.do(command)
 
 
-def test_without_a_clock_there_are_no_ticks(room: Any) -> None:
+def test_no_ticks_are_proposed_without_a_turn_timer(room: Any) -> None:
     room.deal(2, turn=0)
     assert plan(room.table, 10**9, PACE) == Plan(None, None)
 
 
-def test_the_watch_notes_each_change_once(room: Any) -> None:
+def test_each_disconnect_and_reconnect_is_recorded_once(room: Any) -> None:
     room.deal(3)
     everybody = frozenset(room.members)
     assert watch(room.table, everybody) is None
@@ -156,14 +156,14 @@ def alone(room: Any, bots: int = 2, **options: int) -> None:
     room.do(Reveal(nonce), 0)
 
 
-def test_who_plays_alone_begins_whatever_the_seed(new_room: Any) -> None:
+def test_solo_player_always_moves_first(new_room: Any) -> None:
     for number in range(20):
         room = new_room(now_ms=number)
         alone(room, bots=1 + number % 7)
         assert room.on_turn() == 0 and room.table.position.turn == 0
 
 
-def test_nobody_hurries_who_plays_alone_and_no_bot_takes_the_seat(room: Any) -> None:
+def test_solo_player_has_no_time_limit_and_is_never_replaced_by_a_bot(room: Any) -> None:
     alone(room)
     assert room.table.enforced_limit_ms is None
     for missed in (0, 9):
@@ -173,7 +173,7 @@ def test_nobody_hurries_who_plays_alone_and_no_bot_takes_the_seat(room: Any) -> 
     assert isinstance(plan(room.table, room.now_ms + 700, PACE).command, Attack | EndTurn)
 
 
-def test_who_chose_a_clock_has_one_alone_too_and_keeps_the_seat(room: Any) -> None:
+def test_solo_player_can_choose_a_turn_timer_and_still_keeps_the_seat(room: Any) -> None:
     alone(room, turn=10)
     for _ in range(3):
         while room.table.on_turn.is_person:
@@ -187,7 +187,7 @@ def test_who_chose_a_clock_has_one_alone_too_and_keeps_the_seat(room: Any) -> No
             room.do(plan(room.table, room.now_ms, PACE).command)
 
 
-def test_a_person_among_bots_whose_machine_is_gone_is_not_waited_for_for_ever(room: Any) -> None:
+def test_disconnected_solo_player_is_replaced_by_a_bot(room: Any) -> None:
     alone(room, turn=0)
     room.do(Away(room.members[0]))
     assert isinstance(plan(room.table, room.now_ms + 30_000, PACE).command, Attack | EndTurn)

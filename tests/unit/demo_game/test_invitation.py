@@ -75,20 +75,20 @@ class Lobby:
         return self.windows[ADA].code, self.windows[BJOERN].code
 
 
-def test_a_code_stays_good_when_the_role_moves_and_is_the_only_one() -> None:
+def test_short_code_survives_a_host_migration_and_no_second_one_is_created() -> None:
     lobby = Lobby()
     assert lobby.hosted_by(ADA) == ("CODE-1", "")
     assert lobby.hosted_by(BJOERN) == ("CODE-1", "") and lobby.members[ADA].is_open
 
 
-def test_a_new_host_has_a_code_where_the_old_one_is_gone() -> None:
+def test_new_host_creates_a_code_if_the_old_host_is_disconnected() -> None:
     lobby = Lobby()
     lobby.hosted_by(ADA)
     lobby.gone = (0,)
     assert lobby.hosted_by(BJOERN)[1] == "CODE-1"
 
 
-def test_a_code_that_is_about_to_end_is_renewed_whoever_hosts(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_expiring_code_is_renewed_even_after_a_host_migration(monkeypatch: pytest.MonkeyPatch) -> None:
     lobby = Lobby()
     lobby.hosted_by(ADA)
     later = invitation.time.monotonic() + CODE_VALID_S
@@ -96,7 +96,7 @@ def test_a_code_that_is_about_to_end_is_renewed_whoever_hosts(monkeypatch: pytes
     assert lobby.hosted_by(BJOERN) == ("CODE-2", "")
 
 
-def test_the_code_is_closed_when_the_game_begins_and_the_next_lobby_has_another() -> None:
+def test_code_is_closed_when_the_game_starts_and_the_next_lobby_gets_a_new_one() -> None:
     lobby = Lobby()
     lobby.hosted_by(ADA)
     lobby.table = replace(lobby.table, phase=Phase.PLAY)
@@ -105,7 +105,7 @@ def test_the_code_is_closed_when_the_game_begins_and_the_next_lobby_has_another(
     assert lobby.hosted_by(BJOERN) == ("", "CODE-1")
 
 
-def test_tickets_of_the_lobby_end_when_the_game_begins_and_later_ones_stay() -> None:
+def test_lobby_tickets_are_revoked_when_the_game_starts_but_later_ones_are_kept() -> None:
     lobby = Lobby()
     lobby.hosted_by(ADA)
     tickets = lobby.members[ADA].tickets
@@ -118,7 +118,7 @@ def test_tickets_of_the_lobby_end_when_the_game_begins_and_later_ones_stay() -> 
     assert tickets == [b"asked for in the game"]
 
 
-def test_a_removal_brings_a_new_code_to_whoever_showed_one() -> None:
+def test_removing_a_player_renews_the_short_code() -> None:
     lobby = Lobby()
     lobby.hosted_by(ADA)
     for window in lobby.windows.values():

@@ -19,7 +19,7 @@ def reached(land: Land) -> set[int]:
 
 
 @pytest.mark.parametrize("size", SIZES, ids=lambda size: size.name)
-def test_every_map_is_whole_connected_and_of_fair_pieces(size: Size) -> None:
+def test_every_map_is_connected_and_has_territories_of_similar_size(size: Size) -> None:
     for number in range(20):
         land = grow(seed_number(number), size)
         cells = Counter(territory for territory in land.cells if territory != SEA)
@@ -33,7 +33,7 @@ def test_every_map_is_whole_connected_and_of_fair_pieces(size: Size) -> None:
 
 
 @pytest.mark.parametrize("size", SIZES, ids=lambda size: size.name)
-def test_touching_is_mutual_and_inner_cells_touch_six(size: Size) -> None:
+def test_adjacency_is_symmetric_and_inner_cells_have_six_neighbors(size: Size) -> None:
     for cell in range(size.width * size.height):
         near = list(adjacent(size, cell))
         assert len(near) == len(set(near))
@@ -57,7 +57,7 @@ def joined_cells(size: Size, start: int, among: set[int]) -> set[int]:
 
 
 @pytest.mark.parametrize("number", range(12))
-def test_the_ring_goes_all_round_a_lake(number: int) -> None:
+def test_ring_map_encloses_a_lake(number: int) -> None:
     land = grow(seed_number(number), RING)
     water = {cell for cell, territory in enumerate(land.cells) if territory == SEA}
     lake = joined_cells(RING, RING.height // 2 * RING.width + RING.width // 2, water)
@@ -65,7 +65,7 @@ def test_the_ring_goes_all_round_a_lake(number: int) -> None:
 
 
 @pytest.mark.parametrize(("size", "islands", "fewest"), [(CONTINENTS, 2, 2), (ISLANDS, 5, 4)])
-def test_islands_touch_nowhere_and_bridges_join_them(size: Size, islands: int, fewest: int) -> None:
+def test_islands_are_separate_and_connected_by_bridges(size: Size, islands: int, fewest: int) -> None:
     for number in range(12):
         land = grow(seed_number(number), size)
         left = {cell for cell, territory in enumerate(land.cells) if territory != SEA}

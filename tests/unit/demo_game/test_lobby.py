@@ -31,7 +31,7 @@ from demo_game.table.commands import (
 from demo_game.table.table import LineKind, Phase, Standing, clean
 
 
-def test_people_and_bots_take_seats_up_to_the_number_agreed(room: Any) -> None:
+def test_humans_and_bots_fill_seats_up_to_the_limit(room: Any) -> None:
     room.gather(2, players=3)
     room.do(AddBot(Skill.HARD), 1)
     assert [seat.name for seat in room.table.seats] == ["Player 0", "Player 1", "bot Charlie"]
@@ -69,16 +69,16 @@ def test_joining_again_takes_no_second_seat(room: Any) -> None:
         ("\0\x7f\x9f", ""),
     ],
 )
-def test_names_are_cleaned(raw: str, shown: str) -> None:
+def test_names_are_sanitized(raw: str, shown: str) -> None:
     assert clean(raw, 32) == shown
 
 
-def test_a_name_of_nothing_gets_a_number(room: Any) -> None:
+def test_empty_name_is_replaced_by_a_numbered_default(room: Any) -> None:
     room.do(Join("\n\n"), 0)
     assert room.table.seats[0].name == "Player 1"
 
 
-def test_options_have_ranges_and_ask_everybody_again(room: Any) -> None:
+def test_options_are_range_checked_and_a_change_resets_readiness(room: Any) -> None:
     room.gather(3)
     for option, value in ((Option.PLAYERS, 2), (Option.PLAYERS, 9), (Option.MAP, len(SIZES)), (Option.TURN, 9)):
         assert "out of range" in room.refused(SetOption(option, value), 0)
@@ -88,13 +88,13 @@ def test_options_have_ranges_and_ask_everybody_again(room: Any) -> None:
     assert not any(seat.nonce_hash for seat in room.table.seats)
 
 
-def test_only_who_has_a_seat_may_ask_for_anything(room: Any) -> None:
+def test_commands_require_a_seat(room: Any) -> None:
     room.gather(2)
     for command in (Start(), Chat("hello"), AddBot(Skill.EASY), SetOption(Option.MAP, 0), Back(b"")):
         assert "seat" in room.refused(command, 5)
 
 
-def test_who_opened_the_table_takes_seats_away_whoever_hosts(room: Any) -> None:
+def test_tables_creator_can_kick_players_regardless_of_which_member_is_host(room: Any) -> None:
     room.table = replace(room.table, opened_by=room.members[0])
     room.gather(4)
     room.do(HostChanged(room.members[1]))
@@ -106,7 +106,7 @@ def test_who_opened_the_table_takes_seats_away_whoever_hosts(room: Any) -> None:
     assert "only Player 0" in room.refused(Kick(0), 1)
 
 
-def test_at_a_table_of_the_first_rules_the_hosting_player_takes_seats_away(room: Any) -> None:
+def test_host_can_kick_players_at_a_version_1_table(room: Any) -> None:
     room.gather(3)
     assert "only Player 0" in room.refused(Kick(2), 1)
     room.do(Kick(2), 0)
@@ -115,14 +115,14 @@ def test_at_a_table_of_the_first_rules_the_hosting_player_takes_seats_away(room:
     assert "only Player 1" in room.refused(Kick(1), 0)
 
 
-def test_only_the_host_itself_speaks_for_the_host(room: Any) -> None:
+def test_players_cannot_send_host_commands(room: Any) -> None:
     room.gather(2)
     for command in (HostChanged(room.members[1]), Timeout(0, 1), Away(room.members[0])):
         assert "only the host" in room.refused(command, 1)
     assert "only a player" in room.refused(Join("Host"), None)
 
 
-def test_a_start_waits_for_everybody_present(room: Any) -> None:
+def test_start_requires_all_connected_players_to_be_ready(room: Any) -> None:
     room.gather(3)
     room.do(Ready(b""), 2)
     assert "Player 2" in room.refused(Start(), 0)
@@ -131,7 +131,7 @@ def test_a_start_waits_for_everybody_present(room: Any) -> None:
     assert room.table.phase is Phase.REVEAL
 
 
-def test_one_seat_is_no_game(room: Any) -> None:
+def test_game_needs_at_least_two_players(room: Any) -> None:
     room.gather(1)
     assert "at least two players" in room.refused(Start(), 0)
 
@@ -148,7 +148,7 @@ def test_the_seed_comes_from_all_nonces(room: Any, new_room: Any) -> None:
     assert room.table.position.seed != other.table.position.seed
 
 
-def test_a_nonce_has_to_be_the_one_committed_to(room: Any) -> None:
+def test_nonce_must_match_its_commitment(room: Any) -> None:
     room.gather(2)
     room.do(Start(), 0)
     for nonce in (b"", b"x" * 16, b"\1" * 16, bytes(17)):
@@ -157,7 +157,7 @@ def test_a_nonce_has_to_be_the_one_committed_to(room: Any) -> None:
     assert "already revealed" in room.refused(Reveal(bytes(16)), 0)
 
 
-def test_who_shows_no_nonce_in_two_seconds_is_left_out_of_the_seed_and_named(room: Any) -> None:
+def test_player_who_reveals_no_nonce_in_two_seconds_is_named_and_left_out_of_the_seed(room: Any) -> None:
     room.gather(3)
     room.do(Start(), 0)
     room.do(Reveal(bytes(16)), 0)
@@ -177,7 +177,7 @@ def test_without_any_nonce_no_game_begins(room: Any) -> None:
     assert room.table.phase is Phase.LOBBY and not any(seat.nonce_hash for seat in room.table.seats)
 
 
-def test_a_change_of_host_gives_two_new_seconds_for_the_nonces(room: Any) -> None:
+def test_host_migration_restarts_the_nonce_timeout(room: Any) -> None:
     room.gather(2)
     room.do(Start(), 0)
     room.now_ms += 1_900
@@ -186,7 +186,7 @@ def test_a_change_of_host_gives_two_new_seconds_for_the_nonces(room: Any) -> Non
     assert "has not expired" in room.refused(Timeout(room.table.turn, 2))
 
 
-def test_who_leaves_while_nonces_are_shown_is_not_waited_for(room: Any) -> None:
+def test_player_who_leaves_during_the_nonce_reveal_is_not_waited_for(room: Any) -> None:
     room.gather(3)
     room.do(Start(), 0)
     room.do(Reveal(bytes(16)), 0)
@@ -217,7 +217,7 @@ def test_fifty_lines_are_kept(room: Any) -> None:
     assert len(room.table.lines) == 50 and room.table.lines[-1].text == "line 79"
 
 
-def test_who_leaves_a_game_can_come_back_and_who_surrenders_cannot(room: Any) -> None:
+def test_player_can_rejoin_after_leaving_but_not_after_surrendering(room: Any) -> None:
     room.deal(3)
     room.do(Leave(), 1)
     room.do(Surrender(), 2)
@@ -230,7 +230,7 @@ def test_who_leaves_a_game_can_come_back_and_who_surrenders_cannot(room: Any) ->
     assert "in progress; you can join the next one" in room.refused(Join("New"), 5)
 
 
-def test_a_rematch_is_a_lobby_with_the_same_people(room: Any) -> None:
+def test_rematch_returns_the_remaining_players_to_the_lobby(room: Any) -> None:
     room.deal(3, map=0, rounds=1)
     assert "not over" in room.refused(Rematch(), 0)
     room.do(Leave(), 2)

@@ -7,13 +7,13 @@ from demo_game.rules import luck
 SEED = bytes(range(32))
 
 
-def test_a_draw_depends_on_its_key_alone() -> None:
+def test_draw_depends_only_on_its_key() -> None:
     first = luck.roll(SEED, "attack", 3, 1, 5)
     luck.roll(SEED, "attack", 3, 2, 5)  # another command between changes nothing
     assert luck.roll(SEED, "attack", 3, 1, 5) == first
 
 
-def test_each_part_of_the_key_counts() -> None:
+def test_every_part_of_the_key_affects_the_draw() -> None:
     keys = [
         ("attack", 1, 1, 0),
         ("defence", 1, 1, 0),
@@ -24,7 +24,7 @@ def test_each_part_of_the_key_counts() -> None:
     assert len({luck.draw(SEED, *key) for key in keys}) == len(keys)
 
 
-def test_numbers_side_by_side_in_a_key_cannot_be_taken_for_others() -> None:
+def test_adjacent_numbers_in_a_key_are_unambiguous() -> None:
     assert luck.draw(SEED, "a", 1, 23) != luck.draw(SEED, "a", 12, 3)
 
 
@@ -41,19 +41,19 @@ def test_a_longer_roll_begins_with_the_shorter_one() -> None:
     assert len(luck.roll(SEED, "attack", 0, 0, 100)) == 100
 
 
-def test_shuffling_keeps_all_and_takes_every_first() -> None:
+def test_shuffle_is_a_permutation_and_any_item_can_come_first() -> None:
     orders = [luck.shuffled([0, 1, 2, 3], bytes([n]) * 32, "order") for n in range(200)]
     assert all(sorted(order) == [0, 1, 2, 3] for order in orders)
     assert min(Counter(order[0] for order in orders).values()) > 30
 
 
-def test_the_seal_fixes_the_next_attack_and_shows_nothing_of_it() -> None:
+def test_seal_identifies_the_next_attack_without_revealing_its_dice() -> None:
     assert luck.seal(SEED, 4, 2) == luck.seal(SEED, 4, 2) != luck.seal(SEED, 4, 3)
     assert len(luck.seal(SEED, 4, 2)) == 4
     assert luck.seal(SEED, 4, 2) != luck.draw(SEED, "attack", 4, 2)[:4]
 
 
-def test_a_commitment_names_its_seat() -> None:
+def test_commitment_is_bound_to_its_seat() -> None:
     nonce = b"n" * 16
     hashes = {luck.nonce_hash(nonce, m, n) for m in (b"a" * 32, b"b" * 32) for n in (0, 1)}
     assert len(hashes) == 4

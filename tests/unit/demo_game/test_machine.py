@@ -157,7 +157,7 @@ def test_the_random_commands_reach_every_part_of_a_game() -> None:
 
 
 @given(st.binary(max_size=200), st.sampled_from([None, b"m" * 32]), st.floats(0, 1e9))
-def test_garbage_gets_a_refusal_and_changes_nothing(data: bytes, sender: bytes | None, time: float) -> None:
+def test_refused_garbage_does_not_change_the_state(data: bytes, sender: bytes | None, time: float) -> None:
     machine = Hexhold()
     before = machine.digest()
     reply = decode_reply_untrusted(machine.apply(data, Context(1, sender, time)))  # type: ignore[arg-type]
@@ -218,7 +218,7 @@ def test_the_state_is_small(room: Any) -> None:
     assert len(encode(room.table)) < 6_000
 
 
-def test_the_time_is_cut_to_milliseconds_at_the_border() -> None:
+def test_context_time_is_truncated_to_milliseconds() -> None:
     one, other = Hexhold(), Hexhold()
     order = encode_order(Order(Join("Ada")))
     one.apply(order, Context(1, b"m" * 32, 1.2340001))  # type: ignore[arg-type]
@@ -226,7 +226,7 @@ def test_the_time_is_cut_to_milliseconds_at_the_border() -> None:
     assert one.view() == other.view()
 
 
-def test_a_snapshot_of_a_table_that_no_game_leads_to_is_refused(room: Any) -> None:
+def test_snapshot_with_an_invalid_game_state_is_rejected(room: Any) -> None:
     """The snapshot may come from an untrusted host."""
     room.deal(2)
     table, machine = room.table, Hexhold()
@@ -237,7 +237,7 @@ def test_a_snapshot_of_a_table_that_no_game_leads_to_is_refused(room: Any) -> No
     assert machine.view() == table
 
 
-def test_a_map_that_older_programs_do_not_know_is_refused_until_all_know_it(room: Any) -> None:
+def test_new_map_is_refused_until_all_members_support_it(room: Any) -> None:
     room.gather(2)
     machine = Hexhold()
     machine.restore([encode(room.table)])

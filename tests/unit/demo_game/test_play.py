@@ -177,14 +177,14 @@ def battles(written: dict[str, Any]) -> list[bytes]:
 
 
 @pytest.mark.slow
-async def test_players_sit_down_play_and_ask_for_a_rematch(autojump_clock: trio.testing.MockClock) -> None:
+async def test_players_join_play_and_request_a_rematch(autojump_clock: trio.testing.MockClock) -> None:
     cluster, written = await session([(0, 120.0)])
     assert cluster.table.game >= 2 and len(battles(written)) > 50
     assert any("wins" in line.text or "Another game" in line.text for line in cluster.table.lines)
 
 
 @pytest.mark.slow
-async def test_the_battles_are_the_same_however_often_the_host_changes(
+async def test_host_migrations_do_not_change_the_battles(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
     _, calm = await session([(0, 40.0)])
@@ -194,14 +194,14 @@ async def test_the_battles_are_the_same_however_often_the_host_changes(
     assert shared > 60 and one[:shared] == other[:shared]
 
 
-async def test_nothing_answered_is_lost_or_done_twice(autojump_clock: trio.testing.MockClock) -> None:
+async def test_no_acknowledged_request_is_lost_or_applied_twice(autojump_clock: trio.testing.MockClock) -> None:
     _, written = await session([(n % 3, 1.7) for n in range(12)])
     verdict = judge(written)
     assert (verdict.lost, verdict.doubled, verdict.orders_agree) == (0, 0, True)
     assert verdict.commands > 60
 
 
-async def test_the_host_notes_absence_and_a_bot_plays_on(autojump_clock: trio.testing.MockClock) -> None:
+async def test_bot_takes_over_for_a_disconnected_player(autojump_clock: trio.testing.MockClock) -> None:
     cluster = Cluster()
     async with trio.open_nursery() as nursery:
         await _two_players(cluster, nursery)
@@ -225,7 +225,7 @@ async def _two_players(cluster: Cluster, nursery: trio.Nursery) -> None:
 
 
 @pytest.mark.parametrize("heartbeat", [None, 0.05])
-async def test_a_heartbeat_asks_even_when_it_is_not_ones_turn(
+async def test_heartbeat_sends_requests_outside_the_players_turn(
     autojump_clock: trio.testing.MockClock, heartbeat: float | None
 ) -> None:
     cluster = Cluster()
@@ -240,7 +240,7 @@ async def test_a_heartbeat_asks_even_when_it_is_not_ones_turn(
 
 
 @pytest.mark.slow
-async def test_bots_wait_while_who_plays_alone_makes_a_pause(autojump_clock: trio.testing.MockClock) -> None:
+async def test_bots_wait_while_a_solo_game_is_paused(autojump_clock: trio.testing.MockClock) -> None:
     cluster, is_paused = Cluster(), False
     ada = Player(MEMBERS[0], "Ada", Skill.EASY, pace_s=0.1, secret=bytes(32))
     async with trio.open_nursery() as nursery:

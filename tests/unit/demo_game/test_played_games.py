@@ -29,7 +29,7 @@ def over(seed: int, bots: int = 3) -> Table:
     return table
 
 
-def test_a_game_counts_once_however_often_its_end_is_seen(played: PlayedGames) -> None:
+def test_game_result_is_recorded_only_once(played: PlayedGames) -> None:
     table = over(5)
     assert table.position is not None
     first = rules.ranking(table.position)[0]
@@ -39,7 +39,7 @@ def test_a_game_counts_once_however_often_its_end_is_seen(played: PlayedGames) -
     assert (game.rank, game.players) == (1, 4)
 
 
-def test_who_gave_up_has_not_won_what_a_bot_won_with_the_seat(played: PlayedGames) -> None:
+def test_player_who_gave_up_gets_no_credit_for_the_bots_win(played: PlayedGames) -> None:
     table = over(5)
     assert table.position is not None
     place = rules.ranking(table.position)[0]
@@ -49,7 +49,7 @@ def test_who_gave_up_has_not_won_what_a_bot_won_with_the_seat(played: PlayedGame
     assert [game.rank for game in played.games()] == [4]
 
 
-def test_against_bots_alone_their_best_counts_and_with_people_it_is_a_game_of_people(played: PlayedGames) -> None:
+def test_result_records_the_best_bots_skill_only_if_there_were_no_other_humans(played: PlayedGames) -> None:
     played.record_result(over(5, bots=3), 0)
     played.record_result(over(6, bots=1), 0)
     assert [game.skill for game in played.games()] == [3, 0]
@@ -64,14 +64,14 @@ def test_a_streak_ends_with_a_loss_and_the_best_is_remembered() -> None:
 
 
 @pytest.mark.parametrize("content", ["", "{}", "[1]", '[{"game": 7}]', '[{"game": "x", "at": true}]'])
-def test_what_is_wrong_in_the_file_of_results_counts_as_not_played(played: PlayedGames, content: str) -> None:
+def test_corrupt_results_file_is_treated_as_empty(played: PlayedGames, content: str) -> None:
     (played.replays.parent / "played.json").write_text(content, encoding="utf-8")
     assert played.games() == []
     played.record_result(over(5), 0)
     assert len(played.games()) == 1
 
 
-def test_the_last_replays_are_kept_and_those_saved_on_purpose_are_never_deleted(
+def test_old_automatic_replays_are_pruned_but_saved_ones_are_never_deleted(
     played: PlayedGames, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(played_games, "REPLAYS_MAX", 3)
@@ -86,7 +86,7 @@ def test_the_last_replays_are_kept_and_those_saved_on_purpose_are_never_deleted(
     assert load_untrusted(played.files()[0]) == short_game()
 
 
-def test_a_list_shows_a_replay_by_its_winner_and_a_map_on_which_there_is_something_to_see() -> None:
+def test_replay_preview_shows_the_winner_and_a_midgame_map() -> None:
     preview = preview_of(short_game())
     assert preview.winner in short_game().names and preview.last.phase is Phase.OVER
     assert preview.middle.position is not None and len(set(preview.middle.position.owners)) > 1

@@ -36,7 +36,7 @@ async def until(seen: Callable[[], bool]) -> None:
 
 
 @pytest.mark.parametrize("stored", sorted(DATA.glob("*.db")), ids=lambda path: path.stem)
-async def test_a_game_that_was_left_in_the_middle_goes_on(stored: Path, tmp_path: Path) -> None:
+async def test_unfinished_saved_game_can_be_resumed(stored: Path, tmp_path: Path) -> None:
     shutil.copyfile(stored, tmp_path / "game.db")
     for _ in range(2):
         storage = failover.SqliteStorage(tmp_path / "game.db", machine=lambda: None)

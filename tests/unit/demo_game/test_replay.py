@@ -159,7 +159,7 @@ def game() -> Replay:
     return replay_of(played())
 
 
-def test_a_game_is_kept_from_its_start_to_its_end(game: Replay) -> None:
+def test_game_is_recorded_from_start_to_finish(game: Replay) -> None:
     assert game.start.phase is Phase.LOBBY
     *_, (entry, last, reply) = tables(game)
     assert last.phase is Phase.OVER and isinstance(reply, Accepted) and entry is game.entries[-1]
@@ -169,12 +169,12 @@ def test_a_game_is_kept_from_its_start_to_its_end(game: Replay) -> None:
     assert finding.entries == len(game.entries) > 40 and finding.digest == digest_of(last)
 
 
-def test_what_was_refused_is_played_again_too(game: Replay) -> None:
+def test_refused_commands_are_replayed_too(game: Replay) -> None:
     replies = [reply for _, _, reply in tables(game)]
     assert any(isinstance(reply, Refused) for reply in replies)
 
 
-def test_a_file_gives_back_what_was_saved_and_is_there_whole_or_not_at_all(game: Replay, tmp_path: Path) -> None:
+def test_replay_round_trips_through_a_file_and_is_saved_atomically(game: Replay, tmp_path: Path) -> None:
     path = tmp_path / "game.hexhold"
     path.write_text("an older one")
     game.save(path)
@@ -184,7 +184,7 @@ def test_a_file_gives_back_what_was_saved_and_is_there_whole_or_not_at_all(game:
         game.save(tmp_path / "no such folder" / "game.hexhold")
 
 
-def test_it_can_be_saved_at_any_time_in_the_game() -> None:
+def test_replay_can_be_saved_at_any_point_in_the_game() -> None:
     kept = RecordedTable()
     log = Log(kept)
     assert kept.replay() is None
@@ -200,7 +200,7 @@ def test_it_can_be_saved_at_any_time_in_the_game() -> None:
     assert lengths == sorted(set(lengths)) and lengths[0] == 3
 
 
-def test_the_game_before_can_be_had_until_the_next_one_starts() -> None:
+def test_previous_replay_is_available_until_the_next_game_starts() -> None:
     kept = played()
     log = Log(kept)
     log.index, log.time = 10_000, 10_000.0
@@ -214,7 +214,7 @@ def test_the_game_before_can_be_had_until_the_next_one_starts() -> None:
     assert after.start.game == 1 and len(after.entries) == 3 and verify(after).is_valid
 
 
-def test_who_comes_in_later_has_the_game_from_there_and_it_is_the_same() -> None:
+def test_late_joiner_records_the_rest_of_the_game_identically() -> None:
     kept, late = RecordedTable(), RecordedTable()
     log = Log(kept)
     log.gather()
@@ -231,7 +231,7 @@ def test_who_comes_in_later_has_the_game_from_there_and_it_is_the_same() -> None
     assert verify(one).digest == verify(other).digest
 
 
-def test_a_journal_beside_it_changes_nothing() -> None:
+def test_journal_does_not_affect_the_recording() -> None:
     kept = RecordedTable(Journal())
     log = Log(kept)
     log.gather()
@@ -240,7 +240,7 @@ def test_a_journal_beside_it_changes_nothing() -> None:
     assert verify(replay_of(kept)).is_valid
 
 
-def test_another_thread_may_ask_while_it_is_played() -> None:
+def test_replay_can_be_read_from_another_thread_during_play() -> None:
     kept, stop, wrong = RecordedTable(), threading.Event(), []
 
     def ask() -> None:
@@ -262,7 +262,7 @@ def test_another_thread_may_ask_while_it_is_played() -> None:
     assert not wrong
 
 
-def test_no_more_is_kept_than_fits_and_the_file_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_recording_stops_at_the_limit_and_is_marked_as_truncated(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(recorder, "ENTRIES_MAX", 15)
     replay = replay_of(played())
     assert replay.is_cut and len(replay.entries) == 15 and verify(replay).is_valid
@@ -270,7 +270,7 @@ def test_no_more_is_kept_than_fits_and_the_file_says_so(monkeypatch: pytest.Monk
 
 
 @pytest.mark.parametrize("size", [65_535, 65_536])
-def test_an_order_of_any_length_that_the_library_lets_pass_is_survived(size: int) -> None:
+def test_recorder_handles_commands_of_any_size_that_the_library_allows(size: int) -> None:
     kept = RecordedTable()
     log = Log(kept)
     log.gather()
@@ -280,7 +280,7 @@ def test_an_order_of_any_length_that_the_library_lets_pass_is_survived(size: int
     assert replay.is_cut is (size > 65_535) and verify(replay).is_valid
 
 
-def test_orders_cannot_fill_the_memory() -> None:
+def test_large_commands_cannot_exhaust_memory() -> None:
     kept = RecordedTable()
     log = Log(kept)
     log.gather()
@@ -293,7 +293,7 @@ def test_orders_cannot_fill_the_memory() -> None:
 
 
 @pytest.mark.slow
-def test_a_change_of_any_byte_is_found() -> None:
+def test_changing_any_byte_is_detected() -> None:
     replay = replay_of(played(6))
     data = b"Hexhold replay\n" + encode(replay)
     assert verify(decode_replay_untrusted(data)).is_valid
@@ -309,7 +309,7 @@ def test_a_change_of_any_byte_is_found() -> None:
         assert not verify(found).is_valid, f"byte {place}"
 
 
-def test_the_first_entry_that_differs_is_named(game: Replay) -> None:
+def test_verify_reports_the_first_modified_entry(game: Replay) -> None:
     for number in (0, 7, len(game.entries) - 1):
         entry = game.entries[number]
         for other in (
@@ -325,7 +325,7 @@ def test_the_first_entry_that_differs_is_named(game: Replay) -> None:
     assert verify(replace(game, names=("Eve", *game.names[1:]))).problem.startswith("end of replay: ")
 
 
-def test_entries_left_out_doubled_or_swapped_are_found(game: Replay) -> None:
+def test_missing_duplicated_or_swapped_entries_are_detected(game: Replay) -> None:
     entries, claims = game.entries, game.claims
     shorter = replace(game, entries=entries[:-1], claims=claims[:-1])
     longer = replace(game, entries=(*entries, entries[-1]), claims=(*claims, claims[-1]))
@@ -333,7 +333,7 @@ def test_entries_left_out_doubled_or_swapped_are_found(game: Replay) -> None:
     assert not any(verify(each).is_valid for each in (shorter, longer, swapped))
 
 
-def test_a_forgery_is_in_order_by_itself_and_another_players_file_shows_it(game: Replay) -> None:
+def test_forged_replay_verifies_but_differs_from_another_players_replay(game: Replay) -> None:
     """Demonstrates the documented limit of `verify`."""
     assert forged(game.start, game.entries) == game
     entries = game.entries[:20] + game.entries[21:]
@@ -362,20 +362,20 @@ def test_two_games_have_nothing_in_common(game: Replay) -> None:
         (bytes(17 * 2**20), "the limit is 16 MiB"),
     ],
 )
-def test_what_is_no_replay_is_named_in_one_line(data: bytes, words: str, tmp_path: Path) -> None:
+def test_invalid_replay_file_gives_a_one_line_error(data: bytes, words: str, tmp_path: Path) -> None:
     (tmp_path / "file").write_bytes(data)
     with pytest.raises(BadReplay, match=words) as caught:
         load_untrusted(tmp_path / "file")
     assert "\n" not in str(caught.value) and str(caught.value).startswith("file: ")
 
 
-def test_a_file_that_is_not_there_or_a_folder_is_bad_too(tmp_path: Path) -> None:
+def test_missing_file_or_a_folder_raises_bad_replay(tmp_path: Path) -> None:
     for path in (tmp_path, tmp_path / "nothing"):
         with pytest.raises(BadReplay):
             load_untrusted(path)
 
 
-def test_cut_off_files_and_files_with_more_are_bad(game: Replay) -> None:
+def test_truncated_files_and_trailing_bytes_are_rejected(game: Replay) -> None:
     data = b"Hexhold replay\n" + encode(game)
     for size in range(0, len(data), 61):
         with pytest.raises(BadReplay):
@@ -406,7 +406,7 @@ def made_up_tables(table: Table) -> list[Table]:
     ]
 
 
-def test_a_made_up_start_is_refused_before_it_is_played() -> None:
+def test_invalid_starting_state_is_rejected_before_playback() -> None:
     kept = played(6)
     entry, table = replay_of(kept).entries[-1], kept.view()
     assert validation_error(table) is None
@@ -418,7 +418,7 @@ def test_a_made_up_start_is_refused_before_it_is_played() -> None:
 
 
 @pytest.mark.slow
-def test_a_forged_start_never_breaks_anything_worse_than_the_replay() -> None:
+def test_forged_starting_state_raises_only_bad_replay() -> None:
     """A forger can recompute all checksums, so playback really does start from the modified state."""
     kept = RecordedTable()
     log = Log(kept)
@@ -445,13 +445,13 @@ def test_a_forged_start_never_breaks_anything_worse_than_the_replay() -> None:
     assert played_on > 200
 
 
-def test_every_table_of_a_game_passes_the_scrutiny(game: Replay) -> None:
+def test_every_state_of_a_real_game_passes_validation(game: Replay) -> None:
     for _, table, _ in tables(game):
         assert validation_error(table) is None
 
 
 @pytest.mark.slow
-def test_tables_of_random_orders_pass_the_scrutiny_and_are_kept() -> None:
+def test_states_after_random_commands_pass_validation_and_are_recorded() -> None:
     kept = played(3)
     dice = random.Random(3)
     commands: list[Callable[[], Command]] = [

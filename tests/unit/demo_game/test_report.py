@@ -28,9 +28,7 @@ def asked(tmp_path: Path, *arguments: str) -> tuple[Any, str]:
     return result, file.read_text(encoding="utf-8")
 
 
-def test_one_command_tries_everything_and_writes_a_short_text(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_report_runs_every_check_and_is_short(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     shown = []
 
     def run(show: Any) -> Figures:
@@ -55,7 +53,7 @@ def test_one_command_tries_everything_and_writes_a_short_text(
     assert '"gap_ms": 84.2' in lines[-1] and "SQLite" in text and len(text) < 3_000
 
 
-def test_what_does_not_work_is_in_the_text_and_nobody_is_named(
+def test_report_includes_failures_with_personal_data_redacted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     secret = f"{Path.home()}/game.db of {getpass.getuser()} at 192.0.2.7 and fe80::1, failover1-abc {'0f' * 16}"

@@ -23,7 +23,7 @@ def over() -> Table:
     return table
 
 
-def test_who_was_out_later_comes_before_who_was_out_earlier(over: Table) -> None:
+def test_players_eliminated_later_rank_higher(over: Table) -> None:
     assert over.position is not None and over.position.outcome is not None
     winner = over.position.outcome.winner
     first, second, third = (place for place in range(4) if place != winner)
@@ -34,7 +34,7 @@ def test_who_was_out_later_comes_before_who_was_out_earlier(over: Table) -> None
     assert ranked(table) == [winner, first, second, third]
 
 
-def test_an_account_has_every_attack_and_every_turn() -> None:
+def test_seat_statistics_count_every_attack_and_turn() -> None:
     replay = short_game(4)
     seats = seat_stats(replay)
     last = [table for _, table, _ in tables(replay)][-1]
@@ -55,7 +55,7 @@ def told(table: Table, place: int, mine: SeatStats) -> str:
     return " ".join(reasons(table, place, [mine if other == place else account() for other in range(4)]))
 
 
-def test_the_reasons_come_from_the_numbers(over: Table) -> None:
+def test_reasons_follow_from_the_statistics(over: Table) -> None:
     winner, second, *_ = ranked(over)
     assert "You got 2 dice per turn" in told(over, second, account(brought=2))
     assert "You got 12 dice per turn" in told(over, winner, account(brought=12))
@@ -68,11 +68,11 @@ def test_the_reasons_come_from_the_numbers(over: Table) -> None:
     assert f"In round 3, {over.seats[winner].name} took 7 of your territories." in told(over, second, beaten)
 
 
-def test_who_was_as_good_as_the_winner_is_told_no_reason_that_is_none(over: Table) -> None:
+def test_no_reason_is_given_when_the_statistics_match_the_winners(over: Table) -> None:
     assert told(over, ranked(over)[1], account()) == ""
 
 
-def test_the_best_moment_is_told_unless_it_was_the_beginning() -> None:
+def test_peak_is_reported_unless_it_was_in_the_first_round() -> None:
     assert best_moment(SeatStats(best=(14, 4))) == "You peaked at 14 territories in round 4."
     assert best_moment(SeatStats(best=(10, 1))) == ""
 
@@ -80,10 +80,10 @@ def test_the_best_moment_is_told_unless_it_was_the_beginning() -> None:
 @pytest.mark.parametrize(
     ("pips", "words"), [(300, "Very bad"), (330, "Bad"), (350, "Average"), (375, "Good"), (400, "Very good")]
 )
-def test_luck_is_a_word_and_most_of_it_is_average(over: Table, pips: int, words: str) -> None:
+def test_luck_rating_follows_the_dice_total(over: Table, pips: int, words: str) -> None:
     assert luck(replace(over.seats[0], dice_thrown=100, pips=pips)) == words
     assert luck(replace(over.seats[0], dice_thrown=0, pips=0)) == "–"
 
 
-def test_places_are_numbered_as_people_say_them() -> None:
+def test_ranks_are_formatted_as_ordinals() -> None:
     assert [ordinal(number) for number in range(1, 9)] == ["1st", "2nd", "3rd", "4th", "5th", "6th", "7th", "8th"]

@@ -71,7 +71,7 @@ def test_a_tie_goes_to_the_defender() -> None:
     assert ties > 0
 
 
-def test_what_is_not_allowed_is_refused_with_a_reason() -> None:
+def test_illegal_moves_are_refused_with_a_reason() -> None:
     start = position()
     own = [t for t, owner in enumerate(start.owners) if owner == 0]
     foreign = [t for t, owner in enumerate(start.owners) if owner != 0]
@@ -99,14 +99,14 @@ def test_the_end_of_a_turn_brings_as_many_dice_as_the_largest_region() -> None:
     assert (after.turn, after.seat, after.attacks) == (1, 1, 0)
 
 
-def test_dice_without_a_place_are_kept_up_to_32() -> None:
+def test_unplaced_dice_are_stocked_up_to_32() -> None:
     start = position(2)
     full = replace(start, owners=bytes(12) + bytes([1]) * 12, dice=bytes([8]) * 24, stock=bytes([30, 0]))
     after, _ = rules.play(full, EndTurn())
     assert after.stock == bytes([32, 0]) and after.dice == full.dice
 
 
-def test_who_owns_nothing_is_passed_over() -> None:
+def test_eliminated_player_is_skipped() -> None:
     start = position(3)
     out = replace(start, owners=bytes(2 if owner == 1 else owner for owner in start.owners))
     after, _ = rules.play(out, EndTurn())
@@ -115,7 +115,7 @@ def test_who_owns_nothing_is_passed_over() -> None:
     assert again.seat == 0 and again.round == 2
 
 
-def test_the_last_one_wins_at_once() -> None:
+def test_last_player_standing_wins_immediately() -> None:
     start = position(2)
     target = start.land.neighbours[0][0]
     for number in range(20):
@@ -129,7 +129,7 @@ def test_the_last_one_wins_at_once() -> None:
             rules.play(after, EndTurn())
 
 
-def test_after_the_last_round_territories_count_then_dice_then_the_later_seat() -> None:
+def test_round_limit_ranks_by_territories_then_dice_then_later_seat() -> None:
     even = replace(position(2), owners=bytes([0, 1] * 12), dice=bytes([1]) * 24, rounds=1, seat=1)
     assert rules.ranking(even) == [1, 0]
     assert rules.ranking(replace(even, dice=bytes([2] + [1] * 23))) == [0, 1]
@@ -138,7 +138,7 @@ def test_after_the_last_round_territories_count_then_dice_then_the_later_seat() 
     assert after.outcome is not None and after.outcome.reason == "rounds"
 
 
-def test_regions_are_connected_and_apart() -> None:
+def test_regions_partition_a_players_territories_and_are_not_adjacent() -> None:
     start = position(2)
     for seat in range(2):
         groups = rules.regions(start, seat)
@@ -164,7 +164,7 @@ def test_every_game_keeps_the_invariants_and_ends(number: int, players: int, siz
 
 @given(number=st.integers(0, 10**6), moves=st.integers(0, 60))
 @settings(max_examples=10, deadline=None)
-def test_the_text_of_a_position_is_read_back_as_it_was(number: int, moves: int) -> None:
+def test_position_notation_round_trips(number: int, moves: int) -> None:
     where = rules.deal(seed_number(number), 4, STANDARD)
     for step, (after, _) in enumerate(play_to_end(where, [Skill.EASY] * 4)):
         where = after
@@ -173,30 +173,30 @@ def test_the_text_of_a_position_is_read_back_as_it_was(number: int, moves: int) 
     assert rules.parse_position(rules.position_text(where)) == where
 
 
-def test_the_text_of_a_finished_game_says_who_won() -> None:
+def test_position_notation_preserves_the_outcome() -> None:
     *_, (last, _) = play_to_end(rules.deal(SEED, 2, SMALL), [Skill.HARD] * 2)
     assert rules.parse_position(rules.position_text(last)) == last
 
 
-def test_moves_are_written_as_players_say_them() -> None:
+def test_move_notation_round_trips() -> None:
     assert rules.move_text(Attack(0, 39)) == "A1xE8" and rules.move_text(EndTurn()) == "end"
     for move in (Attack(3, 17), EndTurn()):
         assert rules.parse_move(rules.move_text(move)) == move
 
 
 @pytest.mark.parametrize("text", ["", "A1", "A1xI1", "A9xB1", "a1xb1", "A1xB1 ", "end\n", "\0" * 9])
-def test_what_is_no_move_is_not_read_as_one(text: str) -> None:
+def test_invalid_move_notation_is_rejected(text: str) -> None:
     with pytest.raises(ValueError, match="invalid move"):
         rules.parse_move(text)
 
 
 @given(st.text(max_size=300))
-def test_garbage_is_no_position(text: str) -> None:
+def test_garbage_is_rejected_as_a_position(text: str) -> None:
     with pytest.raises(ValueError, match=r"position|territories"):
         rules.parse_position(text)
 
 
-def test_a_position_that_cannot_be_is_not_read() -> None:
+def test_impossible_position_is_rejected() -> None:
     text = rules.position_text(position())
     for wrong in (text.replace("small", "large"), text.replace("a1", "h1", 1), text[:-1] + "h"):
         with pytest.raises(ValueError, match=r"position|territories"):

@@ -63,7 +63,7 @@ class Process:
         ("win32", SystemError("<built-in function kill> returned a result with an exception set")),
     ],
 )
-def test_players_that_are_asked_to_leave_have_ended_well(
+def test_stopped_players_are_not_reported_as_failed_on_any_platform(
     platform: str, failure: Exception | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(subprocess, "Popen", Process)
@@ -76,7 +76,7 @@ def test_players_that_are_asked_to_leave_have_ended_well(
     assert players.failed_exits() == []
 
 
-def test_the_orders_that_players_wrote_down_lead_to_their_digests(tmp_path: Path) -> None:
+def test_replaying_journaled_commands_reproduces_the_digests(tmp_path: Path) -> None:
     journal = (tmp_path / "journal").open("w", encoding="utf-8")
     machine = Hexhold(Journal(journal))
     ada = failover.MemberId(b"a" * 32)

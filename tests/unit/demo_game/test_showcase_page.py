@@ -44,7 +44,7 @@ def test_windows_stay_on_the_screen_are_large_enough_and_none_hides_another(scre
         assert (one.x, one.y) != (other.x, other.y)
 
 
-def test_on_a_large_screen_they_are_side_by_side() -> None:
+def test_windows_do_not_overlap_on_a_large_screen() -> None:
     areas = tiles(SCREENS[0], 4, below_title=True)
     assert not overlap(areas)
     assert {(area.width, area.height) for area in areas} == {(1280, 720)}
@@ -52,7 +52,7 @@ def test_on_a_large_screen_they_are_side_by_side() -> None:
     assert {area.width for area in tiles(SCREENS[1], 2, width_max=1280)} == {1280}
 
 
-def test_a_screen_that_is_too_small_gets_windows_all_the_same() -> None:
+def test_windows_get_the_minimum_size_on_a_screen_that_is_too_small() -> None:
     assert [(s.x, s.y, s.width, s.height) for s in tiles(Area(0, 0, 800, 480), 2)] == [(0, 0, *SIZE_MIN)] * 2
 
 
@@ -94,7 +94,7 @@ def test_everything_is_on_the_page(facts: Overview, size: tuple[float, float]) -
             assert item.size / 2 <= item.y <= size[1] - item.size / 2, item
 
 
-def test_the_figures_are_to_be_seen() -> None:
+def test_overview_shows_the_measurements() -> None:
     seen = words(shown(FULL))
     assert {"12,345", "0", "8 of 8", "digest 9c1e77a0", "12:34", "quit", "crashed", "stopped responding"} <= set(
         seen
@@ -104,17 +104,17 @@ def test_the_figures_are_to_be_seen() -> None:
     assert FULL.banner in seen
 
 
-def test_what_is_not_known_yet_is_no_number() -> None:
+def test_unknown_measurements_are_shown_as_dashes() -> None:
     assert words(shown(Overview())).count("–") == 6
 
 
-def test_the_end_says_what_was_wrong_if_anything_was() -> None:
+def test_final_summary_reports_any_failures() -> None:
     assert any("no moves lost" in each for each in words(shown(replace(FULL, is_over=True))))
     bad = words(shown(replace(FULL, is_over=True, complaints=("2 accepted requests were lost",))))
     assert "2 accepted requests were lost" in bad and not any("no moves lost" in each for each in bad)
 
 
-def test_without_a_window_it_is_shown_as_text(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_showcase_falls_back_to_text_if_no_window_can_be_opened(monkeypatch: pytest.MonkeyPatch) -> None:
     shows: list[ShowcaseConfig] = []
 
     def refuse(show: ShowcaseConfig) -> Figures:
@@ -151,7 +151,7 @@ def test_the_options_choose_the_departures(monkeypatch: pytest.MonkeyPatch, opti
     assert [each.value for each in shows[0].departures] == planned.split()
 
 
-def test_a_picture_is_a_png_file_with_its_rows_from_the_top() -> None:
+def test_screenshot_is_encoded_as_png_with_the_top_row_first() -> None:
     lower, upper = bytes((1, 2, 3, 0)) * 2, bytes((4, 5, 6, 255)) * 2
     file = png(2, 2, lower + upper)
     assert file.startswith(b"\x89PNG\r\n\x1a\n") and file.endswith(b"IEND\xaeB`\x82")
@@ -161,7 +161,7 @@ def test_a_picture_is_a_png_file_with_its_rows_from_the_top() -> None:
     assert zlib.decompress(file[begin : begin + size]) == bytes((0, 4, 5, 6, 4, 5, 6, 0, 1, 2, 3, 1, 2, 3))
 
 
-def test_a_player_waits_for_people_before_a_game_and_after_it_and_never_in_it() -> None:
+def test_automatic_player_lingers_before_and_after_a_game_but_not_during_it() -> None:
     player = Player(bytes(32), "Ada", pace_s=0.5, linger_s=2.0)
     assert [player.pause_s(each) for each in (Start(), Rematch(), EndTurn(1, 0))] == [2.0, 2.0, 0.5]
     assert Player(bytes(32), "Ada", pace_s=0.05).pause_s(Start()) == 0.05

@@ -30,7 +30,7 @@ def shown(scene: Scene, width: int, height: int) -> str:
 
 @pytest.mark.parametrize(("width", "height"), SIZES)
 @pytest.mark.parametrize("people", [0, 2, 8])
-def test_a_picture_fits_its_terminal_to_the_cell(room: Any, people: int, width: int, height: int) -> None:
+def test_frame_fits_the_terminal(room: Any, people: int, width: int, height: int) -> None:
     if people:
         room.deal(people)
         room.play(30)
@@ -54,7 +54,7 @@ def test_every_territory_shows_its_glyph_and_dice(room: Any) -> None:
     assert sum(text.count(f"{glyph}{dice}") for glyph in GLYPHS for dice in range(1, 9)) == 40
 
 
-def test_a_map_that_is_cut_says_how_large_the_terminal_must_be(room: Any) -> None:
+def test_cropped_map_shows_the_required_terminal_size(room: Any) -> None:
     room.deal(4, map=land.SIZES.index(LARGE))
     told = re.search(r"needs a (\d+) x (\d+) terminal", shown(Scene(room.table), 80, 24))
     assert told is not None
@@ -64,13 +64,13 @@ def test_a_map_that_is_cut_says_how_large_the_terminal_must_be(room: Any) -> Non
     assert sum(text.count(f"{glyph}{dice}") for glyph in GLYPHS for dice in range(1, 9)) == LARGE.territories
 
 
-def test_the_names_of_territories_show_for_who_types_moves(room: Any) -> None:
+def test_territory_names_are_shown_for_typed_moves(room: Any) -> None:
     room.deal(3)
     text = shown(Scene(room.table, names=True), 100, 30)
     assert all(f"{row}{place}" in text for row in "ABCDE" for place in range(1, 9))
 
 
-def test_players_host_dice_seal_and_story_are_there(room: Any) -> None:
+def test_frame_shows_players_host_dice_seal_and_events(room: Any) -> None:
     room.deal(3)
     room.play(5)
     room.do(HostChanged(room.members[1]))

@@ -36,7 +36,7 @@ def time_out(room: Any) -> Timeout:
     return Timeout(room.table.turn, room.table.clock.epoch)
 
 
-def test_only_who_is_on_turn_moves(room: Any) -> None:
+def test_only_the_current_player_can_move(room: Any) -> None:
     room.deal(3)
     other = (room.on_turn() + 1) % 3
     assert "not your turn" in room.refused(a_move(room), other)
@@ -44,7 +44,7 @@ def test_only_who_is_on_turn_moves(room: Any) -> None:
     assert room.do(a_move(room), room.on_turn()).battle == room.table.battle is not None
 
 
-def test_a_move_sent_twice_happens_once(room: Any) -> None:
+def test_duplicate_move_is_applied_once(room: Any) -> None:
     room.deal(2)
     move = a_move(room)
     room.do(move, room.on_turn())
@@ -82,7 +82,7 @@ def test_a_turn_times_out_when_its_time_is_over_and_not_before(room: Any) -> Non
     assert "different turn or host" in room.refused(late)
 
 
-def test_without_a_clock_nothing_times_out(room: Any) -> None:
+def test_nothing_times_out_without_a_turn_timer(room: Any) -> None:
     room.deal(2, turn=0)
     room.now_ms += 10**9
     assert "different turn or host" in room.refused(time_out(room))
@@ -101,7 +101,7 @@ def test_attacks_and_ticks_commit_the_time_used(room: Any) -> None:
     assert room.table.clock.used_ms == 8_000  # no more than has passed
 
 
-def test_a_new_host_goes_on_from_the_committed_clock(room: Any) -> None:
+def test_new_host_resumes_from_the_committed_turn_time(room: Any) -> None:
     room.deal(2, turn=60)
     room.now_ms += 5_000
     room.do(Tick(room.table.turn, room.table.clock.epoch, 5_000))
@@ -110,7 +110,7 @@ def test_a_new_host_goes_on_from_the_committed_clock(room: Any) -> None:
     assert room.table.clock.used_ms == 5_000 and room.table.clock.refunds == 0
 
 
-def test_a_new_host_leaves_at_least_ten_seconds_three_times_a_turn(room: Any) -> None:
+def test_host_migration_leaves_at_least_ten_seconds_up_to_three_times_per_turn(room: Any) -> None:
     room.deal(2, turn=20)
     for refunds in (1, 2, 3):
         room.now_ms += 15_000
@@ -126,7 +126,7 @@ def test_a_new_host_leaves_at_least_ten_seconds_three_times_a_turn(room: Any) ->
     assert room.table.clock.refunds == 0  # a new turn
 
 
-def test_a_host_of_any_length_is_none(room: Any) -> None:
+def test_overlong_host_id_is_refused(room: Any) -> None:
     assert "member ID is invalid" in room.refused(HostChanged(bytes(33)))
 
 
@@ -139,7 +139,7 @@ def test_a_timeout_of_the_old_host_does_nothing(room: Any) -> None:
     assert "has not expired" not in room.refused(Tick(old.turn, old.epoch, 1))
 
 
-def test_a_change_of_host_keeps_seal_and_dice(room: Any, new_room: Any) -> None:
+def test_host_migration_keeps_the_seal_and_the_dice(room: Any, new_room: Any) -> None:
     room.deal(3)
     other = new_room()
     other.deal(3)
@@ -155,7 +155,7 @@ def test_a_change_of_host_keeps_seal_and_dice(room: Any, new_room: Any) -> None:
     assert any("Same dice." in line.text for line in other.table.lines)
 
 
-def test_an_absent_player_on_turn_is_waited_for_thirty_seconds(room: Any) -> None:
+def test_bot_takes_over_a_disconnected_players_turn_after_thirty_seconds(room: Any) -> None:
     room.deal(2, turn=60)
     absent = room.on_turn()
     room.do(Away(room.members[absent]))
@@ -183,7 +183,7 @@ def test_after_two_missed_turns_a_bot_plays_at_once_until_any_input(room: Any) -
     assert "a human player controls" in room.refused(a_move(room))
 
 
-def test_a_turn_in_which_something_was_done_is_not_missed(room: Any) -> None:
+def test_turn_with_a_move_does_not_count_as_missed(room: Any) -> None:
     room.deal(2, turn=10)
     who = room.on_turn()
     room.do(a_move(room), who)
@@ -192,7 +192,7 @@ def test_a_turn_in_which_something_was_done_is_not_missed(room: Any) -> None:
     assert all(seat.missed == 0 for seat in room.table.seats)
 
 
-def test_the_host_notes_who_is_away_and_who_is_back_once(room: Any) -> None:
+def test_repeated_disconnects_and_reconnects_are_refused(room: Any) -> None:
     room.deal(2)
     room.do(Away(room.members[0]))
     assert "already disconnected" in room.refused(Away(room.members[0]))
@@ -233,7 +233,7 @@ def almost_won(room: Any, winner: int = 0) -> None:
     room.table = replace(room.table, position=replace(position, owners=bytes(owners), dice=bytes(dice)))
 
 
-def test_bots_give_up_when_one_player_is_sure_to_win_and_no_other_person_plays_on(room: Any) -> None:
+def test_bots_give_up_when_a_win_is_certain_and_no_other_human_is_playing(room: Any) -> None:
     room.deal(3, map=0, turn=0)
     almost_won(room)
     turn, table = room.table.turn, room.table
@@ -252,12 +252,12 @@ def test_bots_give_up_when_one_player_is_sure_to_win_and_no_other_person_plays_o
     assert room.table.lines[-1].text == f"{winner.name} wins: the others give up."
 
 
-def test_only_the_host_says_that_bots_give_up(room: Any) -> None:
+def test_only_the_host_can_make_the_bots_give_up(room: Any) -> None:
     room.deal(2, map=0, turn=0)
     assert "only the host" in room.refused(GiveUp(room.table.turn, 0), 0)
 
 
-def test_bots_play_on_where_an_older_program_does_not_know_that_they_can_give_up(room: Any) -> None:
+def test_bots_keep_playing_if_an_older_member_does_not_support_giving_up(room: Any) -> None:
     room.deal(2, map=0, turn=0)
     almost_won(room)
     room.do(EndTurn(room.table.turn, 0), room.on_turn())
@@ -266,7 +266,7 @@ def test_bots_play_on_where_an_older_program_does_not_know_that_they_can_give_up
     assert isinstance(todo.command, Attack | EndTurn)
 
 
-def test_bots_hurry_once_no_person_plays(room: Any) -> None:
+def test_bots_speed_up_when_no_human_is_playing(room: Any) -> None:
     room.deal(2, map=0, turn=0)
     room.do(Surrender(), 0)
     room.do(Surrender(), 1)

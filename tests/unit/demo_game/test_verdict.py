@@ -25,21 +25,21 @@ ADA = {"kind": "player", "time": 0.0, "member": "aa", "name": "Ada"}
 BEN = {"kind": "player", "time": 0.0, "member": "bb", "name": "Ben"}
 
 
-def test_all_is_well_when_everybody_tells_the_same() -> None:
+def test_verdict_is_clean_when_all_journals_agree() -> None:
     verdict = judge({"Ada": [ADA, answer("01"), entry(1, "01")], "Ben": [BEN, entry(1, "01")]})
     assert (verdict.commands, verdict.lost, verdict.doubled) == (1, 0, 0)
     assert verdict.digests_agree and verdict.orders_agree
 
 
-def test_an_answered_order_that_nobody_applied_is_lost() -> None:
+def test_acknowledged_command_that_was_never_applied_is_lost() -> None:
     assert judge({"Ada": [ADA, answer("01"), answer("02"), entry(1, "01")]}).lost == 1
 
 
-def test_an_answer_that_differs_from_what_was_applied_is_lost() -> None:
+def test_reply_that_differs_from_the_applied_one_counts_as_lost() -> None:
     assert judge({"Ada": [ADA, answer("01"), entry(1, "01", reply=NO)]}).lost == 1
 
 
-def test_an_order_applied_at_two_places_is_doubled_and_a_repeated_record_is_not() -> None:
+def test_command_applied_at_two_indexes_is_a_duplicate_but_a_repeated_record_is_not() -> None:
     assert judge({"Ada": [ADA, entry(1, "01"), entry(2, "01"), entry(2, "01")]}).doubled == 1
     assert judge({"Ada": [ADA, entry(1, "01"), entry(1, "01")]}).doubled == 0
 
@@ -48,16 +48,16 @@ def test_the_hosts_own_commands_may_repeat() -> None:
     assert judge({"Ada": [ADA, entry(1, "01", sender=""), entry(2, "01", sender="")]}).doubled == 0
 
 
-def test_different_digests_or_orders_at_one_index_are_seen() -> None:
+def test_different_digests_or_commands_at_one_index_are_detected() -> None:
     assert not judge({"Ada": [ADA, entry(1, "01")], "Ben": [BEN, entry(1, "01", digest="x")]}).digests_agree
     assert not judge({"Ada": [ADA, entry(1, "01")], "Ben": [BEN, entry(1, "02")]}).orders_agree
 
 
-def test_digests_that_nobody_compared_do_not_agree() -> None:
+def test_digests_that_were_never_compared_do_not_count_as_agreeing() -> None:
     assert not judge({"Ada": [ADA, entry(1, "01")]}).digests_agree
 
 
-def test_the_gap_ends_with_the_first_acceptance_under_a_later_host() -> None:
+def test_gap_ends_with_the_first_request_accepted_by_a_later_host() -> None:
     records = {
         "Ada": [ADA, answer("07", 10.01)],  # the killed one
         "Ben": [

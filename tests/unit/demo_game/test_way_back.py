@@ -36,7 +36,7 @@ def words_on(desk: Desk) -> list[str]:
     return [item.words for item in desk.page().items if hasattr(item, "words")]
 
 
-def test_every_game_that_still_runs_is_on_top_with_its_players_and_its_round(desk: Desk) -> None:
+def test_menu_offers_each_game_in_progress_with_its_players_and_round(desk: Desk) -> None:
     opened: list[dict[str, Any]] = []
     desk.game.open_table = lambda **how: opened.append(how)  # type: ignore[method-assign, assignment]
     with_friends = left(desk.game.saved, "one", "round 7", "Björn", "Chloé")
@@ -53,13 +53,13 @@ def test_every_game_that_still_runs_is_on_top_with_its_players_and_its_round(des
     assert [how["folder"] for how in opened] == [with_friends, alone, alone], "Enter hosts no new game now"
 
 
-def test_a_game_reads_the_same_however_its_seats_were_drawn(desk: Desk) -> None:
+def test_player_names_are_sorted_regardless_of_seat_order(desk: Desk) -> None:
     left(desk.game.saved, "one", "round 1", "Chloé", "ben")
     desk.game.show(Menu(desk.game))
     assert "With ben and Chloé · just now" in words_on(desk)
 
 
-def test_many_games_are_all_on_a_card_and_can_be_forgotten(desk: Desk) -> None:
+def test_saved_games_dialog_lists_all_games_and_can_remove_one(desk: Desk) -> None:
     for number in range(6):
         left(desk.game.saved, f"game {number}", f"round {number}", "Björn")
     desk.game.show(Menu(desk.game))
@@ -70,7 +70,7 @@ def test_many_games_are_all_on_a_card_and_can_be_forgotten(desk: Desk) -> None:
     assert [game.words for game in desk.game.saved.games()] == [f"round {k}" for k in (5, 4, 3, 2, 1)]
 
 
-def test_a_join_in_vain_leaves_the_folder_as_it_was(tmp_path: Path) -> None:
+def test_failed_join_leaves_no_game_in_the_folder(tmp_path: Path) -> None:
     folder = tmp_path / "data"
     for ticket in ("failover1-mistyped", None):  # None resumes a join that an earlier run started
         link = Link(SessionConfig("Ada", folder, ticket=ticket, bind="127.0.0.1"), lambda: None)
@@ -78,7 +78,7 @@ def test_a_join_in_vain_leaves_the_folder_as_it_was(tmp_path: Path) -> None:
         assert link.error and not has_game(folder)
 
 
-def test_the_named_folder_is_used_until_a_game_is_in_it(tmp_path: Path) -> None:
+def test_data_folder_is_reused_until_it_contains_a_game(tmp_path: Path) -> None:
     named = tmp_path / "data"
     opener = start._Opener(Saved(tmp_path), lambda: (SessionConfig("Ada", named), ()), named)
     first, _ = opener("failover1-mistyped", False, None)
@@ -96,7 +96,7 @@ def test_the_named_folder_is_used_until_a_game_is_in_it(tmp_path: Path) -> None:
     )
 
 
-def test_what_was_typed_stays_in_its_line_with_the_error_below(desk: Desk) -> None:
+def test_mistyped_code_stays_in_its_field_with_the_error_below(desk: Desk) -> None:
     desk.game.typed = "K7QF-3MDB"
     desk.game.show(Menu(desk.game, "No game matches that code."))
     assert desk.game.screen.fields["ticket"].text == "K7QF-3MDB"
@@ -106,7 +106,7 @@ def test_what_was_typed_stays_in_its_line_with_the_error_below(desk: Desk) -> No
     assert line.x <= error.x <= line.right and line.bottom < error.y < line.bottom + 40
 
 
-def test_a_name_that_is_too_long_is_said_to_be(desk: Desk) -> None:
+def test_overlong_name_shows_the_length_limit(desk: Desk) -> None:
     desk.game.show(Menu(desk.game))
     desk.press("name")
     desk.game.type("W" * 32)

@@ -78,7 +78,7 @@ def at_the_board(desk: Desk) -> Played:
     return link
 
 
-def test_tab_goes_round_every_territory_that_can_attack_and_back(desk: Desk) -> None:
+def test_tab_cycles_through_the_territories_that_can_attack(desk: Desk) -> None:
     link = at_the_board(desk)
     board = desk.game.screen
     assert isinstance(board, Board) and link.table.position is not None
@@ -93,7 +93,7 @@ def test_tab_goes_round_every_territory_that_can_attack_and_back(desk: Desk) -> 
     assert board.cursor == round_[-2]
 
 
-def test_a_turn_by_keys_sends_what_is_meant(desk: Desk) -> None:
+def test_keyboard_turn_sends_an_attack_and_ends_the_turn(desk: Desk) -> None:
     link = at_the_board(desk)
     board = desk.game.screen
     assert isinstance(board, Board)
@@ -105,7 +105,7 @@ def test_a_turn_by_keys_sends_what_is_meant(desk: Desk) -> None:
     assert isinstance(end, EndTurn)
 
 
-def test_letters_of_a_chat_are_no_commands_not_even_when_the_game_begins_meanwhile(desk: Desk) -> None:
+def test_chat_input_does_not_trigger_shortcuts_even_if_the_game_starts_meanwhile(desk: Desk) -> None:
     link = at_the_board(desk)
     lobby = Lobby(desk.game)
     desk.game.show(lobby)
@@ -125,7 +125,7 @@ def test_letters_of_a_chat_are_no_commands_not_even_when_the_game_begins_meanwhi
     assert chat.text == "are am"
 
 
-def test_the_first_letter_of_a_line_is_kept_also_where_letters_come_before_their_keys(desk: Desk) -> None:
+def test_first_chat_letter_is_kept_when_text_events_precede_key_events(desk: Desk) -> None:
     at_the_board(desk)
     desk.game.type("t")
     desk.game.key("t")
@@ -137,7 +137,7 @@ def test_the_first_letter_of_a_line_is_kept_also_where_letters_come_before_their
     assert desk.game.screen.fields["chat"].text == "hi"
 
 
-def test_what_was_meant_for_the_board_is_no_rematch(desk: Desk) -> None:
+def test_late_keypresses_for_the_board_do_not_start_a_rematch(desk: Desk) -> None:
     link = at_the_board(desk)
     over = table_of(4, 2_000, seed=5)
     assert over.phase is Phase.OVER
@@ -151,7 +151,7 @@ def test_what_was_meant_for_the_board_is_no_rematch(desk: Desk) -> None:
     assert [type(each).__name__ for each in link.asked] == ["Rematch"]  # type: ignore[attr-defined]
 
 
-def test_esc_lets_go_then_asks_then_goes_back(desk: Desk) -> None:
+def test_escape_deselects_then_pauses_then_resumes(desk: Desk) -> None:
     at_the_board(desk)
     board = desk.game.screen
     assert isinstance(board, Board)
@@ -165,7 +165,7 @@ def test_esc_lets_go_then_asks_then_goes_back(desk: Desk) -> None:
     assert not desk.game.overlays
 
 
-def test_refusals_are_told(desk: Desk) -> None:
+def test_refused_moves_show_a_toast(desk: Desk) -> None:
     link = at_the_board(desk)
     link.table = with_turn_of(link.table, 3)
     desk.keys("space")
@@ -176,7 +176,7 @@ def test_refusals_are_told(desk: Desk) -> None:
     assert any("Still waiting for your last move" in told for told, _ in desk.game._toasts)
 
 
-def test_who_slept_takes_the_seat_back_by_any_press(desk: Desk) -> None:
+def test_idle_player_reclaims_the_seat_with_any_click(desk: Desk) -> None:
     link = at_the_board(desk)
     seats = (replace(link.table.seats[0], missed=2), *link.table.seats[1:])
     link.table = with_turn_of(replace(link.table, seats=seats), 3)
@@ -187,7 +187,7 @@ def test_who_slept_takes_the_seat_back_by_any_press(desk: Desk) -> None:
     assert [type(each).__name__ for each in link.asked] == ["Back"]  # type: ignore[attr-defined]
 
 
-def test_the_bar_of_a_replay_goes_to_where_it_is_pressed(desk: Desk) -> None:
+def test_clicking_the_replay_bar_seeks_to_that_position(desk: Desk) -> None:
     playback = Playback(desk.game, short_game())
     desk.game.show(playback)
     bar = desk.page().box_of("bar")
@@ -196,7 +196,7 @@ def test_the_bar_of_a_replay_goes_to_where_it_is_pressed(desk: Desk) -> None:
         assert playback._at == pytest.approx(part * (len(playback._tables) - 1), abs=1)
 
 
-def test_everything_in_the_menu_is_reached_by_tab_alone(desk: Desk) -> None:
+def test_every_menu_control_is_reachable_with_tab(desk: Desk) -> None:
     desk.game.show(Menu(desk.game))
     names = [target.name for target in desk.page().targets]
     reached = []
@@ -206,7 +206,7 @@ def test_everything_in_the_menu_is_reached_by_tab_alone(desk: Desk) -> None:
     assert sorted(reached) == sorted(names)
 
 
-def test_a_ticket_is_pasted_whole_and_a_long_line_keeps_its_end_in_sight(desk: Desk) -> None:
+def test_long_ticket_is_pasted_in_full_and_its_end_stays_visible(desk: Desk) -> None:
     desk.game.show(Menu(desk.game))
     desk.press("ticket")
     desk.clipboard = "failover1-" + "k7qf3mda" * 60
@@ -216,7 +216,7 @@ def test_a_ticket_is_pasted_whole_and_a_long_line_keeps_its_end_in_sight(desk: D
     assert any(words and desk.clipboard.endswith(words) and len(words) > 20 for words in texts)
 
 
-def test_the_list_of_replays_shows_one_and_comes_back(desk: Desk) -> None:
+def test_replay_opens_from_the_list_and_escape_returns_to_the_list(desk: Desk) -> None:
     folder = desk.game.saved.folder / "replays"
     folder.mkdir()
     short_game().save(folder / "20250101-120000.hexhold")
@@ -229,7 +229,7 @@ def test_the_list_of_replays_shows_one_and_comes_back(desk: Desk) -> None:
     assert [overlay.name for overlay in desk.game.overlays] == ["replays"]
 
 
-def test_a_finished_game_is_noted_and_its_replay_kept(desk: Desk) -> None:
+def test_finished_game_is_recorded_and_its_replay_is_saved(desk: Desk) -> None:
     link = at_the_board(desk)
     *_, (_, link.table, _) = tables(short_game(12))
     for _ in range(3):
@@ -238,7 +238,7 @@ def test_a_finished_game_is_noted_and_its_replay_kept(desk: Desk) -> None:
     assert len(list((desk.game.saved.folder / "replays" / "latest").iterdir())) == 1
 
 
-def test_what_is_told_at_the_board_covers_nothing_of_the_map(desk: Desk) -> None:
+def test_toasts_do_not_cover_the_map(desk: Desk) -> None:
     at_the_board(desk)
     board = desk.game.screen
     assert isinstance(board, Board) and board.chart is not None
@@ -249,7 +249,7 @@ def test_what_is_told_at_the_board_covers_nothing_of_the_map(desk: Desk) -> None
     assert told.y - told.size > lowest + board.chart.radius
 
 
-def test_giving_up_is_asked_about_first_and_playing_on_is_the_default(desk: Desk) -> None:
+def test_giving_up_needs_confirmation_and_defaults_to_playing_on(desk: Desk) -> None:
     link = at_the_board(desk)
     desk.keys("g", "enter")
     assert not desk.game.overlays and not link.asked  # type: ignore[attr-defined]
@@ -258,7 +258,7 @@ def test_giving_up_is_asked_about_first_and_playing_on_is_the_default(desk: Desk
     assert [type(each).__name__ for each in link.asked] == ["Surrender"]  # type: ignore[attr-defined]
 
 
-def test_waiting_is_the_default_where_moves_would_be_lost(desk: Desk) -> None:
+def test_waiting_is_the_default_if_continuing_alone_would_lose_moves(desk: Desk) -> None:
     link = at_the_board(desk)
     for lost, main in ((3, "keep waiting"), (0, "go on")):
         future: Future[failover.Loss] = Future()
@@ -278,7 +278,7 @@ def test_waiting_is_the_default_where_moves_would_be_lost(desk: Desk) -> None:
         assert green == {main} and desk.game.focus == "keep waiting"
 
 
-def test_a_click_that_comes_before_the_last_answer_is_not_lost(desk: Desk) -> None:
+def test_input_during_a_pending_move_is_deferred_briefly(desk: Desk) -> None:
     link = at_the_board(desk)
     link.pending, link.pending_s = EndTurn(0, 0), 0.03
     desk.keys("space")

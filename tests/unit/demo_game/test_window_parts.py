@@ -41,7 +41,7 @@ LOOK = FrameContext(1280.0, 720.0, measure)
 # --- fields ---
 
 
-def test_a_line_takes_letters_where_its_cursor_is_and_never_more_than_it_may() -> None:
+def test_field_inserts_at_the_cursor_and_enforces_its_maximum_length() -> None:
     field = Field(length_max=6)
     for typed in ("ab", "é"):
         field.type(typed)
@@ -58,7 +58,7 @@ def test_a_line_takes_letters_where_its_cursor_is_and_never_more_than_it_may() -
     assert field.clear() == "aXYé" and field.text == ""
 
 
-def test_a_line_takes_no_control_characters_and_keeps_spaces_between_words() -> None:
+def test_field_drops_control_characters_and_keeps_spaces_between_words() -> None:
     field = Field()
     for typed in ("well", " ", "met\x1b[2J\u202e", "\r", " you\nall\t"):
         field.type(typed)
@@ -68,7 +68,7 @@ def test_a_line_takes_no_control_characters_and_keeps_spaces_between_words() -> 
 # --- pages ---
 
 
-def test_whatever_is_written_fits_its_room() -> None:
+def test_text_is_truncated_to_its_allotted_width() -> None:
     page = Page(LOOK)
     for room in (8.0, 40.0, 90.0, 300.0):
         page.write("Wilhelmina Aurelia von Württemberg", 0, 0, room=room, bold=True)
@@ -77,7 +77,7 @@ def test_whatever_is_written_fits_its_room() -> None:
     assert len(texts) == 3 and texts[-1].words.startswith("Wilhelmina") and texts[0].words == "Wil…"
 
 
-def test_where_there_is_little_room_names_are_shortened_and_the_message_never_is() -> None:
+def test_names_are_shortened_to_fit_but_the_message_is_not() -> None:
     page, message = Page(LOOK), "{} left. {} hosts now: 94 ms. Same dice."
     names = ("Zoë Østergård", "Maximiliane Henriette von Hohenstein")
     assert page.format_to_fit(message, names, 16.0, 2_000.0) == message.format(*names)
@@ -88,21 +88,21 @@ def test_where_there_is_little_room_names_are_shortened_and_the_message_never_is
     assert page.format_to_fit(message, odd, 16.0, 2_000.0) == "{} left. {0} hosts now: 94 ms. Same dice."
 
 
-def test_a_text_is_broken_between_words_and_a_long_word_where_it_must_be() -> None:
+def test_text_wraps_between_words_and_splits_overlong_words() -> None:
     page = Page(LOOK)
     lines = page.wrapped("it ends with " + "W" * 40 + " and more", 16.0, 120.0)
     assert "".join(lines).replace(" ", "") == "itendswith" + "W" * 40 + "andmore"
     assert all(measure(line, 16.0, False) <= 120.0 for line in lines)
 
 
-def test_prose_that_does_not_fit_says_so() -> None:
+def test_overflowing_paragraph_ends_with_an_ellipsis() -> None:
     page = Page(LOOK)
     page.paragraph("one two three four five six seven eight nine ten", Box(0, 0, 100, 48), 16.0)
     texts = [item.words for item in page.items if hasattr(item, "words")]
     assert len(texts) == 2 and texts[-1].endswith("…")
 
 
-def test_the_uppermost_target_is_pressed() -> None:
+def test_topmost_target_receives_the_click() -> None:
     page = Page(LOOK)
     page.target("below", Box(0, 0, 100, 100))
     page.target("above", Box(50, 50, 100, 100))
@@ -119,14 +119,14 @@ def test_every_window_shows_at_least_the_smallest_page() -> None:
 # --- shapes ---
 
 
-def test_equal_shapes_are_one_object_so_that_a_page_is_compared_fast() -> None:
+def test_equal_shapes_are_cached_so_that_pages_compare_quickly() -> None:
     shade = shapes.ink((1, 2, 3))
     assert shapes.rounded(1, 2, 30, 40, 5, shade) is shapes.rounded(1, 2, 30, 40, 5, shade)
     assert glyphs.die(0, 0, 30, 6) is glyphs.die(0, 0, 30, 6)
 
 
 @pytest.mark.parametrize("colour", range(8))
-def test_signs_stay_in_their_size_and_differ(colour: int) -> None:
+def test_color_symbols_fit_their_size_and_are_distinct(colour: int) -> None:
     mesh = glyphs.glyph(colour, 50.0, 50.0, 20.0, shapes.ink((255, 255, 255)))
     assert len(mesh.points) % 6 == 0 and len(mesh.inks) == 2 * len(mesh.points)
     assert all(38.0 <= value <= 62.0 for value in mesh.points)
@@ -139,7 +139,7 @@ def test_signs_stay_in_their_size_and_differ(colour: int) -> None:
 
 @pytest.mark.parametrize("size", [SMALL, STANDARD], ids=lambda size: size.name)
 @pytest.mark.parametrize("seed", range(4))
-def test_every_hex_is_found_at_its_middle_and_the_land_stays_in_its_box(seed: int, size: object) -> None:
+def test_every_hex_is_hit_at_its_center_and_the_map_fits_its_box(seed: int, size: object) -> None:
     land = rules.deal(balance.seed_number(seed), 4, size).land  # type: ignore[arg-type]
     box = Box(20, 84, 916, 532)
     chart = hexes.chart(land, box)
@@ -153,7 +153,7 @@ def test_every_hex_is_found_at_its_middle_and_the_land_stays_in_its_box(seed: in
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_the_line_round_a_territory_has_every_side_to_others_once(seed: int) -> None:
+def test_territory_outline_contains_each_border_edge_once(seed: int) -> None:
     land = rules.deal(balance.seed_number(seed), 4, STANDARD).land
     chart = hexes.chart(land, Box(0, 0, 900, 500))
     for territory in range(STANDARD.territories):
@@ -171,7 +171,7 @@ def position() -> rules.Position:
     return at
 
 
-def test_a_press_chooses_attacks_or_says_why_not() -> None:
+def test_click_selects_attacks_or_explains_the_refusal() -> None:
     here, aim = position(), Aim()
     source = attackers(here)[0]
     target = targets(here, source)[0]
@@ -187,7 +187,7 @@ def test_a_press_chooses_attacks_or_says_why_not() -> None:
     assert not lonely or "two dice" in str(aim.press(here, lonely[0]))
 
 
-def test_what_can_attack_no_more_is_let_go() -> None:
+def test_selection_is_cleared_when_it_can_no_longer_attack() -> None:
     here, aim = position(), Aim()
     aim.chosen = attackers(here)[0]
     aim.clear_stale_selection(here, mine=True)
@@ -196,7 +196,7 @@ def test_what_can_attack_no_more_is_let_go() -> None:
     assert aim.chosen == SEA
 
 
-def test_the_keyboard_reaches_every_territory_and_tab_those_that_matter() -> None:
+def test_arrows_reach_every_territory_and_tab_reaches_attackers_and_targets() -> None:
     here = position()
     chart = hexes.chart(here.land, Box(0, 0, 900, 500))
     aim = Aim()
@@ -225,9 +225,7 @@ def test_the_keyboard_reaches_every_territory_and_tab_those_that_matter() -> Non
     ("ours", "theirs", "said"),
     [(3, 3, "45%"), (5, 1, ">99%"), (7, 1, "100%"), (1, 4, "<1%"), (1, 6, "0%")],
 )
-def test_odds_are_those_of_the_dice_and_only_what_is_certain_is_called_so(
-    ours: int, theirs: int, said: str
-) -> None:
+def test_odds_show_0_or_100_percent_only_for_certain_outcomes(ours: int, theirs: int, said: str) -> None:
     here = replace(position(), dice=bytes([ours, theirs]) * 20)
     assert odds(here, 0, 1) == said
 
@@ -248,7 +246,7 @@ def fought(count: int) -> list[Table]:
     return found
 
 
-def test_attacks_are_shown_one_after_the_other_and_the_map_waits_for_them() -> None:
+def test_attacks_are_animated_in_order_before_the_map_updates() -> None:
     fights, tables = AttackAnimation(), fought(2)
     start = table_of(4, 0)
     first = fights.shown(start, 0.0, 0.45)
@@ -266,7 +264,7 @@ def test_attacks_are_shown_one_after_the_other_and_the_map_waits_for_them() -> N
 
 
 @pytest.mark.parametrize("each_s", [0.45, 0.0])
-def test_a_picture_that_lags_gives_up_following(each_s: float) -> None:
+def test_animation_skips_ahead_when_too_many_attacks_are_queued(each_s: float) -> None:
     fights, tables = AttackAnimation(), fought(QUEUED_MAX + 1)
     fights.add(tables)
     shown = fights.shown(tables[-1], 5.0, each_s)
@@ -292,7 +290,7 @@ def before_and_after() -> tuple[Table, Table]:
     return before, type(after)(**{**{f: getattr(after, f) for f in after.__slots__}, "lines": lines})
 
 
-def test_the_banner_says_who_left_who_hosts_the_milliseconds_and_that_the_dice_are_the_same() -> None:
+def test_banner_shows_old_host_new_host_duration_and_same_dice() -> None:
     story, (before, after) = HostChanges(), before_and_after()
     story.on_table(before, 9.0)
     story.on_event(host_changed(), before, 10.0)
@@ -313,7 +311,7 @@ def test_the_banner_says_who_left_who_hosts_the_milliseconds_and_that_the_dice_a
     assert move.first_commit_ms == pytest.approx(10.0) and move.seal_before == move.seal_after == before.seal
 
 
-def test_the_banner_says_you_to_whom_it_means() -> None:
+def test_banner_refers_to_the_local_player_as_you() -> None:
     story, (before, after) = HostChanges(), before_and_after()
     story.me = member_id(0)
     for cause, words in (
@@ -331,7 +329,7 @@ def test_the_banner_says_you_to_whom_it_means() -> None:
     assert told == "You handed over. Ada is now the host (84 ms). Same dice."
 
 
-def test_whoever_hosted_for_a_moment_only_is_not_told_that_it_hosts() -> None:
+def test_short_lived_host_is_not_shown_as_the_new_host() -> None:
     story, (before, after) = HostChanges(), before_and_after()
     story.me = member_id(2)
     story.on_table(before, 9.0)
@@ -343,7 +341,7 @@ def test_whoever_hosted_for_a_moment_only_is_not_told_that_it_hosts() -> None:
     )
 
 
-def test_an_attack_that_was_on_its_way_does_not_hide_that_the_dice_are_the_same() -> None:
+def test_in_flight_attack_does_not_hide_that_the_dice_are_the_same() -> None:
     story, (before, after) = HostChanges(), before_and_after()
     assert after.position is not None
     moved, _ = rules.play(after.position, next(rules.attacks(after.position)))
@@ -353,7 +351,7 @@ def test_an_attack_that_was_on_its_way_does_not_hide_that_the_dice_are_the_same(
     assert story.recent[-1].same_dice and moved.seal != before.seal
 
 
-def test_other_dice_are_not_called_the_same() -> None:
+def test_banner_omits_same_dice_if_the_seed_changed() -> None:
     story, (before, after) = HostChanges(), before_and_after()
     assert after.position is not None
     forged = rules.parse_position(
@@ -366,7 +364,7 @@ def test_other_dice_are_not_called_the_same() -> None:
     assert shown is not None and not shown.words.endswith("Same dice.")
 
 
-def test_two_changes_in_a_row_each_name_their_own_host() -> None:
+def test_consecutive_migrations_each_name_their_own_hosts() -> None:
     story, (before, _) = HostChanges(), before_and_after()
     story.on_table(before, 9.0)
     story.on_event(host_changed(), before, 10.0)
@@ -374,7 +372,7 @@ def test_two_changes_in_a_row_each_name_their_own_host() -> None:
     assert [(move.source, move.target) for move in story.recent] == [("Björn", "Ada"), ("Ada", "Chloé")]
 
 
-def test_a_silent_host_is_amber_only_once_it_is_felt_and_no_quorum_is_red() -> None:
+def test_unresponsive_host_banner_is_delayed_and_quorum_loss_banner_is_red() -> None:
     story, table = HostChanges(), table_of(2, 3)
     story.set_has_host(False, 10.0)
     assert story.banner(10.1, table) is None
@@ -395,7 +393,7 @@ def test_a_silent_host_is_amber_only_once_it_is_felt_and_no_quorum_is_red() -> N
     assert story.banner(11.1, table) is None
 
 
-def test_who_only_watches_has_a_name_too() -> None:
+def test_spectator_is_shown_by_name() -> None:
     story, table = HostChanges(), table_of(2, 3)
     watcher = member_id(7)
     assert story.name_of(watcher, table) == watcher.hex()[:8]
@@ -408,7 +406,7 @@ def test_who_only_watches_has_a_name_too() -> None:
 # --- labels, digest agreement, saved files and sounds ---
 
 
-def test_who_would_host_next_and_why() -> None:
+def test_next_host_is_shown_with_reasons() -> None:
     table = table_of(4, 3)
     assert texts.next_host(status_of(table)) == ("Björn", "up to date, best fitness 90%, 4 ms ping")
     assert texts.next_host(status_of(table, gone=(1,))) == ("Chloé", "up to date, best fitness 82%, 7 ms ping")
@@ -446,7 +444,7 @@ def test_members_agree_on_the_newest_digest_that_can_be_compared() -> None:
         "\x00",
     ],
 )
-def test_whatever_is_in_the_settings_the_game_starts(content: str, tmp_path: Path) -> None:
+def test_corrupt_settings_fall_back_to_defaults(content: str, tmp_path: Path) -> None:
     (tmp_path / "settings.json").write_text(content, encoding="utf-8")
     (tmp_path / "games.json").write_text(content, encoding="utf-8")
     saved = Saved(tmp_path)
@@ -455,7 +453,7 @@ def test_whatever_is_in_the_settings_the_game_starts(content: str, tmp_path: Pat
     assert Saved(tmp_path).settings == Settings(name="Ada", animation="off")
 
 
-def test_games_to_return_to_are_those_whose_storage_is_there_the_newest_first(tmp_path: Path) -> None:
+def test_saved_games_need_a_storage_file_and_are_listed_newest_first(tmp_path: Path) -> None:
     saved = Saved(tmp_path)
     for name in ("one", "two", "gone"):
         (tmp_path / name).mkdir()
@@ -473,7 +471,7 @@ def test_games_to_return_to_are_those_whose_storage_is_there_the_newest_first(tm
     assert json.loads((tmp_path / "games.json").read_text(encoding="utf-8"))
 
 
-def test_a_folder_that_cannot_be_written_costs_the_memory_and_not_the_game(tmp_path: Path) -> None:
+def test_unwritable_folder_loses_saved_data_but_does_not_crash(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     saved = Saved(tmp_path / "file" / "below")
     saved.change(name="Ada")
@@ -489,7 +487,7 @@ def test_sounds_are_short_not_loud_and_the_same_every_time(name: str) -> None:
     assert 500 < max(map(abs, values)) <= 32_767 * 0.25
 
 
-def test_names_of_other_scripts_are_drawn_in_their_own_order() -> None:
+def test_right_to_left_names_are_reordered_for_display() -> None:
     assert displayed("Ada Björn Дмитрий 名前") == "Ada Björn Дмитрий 名前"
     assert displayed("שרה") == "הרש"
     assert displayed("Ada: שרה אברהם") == "Ada: םהרבא הרש"
@@ -500,12 +498,12 @@ def test_arabic_letters_are_joined() -> None:
     assert len(joined) == 4 and all(0xFE70 <= ord(sign) <= 0xFEFF for sign in joined), "joined letters"
 
 
-def test_words_for_people_are_sentences() -> None:
+def test_messages_are_formatted_as_sentences() -> None:
     assert sentence("it is not your turn") == "It is not your turn."
     assert sentence("Really?") == "Really?" and sentence("") == "."
 
 
-def test_the_menu_is_there_before_the_library_is_imported() -> None:
+def test_menu_does_not_import_the_library_or_other_heavy_packages() -> None:
     code = (
         "import sys, demo_game.cli, demo_game.cli.menu\n"
         "from demo_game.window import game, probe, start\n"
