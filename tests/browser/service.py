@@ -42,7 +42,7 @@ class Services:
             ServiceMachine(),
             storage=self._folder / f"{NAMES[number]}.db",
             ticket=self._ticket,
-            found=self._ticket is None,
+            create=self._ticket is None,
             name=NAMES[number],
             bind="127.0.0.1",
             settings=failover.Settings.steady(),

@@ -26,7 +26,7 @@ def test_it_says_who_hosts_and_who_would_be_next(page):
     for name in ("ann", "ben", "cleo"):
         assert name in page.text("#members")
     page.until_text("#members", "first, fitness")
-    assert "as ben sees it" in page.text("#detail")
+    assert "reported by ben" in page.text("#detail")
     assert TOKEN not in page.run("return location.href")
 
 
@@ -64,7 +64,7 @@ def test_one_page_shows_all_members_stops_one_and_starts_it_again(browser, servi
     browser.open("about:blank")
     browser.look_like(1280, 900)
     browser.open(f"{urls['all']}/#token={TOKEN}")
-    browser.until_text("#detail", "3 of 3 members here")
+    browser.until_text("#detail", "3 of 3 members connected")
     browser.type("[name=key]", "everywhere")
     browser.click("Write")
     for name in ("ann", "ben", "cleo"):
@@ -72,14 +72,14 @@ def test_one_page_shows_all_members_stops_one_and_starts_it_again(browser, servi
     host = browser.text("#headline").split()[0]
     browser.click("Stop", "#members tr:has(.host)")
     browser.click("Stop", "#sure-dialog")
-    browser.until_text("#message", f"{host} stops")
+    browser.until_text("#message", f"Stopping {host}")
     browser.until("another hosts", lambda: browser.text("#headline").split()[0] not in (host, "No"))
     browser.until_text("#members .away", host)
     browser.type("[name=key]", "meanwhile")
     browser.click("Write")
-    browser.until_text("#arrivals", "accepted by a majority")
+    browser.until_text("#arrivals", "committed by a majority")
     browser.click("Start", "#members .away")
-    browser.until_text("#detail", "3 of 3 members here")
+    browser.until_text("#detail", "3 of 3 members connected")
     browser.complaints()  # a member that is stopped does not answer, and the browser says so
 
 

@@ -19,7 +19,7 @@ def main() -> None:
     """Arguments: storage, journal, and the ticket, `found` or `again`."""
     storage, journal, ticket = sys.argv[1:]
     die_with_parent()
-    options = {"found": {"found": True}, "again": {}}.get(ticket, {"ticket": ticket})
+    options = {"found": {"create": True}, "again": {}}.get(ticket, {"ticket": ticket})
     with (
         start_queue(storage=storage, bind="127.0.0.1", hold_s=1.0, **options) as queue,
         open(journal, "a", encoding="utf-8", buffering=1) as notes,

@@ -52,7 +52,7 @@ def test_an_administrator_s_day(office):
     office.stop("ben")
     lines = (office.folder / "ben.log").read_text().splitlines()
     said = [json.loads(line)["message"] for line in lines if line.startswith("{")]
-    assert "told to end by SIGTERM" in said and any("in term" in line for line in said)
+    assert "received SIGTERM; shutting down" in said and any("in term" in line for line in said)
 
 
 def test_a_new_disk_is_a_new_member_and_health_is_for_load_balancers(office):
@@ -82,4 +82,4 @@ def test_a_command_that_asks_nobody_says_where_it_looked(office):
         text=True,
         check=False,
     )
-    assert done.returncode == 1 and "no member answers at http://127.0.0.1" in done.stderr
+    assert done.returncode == 1 and "cannot connect to a member at http://127.0.0.1" in done.stderr

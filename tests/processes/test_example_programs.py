@@ -45,7 +45,7 @@ def local(source: Path, folder: Path, *replaced: tuple[str, str]) -> Path:
 
 def test_a_counter_counts_on_when_the_host_is_killed(tmp_path, observer):
     script = local(
-        EXAMPLES / "counter.py", tmp_path, ("found=ticket is None", 'found=ticket is None, bind="127.0.0.1"')
+        EXAMPLES / "counter.py", tmp_path, ("create=ticket is None", 'create=ticket is None, bind="127.0.0.1"')
     )
     with programs(script) as counters:
         counters.start(str(tmp_path / "a.db"))

@@ -97,10 +97,10 @@ def test_the_showcase_times_a_quit_a_crash_and_a_silent_host(tmp_path, observer)
     done = subprocess.run(command, capture_output=True, text=True, timeout=3 * DEADLINE_S, check=False)
     assert done.returncode == 0, done.stderr
     figures = json.loads(figures_file.read_text())
-    for kind, verb in (("quits", "quit"), ("kills", "crashed"), ("freezes", "went silent")):
+    for kind, verb in (("quits", "quit"), ("kills", "crashed"), ("freezes", "stopped responding")):
         (failover,) = figures[kind]
         assert failover["from"] != failover["to"] and failover["gap_ms"] > 0
-        assert f"{failover['from']} {verb}. {failover['to']} hosts now" in done.stderr
+        assert f"{failover['from']} {verb}. {failover['to']} is now the host" in done.stderr
     assert figures["gap_ms"]["worst"] == max(kill["gap_ms"] for kill in figures["kills"])
     assert (figures["lost"], figures["doubled"], figures["digests_agree"]) == (0, 0, True), str(figures)
     assert figures["commands"] > 0
@@ -116,7 +116,7 @@ def test_a_code_read_aloud_lets_in_and_is_nowhere_to_be_seen(terminals, tmp_path
     read: list[str] = []
     rest = threading.Thread(target=ada.stdout.read, daemon=True)
     try:
-        while "On this network they join with:" not in "".join(read[-1:]):
+        while "Players on this network can join with the code:" not in "".join(read[-1:]):
             read.append(ada.stdout.readline())
             assert read[-1], "it ended"
         code = read[-1].split()[-1]
@@ -143,7 +143,7 @@ def test_a_code_read_aloud_lets_in_and_is_nowhere_to_be_seen(terminals, tmp_path
     [
         (["join", "failover1-abc"], 1, "ticket"),
         (["join", "hello"], 1, "ticket"),
-        (["join", "K7QF-3MD!"], 1, "mistyped|letters and digits"),
+        (["join", "K7QF-3MD!"], 1, "invalid character|letters and digits"),
         (["host", "--headless", "--porrt", "7"], 2, "No such option"),
         (["host", "--headless", "--players", "99"], 2, "players"),
         (["host", "--headless", "--bind", "not-an-address"], 1, "address"),
@@ -221,4 +221,4 @@ def test_an_address_that_nobody_answers_is_named(terminals):
     command = [*GAME, "join", ticket, "--headless", "--bind", "127.0.0.1"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=DEADLINE_S, check=False)
     assert done.returncode == 1
-    assert "nobody answered" in done.stderr and len(done.stderr.splitlines()) == 1
+    assert "no response from" in done.stderr and len(done.stderr.splitlines()) == 1

@@ -149,7 +149,7 @@ import sys, trio, failover
 from failover.machines import open_dictionary
 
 async def main(storage, ticket=None):
-    async with open_dictionary(storage=storage, ticket=ticket, found=not ticket) as game:
+    async with open_dictionary(storage=storage, ticket=ticket, create=not ticket) as game:
         if not ticket:
             print(await game.member.invite(uses=2), flush=True)
         async for event in game.member.events():

@@ -17,7 +17,7 @@ GAMES = 20
 async def test_one_process_is_the_witness_of_twenty_games_and_none_of_them_harms_another(nursery, tmp_path):
     async def found(task_status) -> None:
         async with failover.open_member(
-            Ledger(), found=True, bind="127.0.0.1", name="ada", settings=RELAXED
+            Ledger(), create=True, bind="127.0.0.1", name="ada", settings=RELAXED
         ) as member:
             while not member.is_host:  # noqa: ASYNC110  # nobody tells of it
                 await trio.sleep(0.01)
@@ -41,7 +41,7 @@ async def test_one_process_is_the_witness_of_twenty_games_and_none_of_them_harms
         await all_are_witnessed([leaving, *others])
         (member,) = (info.member for info in leaving.status().members if info.kind == "witness")
         await leaving.remove(member)
-        await trio.to_thread.run_sync(witness.wait_for, "the members removed this witness")
+        await trio.to_thread.run_sync(witness.wait_for, "this witness was removed from the game")
         await all_are_witnessed(others)
         with trio.fail_after(DEADLINE_S):
             while is_witnessed(damaged):  # noqa: ASYNC110  # it was heard a moment ago, before it was damaged

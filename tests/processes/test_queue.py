@@ -75,7 +75,7 @@ def test_every_job_is_done_while_takers_and_hosts_are_killed(tmp_path):
                 takers.kill(name)
                 takers.start(name, "again")
             numbers = [put.result(60) for put in puts]
-            wait_for(lambda: boss.picture.ready_count + boss.picture.held_count == 0)
+            wait_for(lambda: boss.view.ready_count + boss.view.held_count == 0)
             # A consumer may be killed after its acknowledgment and before it writes that down.
             wait_for(lambda: len(takers.notes("done")) >= JOBS - 3, "the last notes")
             hosts = {e.host for e in boss.member.poll() if isinstance(e, failover.HostChanged)}

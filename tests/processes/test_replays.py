@@ -131,7 +131,7 @@ def test_the_files_of_a_game_whose_host_was_killed_verify_and_agree(stack, tmp_p
     told = subprocess.run(
         [*GAME, "replay", copies[0]], capture_output=True, text=True, timeout=DEADLINE_S, check=True
     )
-    assert re.search("[^ ]+ hosts now. Same dice.", told.stdout) and "wins: " in told.stdout
+    assert re.search("[^ ]+ is now the host. Same dice.", told.stdout) and re.search(" wins.*!", told.stdout)
 
     for player in players:
         assert player.end(signal.SIGTERM) == 0
@@ -185,11 +185,11 @@ def test_two_players_with_a_witness_play_on_when_the_host_is_killed(stack, tmp_p
     bjoern = start(stack, tmp_path, "Björn", "join", ticket=ticket)
     wait_for(lambda: ada.has_attacked() or bjoern.has_attacked(), "a game goes on")
     third = stack.enter_context(witness(tmp_path / "third", ticket))
-    third.wait_for("Voting, as a witness of Ada and Björn")
+    third.wait_for("Voting as a witness for Ada and Björn")
 
     assert third.end(signal.SIGTERM) == 0
     third = stack.enter_context(witness(tmp_path / "third"))  # from its storage, without a ticket
-    third.wait_for("Voting, as a witness of Ada and Björn")
+    third.wait_for("Voting as a witness for Ada and Björn")
     observer.wait_for_host()
     host = kill_the_host([ada, bjoern])
     killed, survivor = time.monotonic(), bjoern if host is ada else ada

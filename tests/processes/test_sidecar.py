@@ -22,7 +22,7 @@ def start(relaxed_timing):
 
 
 def test_only_a_game_with_the_token_gets_in_and_only_one(start):
-    running = start("--found")
+    running = start("--create")
     stranger = running.connect()
     assert stranger.ask("request", body=1)["error"] == "UsageError"
     assert stranger.ask("hello", token="0" * 32)["error"] == "Refused"
@@ -36,7 +36,7 @@ def test_only_a_game_with_the_token_gets_in_and_only_one(start):
 
 
 def test_it_hands_over_and_ends_as_soon_as_its_game_and_its_starter_are_gone(start, observer):
-    running = start("--found", "--name", "ada")
+    running = start("--create", "--name", "ada")
     game = running.play()
     other = start("--ticket", game.ask("invite")["value"], "--name", "ben").play()
     other.hear("ready")
@@ -50,14 +50,14 @@ def test_it_hands_over_and_ends_as_soon_as_its_game_and_its_starter_are_gone(sta
 
 
 def test_a_game_without_an_input_of_its_own_has_time_to_connect(start):
-    running = start("--found")
+    running = start("--found")  # the old name of --create
     running.process.stdin.close()
     time.sleep(1)
     assert running.play().ask("request", body=1)["type"] == "command"
 
 
 def test_a_page_that_is_loaded_again_is_not_the_end_of_the_game(start):
-    running = start("--found")
+    running = start("--create")
     for number in range(3):
         game = running.play()
         game.ask("request", body=number)
@@ -67,7 +67,7 @@ def test_a_page_that_is_loaded_again_is_not_the_end_of_the_game(start):
 
 
 def test_a_game_that_is_started_again_takes_the_place_of_the_frozen_one(start):
-    running = start("--found")
+    running = start("--create")
     frozen = running.play()
     frozen.ask("request", body="before")
     again = running.play()
@@ -79,8 +79,8 @@ def test_what_cannot_be_opened_is_told_to_the_game_which_may_try_again(start):
     game = start().play()
     refused = game.ask("open", ticket="failover1-cut-off")
     assert refused["error"] == "BadTicket"
-    assert game.ask("open", found=True, name="ada")["value"] is None
-    assert game.ask("open", found=True)["error"] == "UsageError"
+    assert game.ask("open", found=True, name="ada")["value"] is None  # the old name of `create`
+    assert game.ask("open", create=True)["error"] == "UsageError"
     assert game.hear("opened")["name"] == "ada"
 
 
@@ -108,7 +108,7 @@ def test_the_port_and_the_token_are_in_a_file_that_only_its_user_can_read(start,
 
 def test_a_game_goes_on_with_its_storage_after_its_sidecar_was_killed(start, tmp_path):
     storage = ("--storage", str(tmp_path / "ada.db"))
-    running = start("--found", *storage)
+    running = start("--create", *storage)
     game = running.play()
     game.ask("request", body="before")
     running.process.kill()
@@ -119,7 +119,7 @@ def test_a_game_goes_on_with_its_storage_after_its_sidecar_was_killed(start, tmp
 
 
 def test_a_game_that_is_frozen_holds_up_nobody_and_misses_nothing(start):
-    running = start("--found")
+    running = start("--create")
     frozen = running.play()
     other = start("--ticket", frozen.ask("invite")["value"]).play()
     for number in range(300):  # 18 MB: much more than the system holds for one that reads nothing
@@ -129,7 +129,7 @@ def test_a_game_that_is_frozen_holds_up_nobody_and_misses_nothing(start):
 
 
 def test_it_ends_in_good_order_when_the_system_asks(start):
-    running = start("--found")
+    running = start("--create")
     game = running.play()
     os.kill(running.process.pid, signal.SIGTERM)
     assert game.is_closed()
@@ -145,7 +145,7 @@ def test_it_ends_on_request_also_while_it_looks_for_a_game_to_join(start):
 
 
 def test_a_line_without_an_end_closes_the_connection_and_nothing_else(start):
-    running = start("--found")
+    running = start("--create")
     game = running.play()
     game.send(b'"' + b"x" * 300_000)
     assert game.is_closed()
@@ -154,7 +154,7 @@ def test_a_line_without_an_end_closes_the_connection_and_nothing_else(start):
 
 
 def test_a_browser_page_without_the_token_reads_nothing(start):
-    running = start("--found")
+    running = start("--create")
     with socket.create_connection(("127.0.0.1", running.said["port"])) as page:
         page.sendall(b"GET /status HTTP/1.1\r\nhost: localhost\r\norigin: http://example.org\r\n\r\n")
         assert page.recv(100).startswith(b"HTTP/1.1 401")
@@ -162,7 +162,7 @@ def test_a_browser_page_without_the_token_reads_nothing(start):
 
 def test_who_is_left_goes_on_alone_and_who_comes_back_plays_on_there(start, tmp_path, observer):
     storage = ("--storage", str(tmp_path / "ben.db"), "--name", "ben")
-    ada = start("--found", "--name", "ada").play()
+    ada = start("--create", "--name", "ada").play()
     running = start("--ticket", ada.ask("invite")["value"], *storage)
     ben = running.play()
     ben.ask("request", body="together")
@@ -181,7 +181,7 @@ def test_who_is_left_goes_on_alone_and_who_comes_back_plays_on_there(start, tmp_
 def test_the_host_s_player_is_asked_about_each_joiner(start, tmp_path):
     settings = tmp_path / "settings.toml"
     settings.write_text("confirm_identity = true")
-    ada = start("--found", "--settings", str(settings)).play()
+    ada = start("--create", "--settings", str(settings)).play()
     ticket = ada.ask("invite", uses=2)["value"]
     options = ("--settings", str(settings))
     ben, eve = start(*options).play(), start(*options).play()
@@ -195,7 +195,7 @@ def test_the_host_s_player_is_asked_about_each_joiner(start, tmp_path):
 
 
 def test_a_game_is_found_on_the_lan_and_joined_by_its_code(start):
-    ada, ben = start("--found").play(), start().play()
+    ada, ben = start("--create").play(), start().play()
     code = ada.ask("short_code", listed="Ada's street")["value"]
     assert {"title": "Ada's street", "code": code}.items() <= ben.ask("games")["value"][0].items()
     assert ben.ask("open", ticket=code, name="ben")["value"] is None
@@ -203,7 +203,7 @@ def test_a_game_is_found_on_the_lan_and_joined_by_its_code(start):
 
 
 def test_a_player_who_leaves_for_good_hears_the_end(start):
-    ada = start("--found").play()
+    ada = start("--create").play()
     running = start("--ticket", ada.ask("invite")["value"], "--name", "ben")
     ben = running.play()
     ben.hear("ready")

@@ -69,7 +69,7 @@ def test_the_game_in_20_lines_counts(tmp_path, require):
     program, *_ = re.findall(r"```js\n(.*?)```", HOW_TO.read_text(encoding="utf-8"), re.DOTALL)
     (tmp_path / "counter.js").write_text(program, encoding="utf-8")
     shutil.copy(Path(package.__file__).parent / "clients" / "failover_client.js", tmp_path)
-    command = ("node", "counter.js", "--found")
+    command = ("node", "counter.js", "--create")
     pipe = subprocess.PIPE
     with subprocess.Popen(
         command, cwd=tmp_path, env=game_environment(), stdin=pipe, stdout=pipe, text=True

@@ -25,7 +25,7 @@ def test_three_games_go_on_while_each_host_in_turn_is_killed(tmp_path, require, 
     for program in {program for language in languages for program in NEEDED[language]}:
         require(shutil.which(program) is not None, f"needs {program}")
     with street(tmp_path, dict(zip(NAMES, languages, strict=True))) as start:
-        players = {"ada": start("ada", "--found")}
+        players = {"ada": start("ada", "--create")}
         ticket = players["ada"].ticket()
         players |= {name: start(name, f"--ticket={ticket}") for name in NAMES[1:]}
         for player in players.values():

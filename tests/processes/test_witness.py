@@ -28,7 +28,7 @@ class Trio:
         self.folder = tmp_path / "witness"
         ticket = cluster.host.ask("invite", uses=1)["ticket"]
         self.witness = stack.enter_context(KeeperProcess(self.folder, tickets=(ticket,)))
-        self.witness.wait_for("joined; it listens")
+        self.witness.wait_for("joined; listening on")
         self.wait_until_complete()
 
     def wait_until_complete(self) -> None:
@@ -45,7 +45,7 @@ class Trio:
     def start_witness_again(self) -> None:
         """From its folder, without a ticket."""
         self.witness = self.stack.enter_context(KeeperProcess(self.folder))
-        self.witness.wait_for("resumed; it listens")
+        self.witness.wait_for("resumed; listening on")
 
 
 @pytest.fixture
@@ -126,7 +126,7 @@ def test_both_players_crash_and_the_first_that_returns_hosts_with_all_that_was_a
         request(other, f"before {number}")
     host.kill()
     other.kill()
-    three.witness.wait_for("too few are here")
+    three.witness.wait_for("quorum lost")
     back, late = (host, other) if first_back == "host" else (other, host)
     three.cluster.bury(late)
     back = three.cluster.bring_back(back)
@@ -162,7 +162,7 @@ def test_the_witness_alone_holds_what_was_accepted_and_brings_it(three, tmp_path
 def test_a_witness_that_is_told_to_end_gives_up_its_vote_and_comes_back(three):
     host, other = three.cluster.host, three.cluster.others[0]
     assert three.witness.terminate() == 0
-    assert "goes on when it is started again" in three.witness.lines[-1]
+    assert "will resume its games when restarted" in three.witness.lines[-1]
     three.cluster.wait_for(lambda: host.ask("status")["survives"] == 0, "its vote is still there")
     request(other, "meanwhile")
     three.start_witness_again()

@@ -102,7 +102,7 @@ class Worker:
             self.machine,
             storage=self.storage(),
             ticket=self.options.get("ticket"),
-            found=self.options.get("found", False),
+            create=self.options.get("found", False),
             name=self.options["name"],
             bind=self.options.get("bind", "127.0.0.1"),
             port=self.options.get("port", 0),

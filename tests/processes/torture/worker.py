@@ -85,7 +85,7 @@ class Worker(worker.Worker):
         assert self.member is not None
         said = ""
         while True:
-            now = self.member.status().trouble or ""
+            now = self.member.status().storage_error or ""
             if now != said:
                 self.news.add(kind="trouble", text=now, at=true_ns())
                 said = now
