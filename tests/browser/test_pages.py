@@ -1,4 +1,4 @@
-"""What a person sees and does on a member's pages, in a real browser."""
+"""Tests the service's status page and API page in a real browser."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ SHOUT = "<img src=x onerror=\"document.title='broken'\"><b>bold</b>"
 
 @pytest.fixture
 def page(browser, service):
-    """The page of the second member, with the token."""
+    """The second member's status page, opened with the token. The browser must log no errors."""
     urls, _ = service
     browser.open("about:blank")
     browser.look_like(1280, 900)
@@ -80,7 +80,7 @@ def test_one_page_shows_all_members_stops_one_and_starts_it_again(browser, servi
     browser.until_text("#arrivals", "committed by a majority")
     browser.click("Start", "#members .away")
     browser.until_text("#detail", "3 of 3 members connected")
-    browser.complaints()  # a member that is stopped does not answer, and the browser says so
+    browser.complaints()  # discard the errors from polling the stopped member
 
 
 def test_without_the_token_nobody_is_stopped(browser, service):

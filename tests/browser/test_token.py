@@ -1,4 +1,4 @@
-"""A page that needs the token asks for it, once."""
+"""A page that requires the token prompts for it, but only once per rejected token."""
 
 from __future__ import annotations
 

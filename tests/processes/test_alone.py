@@ -1,4 +1,4 @@
-"""Two players of whom one is gone: who is left goes on alone, and what becomes of the other, in real processes."""
+"""Tests `continue_alone` and rejoining in a two-member cluster of real processes."""
 
 import json
 import time
@@ -31,10 +31,10 @@ def test_a_crashed_host_comes_back_and_plays_where_the_other_went_on(open_cluste
     assert again.ask("request", body="together again")["reply"] == "1"
     assert check_exactly_once(cluster, tmp_path) == 3
     other.kill()
-    wait_for_event(again, "QuorumLost")  # two vote again
+    wait_for_event(again, "QuorumLost")  # the cluster has two voters again
 
 
-@pytest.mark.long  # tests/unit/api/test_generations.py has it in virtual time
+@pytest.mark.long  # tests/unit/api/test_generations.py covers this in virtual time
 def test_after_a_restart_of_both_each_goes_on_alone_and_one_gives_up(open_cluster):
     cluster = open_cluster(2)
     first, second = cluster.host, cluster.others[0]
@@ -44,7 +44,7 @@ def test_after_a_restart_of_both_each_goes_on_alone_and_one_gives_up(open_cluste
     second.kill()
     for name, dead in (("first", first), ("second", second)):
         cluster.bury(dead)
-        started = cluster._start(storage=cluster._storages[dead])  # nothing is known to be accepted, nor applied
+        started = cluster._start(storage=cluster._storages[dead])  # starts with nothing committed or applied
         wait_for_event(started, "QuorumLost")
         assert started.ask("continue_alone")["entries"] == 0
         assert started.ask("request", body=f"{name} alone")["reply"] == "1"
@@ -53,7 +53,7 @@ def test_after_a_restart_of_both_each_goes_on_alone_and_one_gives_up(open_cluste
     first, second = (cluster._start(storage=cluster._storages[dead]) for dead in (first, second))
     for member in (first, second):
         wait_for_event(member, "GenerationMet")
-    time.sleep(1)  # gives either of them the chance to give up, which neither may take
+    time.sleep(1)  # give either member time to stop on its own, which neither may do
     for name, member in (("first", first), ("second", second)):
         assert not events_of(member, "Stopped"), "both went on: somebody must decide"
         assert member.ask("look")["is_host"]

@@ -1,4 +1,4 @@
-"""A service on three machines, as its administrator sees it: only what the commands say."""
+"""Tests a three-member service through the commands that an administrator uses."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Files of storages that were copied or put back from a backup, and real members that open them."""
+"""Real members must detect storage files that were copied or restored from a backup."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def storage_of(cluster, child: Child) -> Path:
 
 
 def last_words(path: Path, folder: Path) -> str:
-    """What a member says that cannot open this file."""
+    """Start a member that must fail to open this storage file, and return its one-line error."""
     options = {"name": "copy", "bind": "127.0.0.1", "storage": str(path), "folder_": str(folder)}
     with Child(WORKER, options) as child:
         status, said = child.wait_for_end()
@@ -28,13 +28,13 @@ def last_words(path: Path, folder: Path) -> str:
 
 
 def closed(cluster, child: Child) -> Path:
-    """End this member in order; its file."""
+    """Close the member cleanly and return the path of its storage file."""
     child.close()
     return storage_of(cluster, child)
 
 
 def put_back(backup: bytes, path: Path) -> None:
-    """Write the backup into the very file."""
+    """Overwrite the storage file in place with the backup, so that it keeps its inode."""
     with path.open("r+b") as file:
         file.write(backup)
         file.truncate()
@@ -42,7 +42,7 @@ def put_back(backup: bytes, path: Path) -> None:
 
 
 def with_a_backup(cluster) -> tuple[Child, bytes]:
-    """A member that was closed, backed up and opened again, and has accepted something since."""
+    """Return a running member, and a backup of its storage that predates a committed request."""
     victim = cluster.others[0]
     backup = closed(cluster, victim).read_bytes()
     victim = cluster.bring_back(victim)
@@ -53,7 +53,7 @@ def with_a_backup(cluster) -> tuple[Child, bytes]:
 
 
 def check_found_out(cluster, victim: Child, folder: Path) -> None:
-    """It has stopped with the reason, took part in nothing, and its file refuses from now on."""
+    """Assert that the member stopped with StorageCopied without participating, and that its file cannot reopen."""
     stopped = wait_for_event(victim, "Stopped")
     assert stopped["error"].startswith("StorageCopied(")
     heard = {event["kind"] for event in events_of(victim)}
@@ -99,9 +99,9 @@ def test_a_backup_put_back_is_stopped_by_those_who_play(open_cluster, tmp_path):
     check_exactly_once(cluster, tmp_path)
 
 
-@pytest.mark.long  # tests/unit/api/test_copies.py has it in virtual time
+@pytest.mark.long  # tests/unit/api/test_copies.py covers this in virtual time
 def test_a_backup_put_back_is_stopped_when_everybody_was_killed_since(open_cluster, tmp_path):
-    """It comes back first: what the others know of it is on their disks."""
+    """The restored member starts first, so the others must detect it from what they have stored on disk."""
     cluster = open_cluster(3)
     victim, backup = with_a_backup(cluster)
     others = [member for member in cluster.members if member is not victim]
@@ -117,7 +117,7 @@ def test_a_backup_put_back_is_stopped_when_everybody_was_killed_since(open_clust
 
 
 def test_a_backup_of_somebody_alone_goes_on_from_there(open_cluster, tmp_path):
-    """Nobody else knows better: docs/how-to/back-up.md says so."""
+    """No other member can detect the rollback; see docs/how-to/back-up.md."""
     cluster = open_cluster(1)
     path = closed(cluster, cluster.members[0])
     backup = path.read_bytes()

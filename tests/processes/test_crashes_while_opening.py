@@ -1,4 +1,4 @@
-"""Members killed before a statement of SQL while they found or join: opened again, they found or join."""
+"""A member that is killed between SQL statements while creating or joining a cluster succeeds when restarted."""
 
 from __future__ import annotations
 
@@ -13,11 +13,14 @@ from tests.processes.watching import check_exactly_once
 from tests.tiers import long
 
 STATEMENTS = (2, 6, 11, 16, 21)
-"""A transaction has three or more; opening has about seven of them. `unit/storage` tries all of a storage's."""
+"""The SQL statements before which to crash. Opening takes about seven transactions of three or more statements.
+
+`tests/unit/storage` crashes the storage at every statement.
+"""
 
 
 def killed(folder: Path, statement: int, **options: object) -> bool:
-    """Open a member that is to die before this statement; whether it did, before it was open."""
+    """Start a member that kills itself before the given SQL statement. Return True if it died before it opened."""
     path = folder / "crashing.db"
     asked = {"name": "crashing", "bind": "127.0.0.1", "storage": str(path), "folder_": str(folder)}
     with Child(WORKER, asked | options | {"dies_at": statement}) as child:

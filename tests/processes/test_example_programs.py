@@ -1,4 +1,4 @@
-"""The programs in docs/examples: each is played by three processes, and goes on when its host is killed."""
+"""Runs each program in docs/examples as three processes, and checks that it survives the loss of its host."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def programs(script: Path) -> Iterator[Programs]:
 
 
 def local(source: Path, folder: Path, *replaced: tuple[str, str]) -> Path:
-    """A copy that talks to this machine alone."""
+    """Copy an example into `folder`, with replacements that confine it to this computer."""
     text = source.read_text(encoding="utf-8")
     for before, after in replaced:
         assert before in text
@@ -142,7 +142,7 @@ def test_an_arena_goes_on_when_the_host_is_killed(tmp_path, monkeypatch, observe
 @pytest.mark.parametrize("window", ["pygame_window", "pyglet_window"])
 def test_the_arena_has_a_window(window):
     pytest.importorskip(window.partition("_")[0])
-    from tests.ui.screen import Display, missing  # another folder's tools
+    from tests.ui.screen import Display, missing  # only this test needs the UI tests' helpers
 
     if missing():
         pytest.skip(f"needs {', '.join(missing())}")

@@ -1,4 +1,4 @@
-"""The two programs of docs/how-to/add-to-your-game.md, copied out of the page and played as at three terminals."""
+"""Extracts the two programs from docs/how-to/add-to-your-game.md and plays each one in three terminals."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ TICKET = re.compile(r"(?:ticket: )?(failover1-[a-z2-7]+)")
 
 
 def programs() -> list[str]:
-    """The blocks of code on the page: on trio, then with a loop of its own."""
+    """Return the page's two programs: the trio version, then the version with its own game loop."""
     return re.findall(r"```python\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)[:2]
 
 
 class Terminal:
-    """One program, what is typed into it, and every line that it prints."""
+    """A running program, with its standard input and every line that it has printed."""
 
     def __init__(self, script: Path, *arguments: str) -> None:
         command = [sys.executable, "-u", "-W", "error", str(script), *arguments]
@@ -57,7 +57,7 @@ class Terminal:
         self.process.stdin.flush()
 
     def press(self, key: str) -> None:
-        """Type a key of the game, which is answered by one line."""
+        """Send a game key, to which the program responds with one line."""
         self.type(key)
         self.typed += 1
 
@@ -73,11 +73,11 @@ class Terminal:
         self.wait_for("answer", lambda: len(self.answers) == self.typed)
 
     def steps(self) -> list[int]:
-        """The numbers of the steps that this terminal was told were made."""
+        """Return the step numbers that were acknowledged to this player."""
         return [int(match[1]) for match in map(STEP.fullmatch, self.answers) if match]
 
     def street(self) -> tuple[dict[str, int], bool]:
-        """Who made how many steps, and whether this one hosts, as printed last."""
+        """Return the step count of each player and whether this program is the host, as last printed."""
         streets = [match for match in map(STREET.fullmatch, self.lines) if match]
         if not streets:
             return {}, False
@@ -85,7 +85,7 @@ class Terminal:
         return {name: int(count) for name, count in counts.items()}, streets[-1][2] is not None
 
     def strange(self) -> list[str]:
-        """Lines that the page does not tell of, such as a traceback."""
+        """Return the lines that the page does not document, such as a traceback."""
         told = (STREET, HOSTS, STEP, REFUSED, WARNING, TICKET)
         return [text for text in self.lines if text != GREETING and not any(each.fullmatch(text) for each in told)]
 
@@ -96,17 +96,17 @@ class Terminal:
         self.process.kill()
         self.process.wait()
         self._reader.join()
-        with suppress(BrokenPipeError):  # what it did not read any more
+        with suppress(BrokenPipeError):  # the program may have left input unread
             self.process.stdin.close()
 
     def end(self) -> int:
-        """The end of the input: the program closes its member and ends."""
+        """Close standard input, which makes the program exit cleanly, and return its exit status."""
         self.process.stdin.close()
         return self.process.wait(DEADLINE_S)
 
 
 class Table:
-    """The terminals of one game, by the names of their players."""
+    """The terminals of one game, keyed by player name."""
 
     def __init__(self, script: Path, dice: random.Random) -> None:
         self.script, self.dice = script, dice
@@ -119,7 +119,7 @@ class Table:
         return terminal
 
     def kill(self, name: str) -> Terminal:
-        """Kill a player's program; each of them has just pressed a key, of which nobody knows what became."""
+        """Kill a player's program while every player has a key press in flight."""
         for terminal in self.playing.values():
             terminal.press(self.dice.choice("ad"))
         killed = self.playing.pop(name)
@@ -127,7 +127,7 @@ class Table:
         return killed
 
     def play(self, steps: int) -> None:
-        """Each presses keys, one player after the other, until it has made so many more steps."""
+        """Press keys for each player in turn until all have made at least `steps` more steps."""
         wanted = {terminal: len(terminal.steps()) + steps for terminal in self.playing.values()}
         until = time.monotonic() + DEADLINE_S
         while any(len(terminal.steps()) < count for terminal, count in wanted.items()):
@@ -137,7 +137,7 @@ class Table:
                 terminal.wait_for_answers()
 
     def host(self) -> str:
-        """Who prints that it hosts; it must be one."""
+        """Wait until exactly one program reports that it is the host, and return its player's name."""
 
         def hosts() -> list[str]:
             return [name for name, terminal in self.playing.items() if terminal.street()[1]]

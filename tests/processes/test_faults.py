@@ -1,4 +1,4 @@
-"""Faults of the application: its server function raises or hangs, its state machine raises."""
+"""Application faults in real processes: the server function raises or hangs, or the state machine raises."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""A host that is asked to end hands over first: Ctrl+C, SIGTERM, the end of its block."""
+"""A host hands over before it exits on Ctrl+C, on SIGTERM or at the end of its `async with` block."""
 
 import signal
 

@@ -1,4 +1,4 @@
-"""The demo game as its players start it: real processes, real datagrams, real kills."""
+"""Runs the demo game as players do, with real processes, real sockets and real kills."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ GAME = (sys.executable, "-m", "demo_game")
 
 
 class Terminal:
-    """One player's process, with what it wrote down."""
+    """One player's process and its journal."""
 
     def __init__(self, folder: Path, name: str, command: str, ticket: str | None = None) -> None:
         self.journal = folder / f"{name}.jsonl"
@@ -107,7 +107,7 @@ def test_the_showcase_times_a_quit_a_crash_and_a_silent_host(tmp_path, observer)
 
 
 def test_a_code_read_aloud_lets_in_and_is_nowhere_to_be_seen(terminals, tmp_path):
-    """croc CVE-2023-43621 and its like: a secret on the command line is read by everybody on the machine."""
+    """Every local user can read a secret on a command line; see croc's CVE-2023-43621."""
     command = [*GAME, "host", "--name", "Ada", "--data", str(tmp_path / "Ada"), "--bind", "127.0.0.1"]
     command += ["--map", "small", "--players", "2", "--log", str(tmp_path / "log")]
     ada = subprocess.Popen(
@@ -195,7 +195,7 @@ def test_a_storage_in_use_is_named(terminals, tmp_path):
 
 def test_a_headless_host_prints_the_ticket_by_which_others_join(terminals, tmp_path):
     ada = terminals("Ada", "host")
-    line = ada.process.stdout.readline()  # it is there at once, though the standard output is a pipe
+    line = ada.process.stdout.readline()  # must be flushed at once, even though stdout is a pipe
     assert re.fullmatch(r"Ticket: failover1-[a-z2-7]+\n", line)
     ada.process.stdout.close()
     terminals("Björn", "join", line.removeprefix("Ticket: ").strip())

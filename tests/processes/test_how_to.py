@@ -1,4 +1,4 @@
-"""The examples in docs/how-to that play in real time run as they stand, each in a process of its own."""
+"""Runs the real-time examples from docs/how-to, each in its own process."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ HOW_TO = Path(__file__).parents[2] / "docs" / "how-to"
 
 
 def examples(page: str) -> list[str]:
-    """The blocks of code on a page."""
+    """Return the Python code blocks of a page."""
     return re.findall(r"```python\n(.*?)```", (HOW_TO / page).read_text(encoding="utf-8"), re.DOTALL)
 
 
 def run_example(page: str, folder: Path, *replaced: tuple[str, str]) -> str:
-    """What the page's example prints; `replaced` makes it shorter."""
+    """Run a page's only example and return its output. `replaced` lists substitutions, such as shorter delays."""
     (example,) = examples(page)
     for before, after in replaced:
         assert before in example
@@ -91,7 +91,7 @@ def test_asyncio_programs_count_on_when_the_host_is_told_to_end(tmp_path, observ
         _, ticket = programs.wait_for(lambda number, line: line.startswith("failover1-"))
         for number, name in enumerate(("ben", "cyn"), 1):
             programs.start(str(tmp_path / f"{name}.db"), ticket)
-            programs.wait_for(counts(number))  # the ticket names only Ada: both must be in before she ends
+            programs.wait_for(counts(number))  # the ticket lists only Ada, so both must join before she exits
         observer.wait_for_host()
         programs.running[0].terminate()
         assert programs.running[0].wait(DEADLINE_S) == 0
@@ -103,7 +103,7 @@ def test_asyncio_programs_count_on_when_the_host_is_told_to_end(tmp_path, observ
 
 
 def run_block(page: str, number: int, folder: Path) -> list[str]:
-    """What one of a page's blocks prints, line by line."""
+    """Run one of a page's code blocks and return the lines that it prints."""
     script = folder / f"block{number}.py"
     script.write_text(examples(page)[number], encoding="utf-8")
     done = subprocess.run(

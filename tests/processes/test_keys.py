@@ -1,4 +1,4 @@
-"""A requester killed with SIGKILL right after it asked: with its key it learns what became of its request."""
+"""A member that is killed right after sending a request can retry it with its idempotency key."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ ROUNDS = 3
 
 
 def test_a_requester_that_is_killed_asks_again_with_its_key_and_nothing_is_done_twice(open_cluster):
-    """At every moment between asking and hearing, and once in a while the host dies with it."""
+    """The kill comes at a random point between request and reply. In every third round, the host is killed too."""
     cluster = open_cluster(3, Settings())
     dice = random.Random(1)
     heard: dict[str, str] = {}

@@ -1,4 +1,4 @@
-"""Hosts killed with SIGKILL, again and again: nothing accepted is lost, nothing is done twice."""
+"""Kills hosts repeatedly with SIGKILL. No committed request may be lost or applied twice."""
 
 import socket
 from contextlib import ExitStack
@@ -73,7 +73,7 @@ def try_to_bind(udp_socket, port):
 
 
 def test_members_whose_ports_were_taken_meanwhile_find_each_other_again(open_cluster, tmp_path):
-    """All are killed at once; two of three come back on other ports, the third is where it was."""
+    """All three are killed at once. Two restart on new ports, and the third keeps its port."""
     cluster = open_cluster(3, Settings())
     cluster.members[0].ask("request", body="before")
     members, ports = list(cluster.members), [member.ask("status")["port"] for member in cluster.members]

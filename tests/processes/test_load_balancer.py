@@ -1,4 +1,4 @@
-"""HAProxy in front of three members finds the host, and the next one when that is killed."""
+"""HAProxy in front of three members routes to the host, and to its successor after the host is killed."""
 
 from __future__ import annotations
 

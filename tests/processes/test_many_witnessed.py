@@ -1,4 +1,4 @@
-"""One process that is the witness of twenty games, killed and started again."""
+"""One witness process serves twenty games, and resumes them after being killed."""
 
 from __future__ import annotations
 
@@ -55,5 +55,5 @@ def is_witnessed(game: failover.Member) -> bool:
 
 
 async def name_of(game: failover.Member) -> str:
-    """Of its storage in the witness's folder: the cluster's id."""
+    """Return the cluster id, which names the game's storage file in the witness's folder."""
     return Ticket.parse(await game.invite()).cluster.hex()

@@ -1,4 +1,4 @@
-"""What cannot be opened says so in one line, and ends with a status that is not 0."""
+"""A member that cannot open prints a one-line error and exits with a nonzero status."""
 
 import socket
 

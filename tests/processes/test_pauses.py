@@ -1,4 +1,6 @@
-"""A host that is paused, as by a closed lid or SIGSTOP: it wakes into a world that has gone on without it."""
+"""Members that are suspended with SIGSTOP, as by a closed laptop lid, and resume after the cluster has moved
+on.
+"""
 
 import signal
 import time
@@ -14,7 +16,7 @@ def test_a_host_that_was_paused_stops_first_of_all_and_follows(open_cluster, tmp
     heard = len(events_of(host))
     host.signal(signal.SIGSTOP)
     try:
-        commits = [host.send("commit", body=f"stale {number}") for number in range(3)]  # read when it wakes
+        commits = [host.send("commit", body=f"stale {number}") for number in range(3)]  # read on resume
         look = host.send("look")
         assert survivor.ask("request", body="meanwhile")["reply"] == "1"
         new_host = next(child for child in cluster.members if child is not host and child.ask("look")["is_host"])

@@ -1,4 +1,4 @@
-"""A queue in real processes on SQLite: takers and hosts are killed, and each job is done."""
+"""A replicated queue in real processes on SQLite completes every job while consumers and hosts are killed."""
 
 from __future__ import annotations
 
@@ -15,19 +15,19 @@ from tests.waiting import DEADLINE_S, wait_for
 
 ROOT = Path(__file__).parents[2]
 JOBS_EACH = 40
-"""Put before each kill, so that there is still something to do then."""
+"""Jobs enqueued before each kill, so that work is still pending when the kill happens."""
 JOBS = 3 * JOBS_EACH
 
 
 class Takers:
-    """Processes that take jobs, and what they wrote down."""
+    """Consumer processes and their journals."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.running: dict[str, subprocess.Popen[str]] = {}
 
     def start(self, name: str, ticket: str) -> list[str]:
-        """Start it, and wait until it is ready; returns what it said before."""
+        """Start a consumer, wait until it is ready, and return the lines that it printed before that."""
         command = [sys.executable, "-W", "error", "-m", "tests.processes.queue_worker"]
         files = [str(self.folder / f"{name}.db"), str(self.folder / f"{name}.journal")]
         program = self.running[name] = subprocess.Popen(
@@ -40,14 +40,14 @@ class Takers:
         return said
 
     def kill(self, name: str) -> None:
-        """As a crash does."""
+        """Kill a consumer with SIGKILL."""
         program = self.running.pop(name)
         program.kill()
         program.wait()
         program.stdout.close()
 
     def notes(self, what: str) -> Counter[str]:
-        """How often which job was noted."""
+        """Count the journal lines of the given kind for each job."""
         lines = [line for path in self.folder.glob("*.journal") for line in path.read_text().splitlines()]
         return Counter(line.removeprefix(f"{what} ") for line in lines if line.startswith(f"{what} "))
 
@@ -84,5 +84,5 @@ def test_every_job_is_done_while_takers_and_hosts_are_killed(tmp_path):
     got, done = takers.notes("got"), takers.notes("done")
     assert set(got) == {str(number) for number in range(JOBS)}
     assert set(done.values()) == {1}, "nothing is done twice"
-    # A job whose taker was killed between `got` and `done` is delivered again, as is one that timed out.
+    # A job whose consumer was killed between `got` and `done` is delivered again, as is one that timed out.
     assert sum(got.values()) - JOBS <= 3 + takers.notes("not held").total()

@@ -1,4 +1,4 @@
-"""Without a quorum nothing is accepted, and everybody hears it."""
+"""Without a quorum nothing is committed, and the remaining members report the loss."""
 
 from tests.processes.watching import check_exactly_once, events_of, wait_for_event
 
@@ -12,7 +12,7 @@ def test_of_two_the_one_that_stays_hears_that_the_quorum_is_lost(open_cluster, t
     asked = other.send("request", body="meanwhile")
     assert other.ask("request", body="impatient", within_s=0.5)["refused"] == "NotHost"
     assert not other.ask("look")["is_host"]
-    assert set(other.ask("counts")["counts"]) <= {"before"}  # committed, maybe not heard of here yet
+    assert set(other.ask("counts")["counts"]) <= {"before"}  # committed, but possibly not applied here yet
     cluster.bring_back(host)
     wait_for_event(other, "QuorumRegained")
     assert other.wait(asked)["reply"] == "1"

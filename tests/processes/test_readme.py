@@ -1,4 +1,4 @@
-"""The README runs: its example counts, goes on when its host is killed, and goes on where it stopped."""
+"""The README's example counts, survives the loss of its host, and resumes from its storage file."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ README = Path(__file__).parents[2] / "README.md"
 
 @pytest.fixture
 def script(tmp_path):
-    """The example, in less of a hurry to end and more of one to count."""
+    """The README's example, with a shorter delay and a placeholder for the number of rounds."""
     (example,) = re.findall(r"```python\n(.*?)```", README.read_text(encoding="utf-8"), re.DOTALL)
     for slow, quick in (("range(100)", "range(ROUNDS)"), ("trio.sleep(1)", "trio.sleep(0.02)")):
         assert slow in example

@@ -1,4 +1,4 @@
-"""Replay files of real players, one of whose hosts was killed; and the game's own witness."""
+"""Tests Hexhold's replay files and its witness with real processes, across a host crash."""
 
 from __future__ import annotations
 
@@ -87,14 +87,14 @@ def start(stack: ExitStack, *arguments, **options) -> Player:
 
 
 def kill_the_host(players: list[Player]) -> Player:
-    """Kill whoever it is: on a busy machine it need not be the first one any more."""
+    """Kill the current host. On a busy computer, that may no longer be the first player."""
     host = wait_for(lambda: next((player for player in players if player.is_host()), None), "somebody hosts")
     host.end(signal.SIGKILL)
     return host
 
 
 def test_the_files_of_a_game_whose_host_was_killed_verify_and_agree(stack, tmp_path, observer):
-    """Also that of the killed one, who comes back from its storage."""
+    """This includes the replay of the killed host, which restarts from its storage file."""
     table = ["--players", "3", "--map", "small", "--rounds", "3"]
     ada = start(stack, tmp_path, "Ada", "host", *table)
     ticket = ada.ticket()
@@ -109,8 +109,8 @@ def test_the_files_of_a_game_whose_host_was_killed_verify_and_agree(stack, tmp_p
     copies = [tmp_path / f"copy of {player.name}" for player in players]
 
     def is_over() -> bool:
-        """All have the same game, whole, and in it another host."""
-        for player, copy in zip(players, copies, strict=True):  # the next game will take the file's place
+        """Return True once all players have saved the same finished game, and it includes a host migration."""
+        for player, copy in zip(players, copies, strict=True):  # the next game will overwrite the file
             if not player.replay_file.exists():
                 return False
             copy.write_bytes(player.replay_file.read_bytes())
@@ -139,7 +139,7 @@ def test_the_files_of_a_game_whose_host_was_killed_verify_and_agree(stack, tmp_p
 
 
 class Witness:
-    """`demo-game witness`, and what it says."""
+    """A `demo-game witness` process and its output."""
 
     def __init__(self, folder: Path, ticket: str = "") -> None:
         command = [*GAME, "witness", "--data", str(folder), "--bind", "127.0.0.1"]
@@ -188,7 +188,7 @@ def test_two_players_with_a_witness_play_on_when_the_host_is_killed(stack, tmp_p
     third.wait_for("Voting as a witness for Ada and Björn")
 
     assert third.end(signal.SIGTERM) == 0
-    third = stack.enter_context(witness(tmp_path / "third"))  # from its storage, without a ticket
+    third = stack.enter_context(witness(tmp_path / "third"))  # resumes from its storage file, without a ticket
     third.wait_for("Voting as a witness for Ada and Björn")
     observer.wait_for_host()
     host = kill_the_host([ada, bjoern])

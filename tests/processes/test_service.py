@@ -1,4 +1,4 @@
-"""`failover run` on three machines: the command runs on one at a time, whatever happens to that one."""
+"""`failover run` on three machines runs its command on at most one of them at a time, despite faults."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`failover sidecar` as a process: who may come in, and when it ends."""
+"""Tests `failover sidecar` as a real process: authentication, its life cycle and reconnecting games."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ def test_a_game_that_is_frozen_holds_up_nobody_and_misses_nothing(start):
     running = start("--create")
     frozen = running.play()
     other = start("--ticket", frozen.ask("invite")["value"]).play()
-    for number in range(300):  # 18 MB: much more than the system holds for one that reads nothing
+    for number in range(300):  # 18 MB, far more than the kernel buffers for a client that does not read
         assert other.ask("request", body=[number, "x" * 60_000])["type"] == "command"
     frozen.hear(lambda message: message["type"] == "command" and message["body"][0] == 299)
     assert [each["body"][0] for each in frozen.heard if each["type"] == "command"] == list(range(300))

@@ -1,4 +1,4 @@
-"""The protocol of docs/reference/sidecar.md, played from the page alone."""
+"""Replays the protocol examples in docs/reference/sidecar.md against a real sidecar."""
 
 from __future__ import annotations
 
@@ -28,14 +28,14 @@ ANY_NUMBER = ("index", "time")
 
 
 def filled(value: Any, known: dict[str, str]) -> Any:
-    """A message of the page with the texts that stood for its words in capitals."""
+    """Return a message from the page with its uppercase placeholders replaced by their known values."""
     if isinstance(value, dict):
         return {key: filled(each, known) for key, each in value.items()}
     return known.get(value, value) if isinstance(value, str) else value
 
 
 def fits(wanted: Any, heard: Any, known: dict[str, str]) -> bool:
-    """Whether this was meant; new words in capitals are remembered."""
+    """Return whether a received message matches the page's, and record the values of new placeholders."""
     if isinstance(wanted, dict) and isinstance(heard, dict):
         return wanted.keys() == heard.keys() and all(
             (each in ANY_NUMBER and isinstance(heard[each], int | float)) or fits(wanted[each], heard[each], known)

@@ -1,4 +1,4 @@
-"""The small game of docs/examples/street, in all its languages: it plays on when its host is killed."""
+"""The game in docs/examples/street survives the loss of its host in each of its languages."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Half a minute of torture; and bugs that are planted into the members, which it must find."""
+"""Runs the torture test for half a minute, and checks that it detects injected bugs."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ Run = Callable[..., dict[str, Any]]
 
 
 def require_ground(require: Callable[[bool, str], None]) -> None:
-    """Skip where members cannot be tortured."""
+    """Skip the test if this computer cannot run the torture test."""
     try:
         check_machine()
     except NoLab as error:
@@ -42,7 +42,7 @@ def require_ground(require: Callable[[bool, str], None]) -> None:
 
 @pytest.fixture
 def run(require, tmp_path: Path) -> Run:
-    """Return a function that tortures, in a folder of its own each time, and returns the report."""
+    """Return a function that runs the torture test in a fresh folder and returns its report."""
     require_ground(require)
 
     def torture(seed: int, *arguments: Any, **options: Any) -> dict[str, Any]:

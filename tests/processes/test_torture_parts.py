@@ -1,4 +1,4 @@
-"""The parts of the torture, without any members: its judges find what they should and accuse nobody else."""
+"""Tests the torture test's components without members. Its checks must flag violations and nothing else."""
 
 from __future__ import annotations
 
@@ -22,19 +22,19 @@ S = 1_000_000_000
 
 
 def row(client: str, op: str, call: int, ret: int | None, **values: Any) -> histories.Row:
-    """An operation on one key; without `ret` nobody heard of its end."""
+    """Return an operation on a single key. If `ret` is None, its outcome is unknown."""
     given = {"client": client, "number": 0, "key": "k", "op": op, "via": "log", "call": call, "ret": ret}
     return dict.fromkeys(histories.FIELDS) | given | {"ok": ret is not None, "unknown": ret is None} | values
 
 
 def book(*places: tuple[str, int], **values: Any) -> dict[str, Any]:
-    """The last state of a member."""
+    """Return the final state of a member."""
     held = {client: [place] for client, place in places}
     return {"digest": "d", "values": {}, "places": held, "again": [], "epochs_back": []} | values
 
 
 def kinds(rows: list[histories.Row], **books: dict[str, Any]) -> set[str]:
-    """What the judges of states and histories find."""
+    """Return the kinds of violation that the state and history checks report."""
     verdict = Verdict()
     judging.judge_states(rows, books, verdict)
     judging.judge_order(rows, books, verdict)
@@ -102,7 +102,7 @@ def test_two_hosts_of_one_term_are_found_though_they_followed_each_other():
 
 
 class FakeHost:
-    """Says so many times that its tenure runs."""
+    """A host whose `is_running` returns True for the first `looks` calls."""
 
     def __init__(self, looks: int) -> None:
         self.epoch = Epoch(Generation(b"g"), Term(3))

@@ -1,6 +1,7 @@
-"""Two players and a witness: whoever crashes, real processes and real files (architecture.md has the table).
+"""Crashes each part of a cluster of two players and a witness, with real processes and storage files.
 
-tests/simulation/test_witness_stories.py plays all of these stories in virtual time, so CI runs only some here.
+architecture.md has a table of these cases. tests/simulation/test_witness_stories.py covers all of them in virtual
+time, so CI runs only some of them here.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ class Trio:
         self.wait_until_complete()
 
     def wait_until_complete(self) -> None:
-        """Until a failure is survived, and both players have the same."""
+        """Wait until the cluster would survive a failure and both players have applied the same entries."""
 
         def look() -> bool:
             statuses = [child.ask("status") for child in self.cluster.members]
@@ -43,7 +44,7 @@ class Trio:
         self.cluster.wait_for(look, "the cluster is not complete")
 
     def start_witness_again(self) -> None:
-        """From its folder, without a ticket."""
+        """Restart the witness from its folder, without a ticket."""
         self.witness = self.stack.enter_context(KeeperProcess(self.folder))
         self.witness.wait_for("resumed; listening on")
 
@@ -62,7 +63,7 @@ def test_the_host_crashes_and_the_other_player_hosts(three, tmp_path):
     host, other = three.cluster.host, three.cluster.others[0]
     assert sorted(kind for kind, _ in host.ask("status")["members"].values()) == ["voter", "voter", "witness"]
     request(other, "before")
-    hosted = len(events_of(other, "BecomeHost"))  # it may be the founder
+    hosted = len(events_of(other, "BecomeHost"))  # nonzero if this player created the cluster
     host.kill()
     three.cluster.bury(host)
     wait_for_event(other, "BecomeHost", after=hosted)
@@ -141,9 +142,9 @@ def test_both_players_crash_and_the_first_that_returns_hosts_with_all_that_was_a
 
 
 def test_the_witness_alone_holds_what_was_accepted_and_brings_it(three, tmp_path):
-    """The other player sleeps while the host and the witness commit; then the host crashes."""
+    """The other player is suspended while the host and the witness commit. Then the host crashes."""
     host, other = three.cluster.host, three.cluster.others[0]
-    hosted = len(events_of(other, "BecomeHost"))  # it may be the founder
+    hosted = len(events_of(other, "BecomeHost"))  # nonzero if this player created the cluster
     other.signal(signal.SIGSTOP)
     for number in range(20):
         request(host, f"unseen {number}")
