@@ -43,7 +43,7 @@ def test_what_is_written_is_seen_and_text_stays_text(page):
 def test_a_button_makes_another_member_host(page):
     host = page.text("#headline").split()[0]
     page.click("Make host")
-    page.until("another hosts", lambda: page.text("#headline").split()[0] not in (host, "No"))
+    page.until("a new host", lambda: page.text("#headline").split()[0] not in (host, "No"))
     page.until_text("#changes", f"{host} handed over to")
 
 
@@ -52,7 +52,7 @@ def test_the_log_is_shown_live_at_the_level_that_is_chosen(page, service):
     log(20, f"something happened {SHOUT}")
     page.until_text("#log", f"something happened {SHOUT}")
     page.choose("[name=level]", "debug")
-    page.until("the level is heard", lambda: (log(10, "a detail"), "a detail" in page.text("#log"))[1])
+    page.until("the new level to take effect", lambda: (log(10, "a detail"), "a detail" in page.text("#log"))[1])
     page.choose("[name=level]", "error")
     log(40, "trouble")
     page.until_text("#log", "trouble")
@@ -73,7 +73,7 @@ def test_one_page_shows_all_members_stops_one_and_starts_it_again(browser, servi
     browser.click("Stop", "#members tr:has(.host)")
     browser.click("Stop", "#sure-dialog")
     browser.until_text("#message", f"Stopping {host}")
-    browser.until("another hosts", lambda: browser.text("#headline").split()[0] not in (host, "No"))
+    browser.until("a new host", lambda: browser.text("#headline").split()[0] not in (host, "No"))
     browser.until_text("#members .away", host)
     browser.type("[name=key]", "meanwhile")
     browser.click("Write")
@@ -105,5 +105,5 @@ def test_a_phone_shows_it_without_scrolling_sideways(page, service, path):
     page.look_like(360, 740, is_dark=True)
     page.open(urls["ben"] + path)
     page.until_text("h1", "API" if path == "/docs" else "hosts")
-    page.until("it is there", lambda: page.run("return document.querySelectorAll('section').length") > 3)
+    page.until("the page to render", lambda: page.run("return document.querySelectorAll('section').length") > 3)
     assert page.run("return document.documentElement.scrollWidth") <= 360

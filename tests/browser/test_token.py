@@ -19,7 +19,7 @@ def test_a_member_that_others_reach_shows_its_page_to_who_has_the_token(browser,
     browser.click("Token")
     browser.type("[name=token]", "this-is-not-the-token")
     browser.click("Use token", "#token-dialog")
-    browser.until("it asks again", lambda: browser.run("return document.querySelector('#token-dialog').open"))
+    browser.until("a second prompt", lambda: browser.run("return document.querySelector('#token-dialog').open"))
     browser.type("[name=token]", TOKEN)
     browser.click("Use token", "#token-dialog")
     browser.until_text("#headline", "hosts")

@@ -25,7 +25,7 @@ def test_a_crashed_host_comes_back_and_plays_where_the_other_went_on(open_cluste
     assert "Superseded" in wait_for_event(back, "Stopped")["error"]
     back.kill()
     again = cluster.bring_back(back)
-    assert cluster.ids[again] == host_id, "it is who it was"
+    assert cluster.ids[again] == host_id, "the member must keep its id"
     assert wait_for_event(again, "Rejoined")["kept_entries"] == "0"
     cluster.wait_until_complete()
     assert again.ask("request", body="together again")["reply"] == "1"
@@ -55,9 +55,9 @@ def test_after_a_restart_of_both_each_goes_on_alone_and_one_gives_up(open_cluste
         wait_for_event(member, "GenerationMet")
     time.sleep(1)  # give either member time to stop on its own, which neither may do
     for name, member in (("first", first), ("second", second)):
-        assert not events_of(member, "Stopped"), "both went on: somebody must decide"
+        assert not events_of(member, "Stopped"), "both continued alone, so only the application may choose"
         assert member.ask("look")["is_host"]
-        assert member.ask("counts")["counts"] == {"shared": 1, f"{name} alone": 1}, "never mixed"
+        assert member.ask("counts")["counts"] == {"shared": 1, "the histories were merged": 1}, "never mixed"
     second.ask("rejoin", generation=events_of(second, "GenerationMet")[-1]["generation"])
     wait_for_event(second, "Stopped")
     second.kill()

@@ -57,7 +57,7 @@ def check_found_out(cluster, victim: Child, folder: Path) -> None:
     stopped = wait_for_event(victim, "Stopped")
     assert stopped["error"].startswith("StorageCopied(")
     heard = {event["kind"] for event in events_of(victim)}
-    assert heard <= {"QuorumLost", "Stopped"}, "it took part in something"
+    assert heard <= {"QuorumLost", "Stopped"}, "the restored member participated in the cluster"
     path = closed(cluster, victim)
     cluster.bury(victim)
     assert "StorageCopied: this storage is a copy or an old backup" in last_words(path, folder)
@@ -65,8 +65,8 @@ def check_found_out(cluster, victim: Child, folder: Path) -> None:
 
 @pytest.fixture
 def knows_copies(tmp_path, require):
-    require(machine_id() is not None, "this machine has no id")
-    require(file_system_name(tmp_path) in STABLE_INODE_FILE_SYSTEMS, "this file system has no lasting numbers")
+    require(machine_id() is not None, "this computer has no machine id")
+    require(file_system_name(tmp_path) in STABLE_INODE_FILE_SYSTEMS, "this file system has no stable inodes")
 
 
 @pytest.mark.parametrize("with_log", [False, True])
@@ -122,10 +122,10 @@ def test_a_backup_of_somebody_alone_goes_on_from_there(open_cluster, tmp_path):
     path = closed(cluster, cluster.members[0])
     backup = path.read_bytes()
     alone = cluster.bring_back(cluster.members[0])
-    cluster.wait_for(lambda: alone.ask("status")["is_host"], "it does not host")
+    cluster.wait_for(lambda: alone.ask("status")["is_host"], "the member did not become the host")
     alone.ask("request", body="forgotten")
     alone.close()
     put_back(backup, path)
     alone = cluster.bring_back(alone)
-    cluster.wait_for(lambda: alone.ask("status")["is_host"], "it does not host")
+    cluster.wait_for(lambda: alone.ask("status")["is_host"], "the member did not become the host")
     assert alone.ask("counts")["counts"] == {}

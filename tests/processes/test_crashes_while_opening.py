@@ -56,7 +56,7 @@ def test_founding_goes_on_wherever_it_was_cut_off(tmp_path, opened_again):
         child = opened_again(found=True)
         assert child.ask("request", body=f"after {statement}")["reply"] == "1"
         child.__exit__(None, None, None)
-    assert died >= 3, "it opened before it died: this test tests little"
+    assert died >= 3, "too few crashes happened during opening; update STATEMENTS"
 
 
 @pytest.mark.parametrize("statement", [STATEMENTS[2], *long(STATEMENTS[3])])

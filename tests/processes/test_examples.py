@@ -198,10 +198,10 @@ def test_three_terminals_play_on_when_the_host_is_killed_and_it_plays_on_when_it
     table.play(3)
     made = {name: terminal.steps() for name, terminal in table.playing.items()}
     before, after = killed.steps(), made[host]
-    assert after[0] - len(before) in (1, 2), "what was under way when it died was done once, or not at all"
+    assert after[0] - len(before) in (1, 2), "the in-flight step must be applied at most once"
     made[host] = [*before, *range(len(before) + 1, after[0]), *after]
     for numbers in made.values():
-        assert numbers == [*range(1, len(numbers) + 1)], "no step is lost, and none is made twice"
+        assert numbers == [*range(1, len(numbers) + 1)], "a step was lost or applied twice"
     table.wait_until_all_know({name: len(numbers) for name, numbers in made.items()})
     assert [terminal.strange() for terminal in table.started] == [[]] * 4
 

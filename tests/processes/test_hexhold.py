@@ -65,13 +65,13 @@ def test_play_goes_on_when_the_host_leaves_and_when_the_next_is_killed(terminals
     ada = terminals("Ada", "host")
     ticket = wait_for(lambda: ada.records("ticket"), "a ticket")[0]["ticket"]
     players = [ada, *(terminals(name, "join", ticket) for name in ("Björn", "Chloé", "Dmitri"))]
-    wait_for(lambda: all(len(player.records("answer")) > 20 for player in players), "all play")
+    wait_for(lambda: all(len(player.records("answer")) > 20 for player in players), "all players to make moves")
 
     observer.wait_for_host()
     ada.process.send_signal(signal.SIGINT)
     assert ada.process.wait(DEADLINE_S) == 0
     left, survivors = time.monotonic(), players[1:]
-    wait_for(lambda: all(player.accepted_after(left) for player in survivors), "play goes on without Ada")
+    wait_for(lambda: all(player.accepted_after(left) for player in survivors), "moves after Ada quit")
     pid = observer.wait_for_host().pid
     (host,) = (player for player in survivors if player.process.pid == pid)
 
@@ -79,16 +79,14 @@ def test_play_goes_on_when_the_host_leaves_and_when_the_next_is_killed(terminals
     host.process.wait()
     killed = time.monotonic()
     survivors.remove(host)
-    wait_for(
-        lambda: all(len(player.accepted_after(killed)) > 5 for player in survivors), "play goes on after the kill"
-    )
+    wait_for(lambda: all(len(player.accepted_after(killed)) > 5 for player in survivors), "moves after the kill")
     digests = [
         {record["index"]: record["digest"] for record in player.records("applied") if record["digest"]}
         for player in players
     ]
     shared = set.intersection(*(set(each) for each in digests[1:] if each))
     for index in shared:
-        assert len({each[index] for each in digests if index in each}) == 1, "two tables of one log"
+        assert len({each[index] for each in digests if index in each}) == 1, "the players' states diverged"
 
 
 def test_the_showcase_times_a_quit_a_crash_and_a_silent_host(tmp_path, observer):
@@ -118,12 +116,12 @@ def test_a_code_read_aloud_lets_in_and_is_nowhere_to_be_seen(terminals, tmp_path
     try:
         while "Players on this network can join with the code:" not in "".join(read[-1:]):
             read.append(ada.stdout.readline())
-            assert read[-1], "it ended"
+            assert read[-1], "the host exited before printing a code"
         code = read[-1].split()[-1]
         ticket = next(line for line in read if "demo-game join" in line).split()[-1]
         rest.start()
         bob = terminals("Bob", "join", code.lower())
-        wait_for(lambda: bob.records("answer"), "Bob sits at the table")
+        wait_for(lambda: bob.records("answer"), "Bob to join the table")
         for process in (ada, bob.process):
             seen = Path(f"/proc/{process.pid}/cmdline").read_bytes().lower() if sys.platform == "linux" else b""
             assert code.lower().encode() not in seen and ticket[10:30].encode() not in seen

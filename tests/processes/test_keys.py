@@ -34,7 +34,7 @@ def test_a_requester_that_is_killed_asks_again_with_its_key_and_nothing_is_done_
             heard[f"do {key}"] = first
     cluster.wait_until_complete()
     wait_until_equal(cluster)
-    assert set(heard.values()) == {"1"}, "the reply is how often it was done"
+    assert set(heard.values()) == {"1"}, "a request was applied more than once"
     for child in cluster.members:
         assert child.ask("counts")["counts"] == dict.fromkeys(heard, 1)
 

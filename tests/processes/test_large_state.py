@@ -41,7 +41,7 @@ def test_a_large_state_is_sent_and_restored_while_commits_go_on(tmp_path, mebiby
         assert asker.wait(load)["unknown"] == 0
         state = newcomer.ask("restored")
         assert (state["restores"], state["blocks"]) == (1, 16 * (mebibytes + 2))
-        assert host.ask("status")["term"] == term, "the host was changed for nothing"
+        assert host.ask("status")["term"] == term, "the transfer caused a host migration"
         assert not events_of(host, "StopHost")
         assert not events_of(asker, "QuorumLost")
         wait_until_equal(cluster)

@@ -42,7 +42,7 @@ def get(url: str) -> bytes | None:
 
 
 def test_the_balancer_follows_the_host(tmp_path, require):
-    require(shutil.which("haproxy") is not None, "there is no haproxy")
+    require(shutil.which("haproxy") is not None, "haproxy is not installed")
     office = Office(tmp_path)
     balancer = None
     try:

@@ -19,14 +19,14 @@ async def test_one_process_is_the_witness_of_twenty_games_and_none_of_them_harms
         async with failover.open_member(
             Ledger(), create=True, bind="127.0.0.1", name="ada", settings=RELAXED
         ) as member:
-            while not member.is_host:  # noqa: ASYNC110  # nobody tells of it
+            while not member.is_host:  # noqa: ASYNC110  # polling is enough here
                 await trio.sleep(0.01)
             task_status.started(member)
             await trio.sleep_forever()
 
     async def all_are_witnessed(games: list[failover.Member]) -> None:
         with trio.fail_after(DEADLINE_S):
-            while not all(map(is_witnessed, games)):  # noqa: ASYNC110  # nobody tells of it
+            while not all(map(is_witnessed, games)):  # noqa: ASYNC110  # no event reports this
                 await trio.sleep(0.05)
 
     games = [await nursery.start(found) for _ in range(GAMES)]
@@ -44,7 +44,7 @@ async def test_one_process_is_the_witness_of_twenty_games_and_none_of_them_harms
         await trio.to_thread.run_sync(witness.wait_for, "this witness was removed from the game")
         await all_are_witnessed(others)
         with trio.fail_after(DEADLINE_S):
-            while is_witnessed(damaged):  # noqa: ASYNC110  # it was heard a moment ago, before it was damaged
+            while is_witnessed(damaged):  # noqa: ASYNC110  # the connection has yet to time out
                 await trio.sleep(0.05)
         assert sum("move it away" in line for line in witness.lines) == 1
         assert await trio.to_thread.run_sync(witness.terminate) == 0

@@ -22,10 +22,10 @@ def test_a_host_that_was_paused_stops_first_of_all_and_follows(open_cluster, tmp
         new_host = next(child for child in cluster.members if child is not host and child.ask("look")["is_host"])
     finally:
         host.signal(signal.SIGCONT)
-    assert not host.wait(look)["is_host"], "it still believed to be host when it woke"
+    assert not host.wait(look)["is_host"], "the old host still claimed the role after resuming"
     for number in commits:
         assert host.wait(number)["refused"] in {"NotHost", "OutcomeUnknown"}
-    cluster.wait_for(lambda: len(events_of(host)) > heard, "the paused host heard nothing")
+    cluster.wait_for(lambda: len(events_of(host)) > heard, "the paused host emitted no event")
     assert events_of(host)[heard]["kind"] == "StopHost"
     cluster.wait_for(
         lambda: host.ask("status")["host"] == cluster.ids[new_host], "the paused host does not follow"
@@ -36,7 +36,7 @@ def test_a_host_that_was_paused_stops_first_of_all_and_follows(open_cluster, tmp
     cluster.wait_until_complete()
     check_exactly_once(cluster, tmp_path)
     counts = new_host.ask("counts")["counts"]
-    assert not [body for body in counts if body.startswith("stale")], f"refused, and done: {counts}"
+    assert not [body for body in counts if body.startswith("stale")], f"refused commands were applied: {counts}"
 
 
 def test_a_follower_that_was_paused_changes_nothing(open_cluster):

@@ -35,7 +35,7 @@ class Takers:
         )
         said = []
         while (line := program.stdout.readline().strip()) != "ready":
-            assert line, "it ended"
+            assert line, "the consumer exited before it was ready"
             said.append(line)
         return said
 
@@ -77,12 +77,12 @@ def test_every_job_is_done_while_takers_and_hosts_are_killed(tmp_path):
             numbers = [put.result(60) for put in puts]
             wait_for(lambda: boss.view.ready_count + boss.view.held_count == 0)
             # A consumer may be killed after its acknowledgment and before it writes that down.
-            wait_for(lambda: len(takers.notes("done")) >= JOBS - 3, "the last notes")
+            wait_for(lambda: len(takers.notes("done")) >= JOBS - 3, "the last journal lines")
             hosts = {e.host for e in boss.member.poll() if isinstance(e, failover.HostChanged)}
-    assert len(set(numbers)) == JOBS, "two jobs with one number"
-    assert len(hosts) > 1, "a host was killed"
+    assert len(set(numbers)) == JOBS, "two jobs have the same number"
+    assert len(hosts) > 1, "no host migration happened"
     got, done = takers.notes("got"), takers.notes("done")
     assert set(got) == {str(number) for number in range(JOBS)}
-    assert set(done.values()) == {1}, "nothing is done twice"
+    assert set(done.values()) == {1}, "a job was completed twice"
     # A job whose consumer was killed between `got` and `done` is delivered again, as is one that timed out.
     assert sum(got.values()) - JOBS <= 3 + takers.notes("not held").total()

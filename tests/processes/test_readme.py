@@ -74,5 +74,5 @@ def test_three_counters_survive_their_host_which_then_rejoins(tmp_path, script, 
             programs.wait_for(counts(3))
     finally:
         programs.close()
-    assert len(set(seen)) == len(seen), "no number twice: each request was done once"
+    assert len(set(seen)) == len(seen), "a total was printed twice"
     assert len(seen) > 100

@@ -88,7 +88,7 @@ def start(stack: ExitStack, *arguments, **options) -> Player:
 
 def kill_the_host(players: list[Player]) -> Player:
     """Kill the current host. On a busy computer, that may no longer be the first player."""
-    host = wait_for(lambda: next((player for player in players if player.is_host()), None), "somebody hosts")
+    host = wait_for(lambda: next((player for player in players if player.is_host()), None), "a host")
     host.end(signal.SIGKILL)
     return host
 
@@ -99,11 +99,11 @@ def test_the_files_of_a_game_whose_host_was_killed_verify_and_agree(stack, tmp_p
     ada = start(stack, tmp_path, "Ada", "host", *table)
     ticket = ada.ticket()
     players = [ada, *(start(stack, tmp_path, name, "join", ticket=ticket) for name in ("Björn", "Chloé"))]
-    wait_for(lambda: all(player.has_attacked() for player in players), "a game goes on")
+    wait_for(lambda: all(player.has_attacked() for player in players), "every player to attack")
     observer.wait_for_host()
     killed = kill_the_host(players)
     survivors = [player for player in players if player is not killed]
-    wait_for(lambda: any(player.is_host() for player in survivors), "another one hosts")
+    wait_for(lambda: any(player.is_host() for player in survivors), "a new host")
     again = ["host", *table] if killed is ada else ["join"]
     players[players.index(killed)] = start(stack, tmp_path, killed.name, *again, ticket=ticket)
     copies = [tmp_path / f"copy of {player.name}" for player in players]
@@ -121,7 +121,7 @@ def test_the_files_of_a_game_whose_host_was_killed_verify_and_agree(stack, tmp_p
             compare(replays[0], other).problem for other in replays[1:]
         )
 
-    wait_for(is_over, "the game in which the host was killed is over, and saved")
+    wait_for(is_over, "all players to save the finished game")
     done = subprocess.run(
         [*GAME, "verify", *copies], capture_output=True, text=True, timeout=DEADLINE_S, check=False
     )
@@ -135,7 +135,7 @@ def test_the_files_of_a_game_whose_host_was_killed_verify_and_agree(stack, tmp_p
 
     for player in players:
         assert player.end(signal.SIGTERM) == 0
-        assert verify(load_untrusted(player.replay_file)).is_valid, "saved on leaving, too"
+        assert verify(load_untrusted(player.replay_file)).is_valid, "the replay saved on exit is invalid"
 
 
 class Witness:
@@ -183,7 +183,7 @@ def test_two_players_with_a_witness_play_on_when_the_host_is_killed(stack, tmp_p
     ada = start(stack, tmp_path, "Ada", "host", "--players", "2", "--map", "small")
     ticket = ada.ticket()
     bjoern = start(stack, tmp_path, "Björn", "join", ticket=ticket)
-    wait_for(lambda: ada.has_attacked() or bjoern.has_attacked(), "a game goes on")
+    wait_for(lambda: ada.has_attacked() or bjoern.has_attacked(), "the first attack")
     third = stack.enter_context(witness(tmp_path / "third", ticket))
     third.wait_for("Voting as a witness for Ada and Björn")
 
@@ -193,7 +193,7 @@ def test_two_players_with_a_witness_play_on_when_the_host_is_killed(stack, tmp_p
     observer.wait_for_host()
     host = kill_the_host([ada, bjoern])
     killed, survivor = time.monotonic(), bjoern if host is ada else ada
-    wait_for(lambda: survivor.answers_since(killed + 0.1) > 2, "the other one plays on")
+    wait_for(lambda: survivor.answers_since(killed + 0.1) > 2, "the survivor to make moves")
     assert third.end(signal.SIGINT) == 0
     assert len(third.lines) == 1, third.lines
     assert survivor.end(signal.SIGTERM) == 0

@@ -11,7 +11,7 @@ def test_a_command_never_runs_twice_and_runs_again_after_each_fault(require):
     try:
         check_machine()
     except NoLab as error:
-        require(False, f"this machine has no room for others: {error}")
+        require(False, f"network namespaces are unavailable: {error}")
     seen = service_faults.run(list(service_faults.FAULTS), with_stall=False)
     assert not seen["wrong"], "\n".join(seen["wrong"])
     assert seen["moved_while_idle"] == 0

@@ -41,10 +41,10 @@ def test_three_games_go_on_while_each_host_in_turn_is_killed(tmp_path, require, 
             players[host] = start(host)
             players[host].walk_on()
             missing = players[host].steps()[0] - len(made[host]) - 1
-            assert missing in (0, 1), "what was under way when it died was done once, or not at all"
+            assert missing in (0, 1), "the in-flight step must be applied at most once"
             made[host] += range(len(made[host]) + 1, len(made[host]) + 1 + missing)
         lines = [line for player in players.values() for line in player.lines()]
-        assert any(re.fullmatch(r"\w+ hosts: \d+ ms", line) for line in lines), "the games announce the new host"
+        assert any(re.fullmatch(r"\w+ hosts: \d+ ms", line) for line in lines), "no game announced a new host"
         for name, player in players.items():
             steps = made[name] + player.steps()
-            assert steps == [*range(1, len(steps) + 1)], "no step is lost, and none is made twice"
+            assert steps == [*range(1, len(steps) + 1)], "a step was lost or applied twice"

@@ -37,7 +37,7 @@ def require_ground(require: Callable[[bool, str], None]) -> None:
     try:
         check_machine()
     except NoLab as error:
-        require(False, f"this machine tortures nobody: {error}")
+        require(False, f"cannot run the torture test on this computer: {error}")
 
 
 @pytest.fixture
@@ -78,7 +78,7 @@ def test_the_ground_cuts_off_and_fills_up_and_leaves_nothing_behind(require, tmp
             udp_socket(ground.namespaces[number], port=7777, timeout_s=DEADLINE_S) for number in range(2)
         )
         here.sendto(b"hello", (ground.address(1), 7777))
-        assert there.recv(64) == b"hello", "from now on they know where the other is, and nothing waits for that"
+        assert there.recv(64) == b"hello", "the first datagram, which resolves the address, was lost"
         cuts = [ground.cut([(1, 0)]), ground.cut([(1, 0)])]
         here.sendto(b"lost", (ground.address(1), 7777))
         ground.mend(cuts[0])

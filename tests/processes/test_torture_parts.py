@@ -121,7 +121,7 @@ def test_a_moment_of_a_tenure_counts_if_it_ran_before_and_after(tmp_path, looks,
     assert len(waited) == waits
     assert [each.term for each in noted] == ([3] if waits else [])
     assert all(each.since <= each.until <= waited[-1] for each in noted), (
-        "what came after the last wait is not sure"
+        "a timestamp after the last wait was recorded without confirmation"
     )
 
 
@@ -167,7 +167,7 @@ def test_registers_that_were_restored_are_equal_and_stay_so():
     pieces = one.snapshot()
     one.apply(command(4, op="cas", arg="v3", arg2="z"), context(6))
     other.restore(pieces)
-    assert other.values == {"k": "v3"}, "what came after the snapshot was asked for is not in it"
+    assert other.values == {"k": "v3"}, "the snapshot includes a later command"
     other.apply(command(4, op="cas", arg="v3", arg2="z"), context(6))
     assert (one.digest(), one.values, one.places) == (other.digest(), other.values, other.places)
 

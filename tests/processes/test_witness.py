@@ -111,7 +111,7 @@ def test_the_host_and_the_witness_crash_and_nothing_is_accepted(three, tmp_path)
     assert other.ask("request", body="impatient", within_s=0.5)["refused"] == "NotHost"
     assert not other.ask("look")["is_host"]
     three.start_witness_again()
-    assert other.wait(asked)["reply"] == "1", "the witness alone makes a quorum of the one that is left"
+    assert other.wait(asked)["reply"] == "1", "the witness and the remaining player must form a quorum"
     three.cluster.bring_back(host)
     three.wait_until_complete()
     check_exactly_once(three.cluster, tmp_path)
@@ -164,7 +164,7 @@ def test_a_witness_that_is_told_to_end_gives_up_its_vote_and_comes_back(three):
     host, other = three.cluster.host, three.cluster.others[0]
     assert three.witness.terminate() == 0
     assert "will resume its games when restarted" in three.witness.lines[-1]
-    three.cluster.wait_for(lambda: host.ask("status")["survives"] == 0, "its vote is still there")
+    three.cluster.wait_for(lambda: host.ask("status")["survives"] == 0, "the witness is still a voter")
     request(other, "meanwhile")
     three.start_witness_again()
     three.wait_until_complete()
