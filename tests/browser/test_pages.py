@@ -22,7 +22,7 @@ def page(browser, service):
     assert browser.complaints() == []
 
 
-def test_it_says_who_hosts_and_who_would_be_next(page):
+def test_the_page_shows_the_host_and_its_likely_successor(page):
     for name in ("ann", "ben", "cleo"):
         assert name in page.text("#members")
     page.until_text("#members", "first, fitness")
@@ -30,7 +30,7 @@ def test_it_says_who_hosts_and_who_would_be_next(page):
     assert TOKEN not in page.run("return location.href")
 
 
-def test_what_is_written_is_seen_and_text_stays_text(page):
+def test_a_written_entry_is_displayed_and_its_html_is_escaped(page):
     page.type("[name=key]", "<i>key</i>")
     page.type("[name=value]", SHOUT)
     page.click("Write")
@@ -40,14 +40,14 @@ def test_what_is_written_is_seen_and_text_stays_text(page):
     assert page.run("return document.querySelectorAll('#entries img, #entries b, #entries i').length") == 0
 
 
-def test_a_button_makes_another_member_host(page):
+def test_the_make_host_button_transfers_leadership(page):
     host = page.text("#headline").split()[0]
     page.click("Make host")
     page.until("a new host", lambda: page.text("#headline").split()[0] not in (host, "No"))
     page.until_text("#changes", f"{host} handed over to")
 
 
-def test_the_log_is_shown_live_at_the_level_that_is_chosen(page, service):
+def test_the_log_is_streamed_live_at_the_selected_level(page, service):
     _, log = service
     log(20, f"something happened {SHOUT}")
     page.until_text("#log", f"something happened {SHOUT}")
@@ -59,7 +59,7 @@ def test_the_log_is_shown_live_at_the_level_that_is_chosen(page, service):
     assert "a detail" not in page.text("#log")
 
 
-def test_one_page_shows_all_members_stops_one_and_starts_it_again(browser, service):
+def test_the_monitor_page_shows_all_members_and_can_stop_and_restart_one(browser, service):
     urls, _ = service
     browser.open("about:blank")
     browser.look_like(1280, 900)
@@ -83,7 +83,7 @@ def test_one_page_shows_all_members_stops_one_and_starts_it_again(browser, servi
     browser.complaints()  # discard the errors from polling the stopped member
 
 
-def test_without_the_token_nobody_is_stopped(browser, service):
+def test_stopping_a_member_requires_the_token(browser, service):
     urls, _ = service
     browser.open("about:blank")
     browser.open(urls["ann"])
@@ -100,7 +100,7 @@ def test_without_the_token_nobody_is_stopped(browser, service):
 
 
 @pytest.mark.parametrize("path", ["/", "/docs"])
-def test_a_phone_shows_it_without_scrolling_sideways(page, service, path):
+def test_pages_fit_a_phone_screen_without_horizontal_scrolling(page, service, path):
     urls, _ = service
     page.look_like(360, 740, is_dark=True)
     page.open(urls["ben"] + path)

@@ -8,7 +8,7 @@ from service import TOKEN
 pytestmark = pytest.mark.xdist_group("browser")  # one browser for all of these tests
 
 
-def test_a_member_that_others_reach_shows_its_page_to_who_has_the_token(browser, service):
+def test_a_member_bound_to_all_interfaces_shows_its_status_only_with_the_token(browser, service):
     urls, _ = service
     browser.open("about:blank")
     browser.open(urls["open"])

@@ -9,7 +9,7 @@ import pytest
 from tests.processes.watching import check_exactly_once, events_of, wait_for_event
 
 
-def test_a_crashed_host_comes_back_and_plays_where_the_other_went_on(open_cluster, tmp_path):
+def test_a_crashed_host_rejoins_the_survivor_that_continued_alone(open_cluster, tmp_path):
     cluster = open_cluster(2)
     host, other = cluster.host, cluster.others[0]
     host_id = cluster.ids[host]
@@ -35,7 +35,7 @@ def test_a_crashed_host_comes_back_and_plays_where_the_other_went_on(open_cluste
 
 
 @pytest.mark.long  # tests/unit/api/test_generations.py covers this in virtual time
-def test_after_a_restart_of_both_each_goes_on_alone_and_one_gives_up(open_cluster):
+def test_two_members_that_both_continued_alone_stay_separate_until_one_rejoins(open_cluster):
     cluster = open_cluster(2)
     first, second = cluster.host, cluster.others[0]
     assert second.ask("request", body="shared")["reply"] == "1"

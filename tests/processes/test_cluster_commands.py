@@ -22,7 +22,7 @@ def office(tmp_path):
         process.wait()
 
 
-def test_an_administrator_s_day(office):
+def test_a_service_survives_restarts_a_crash_and_a_hand_over(office):
     office.start(*MACHINES)
     host = office.until_all_are_here()
     office.ask("ann", "put", "colour", "grün")
@@ -55,7 +55,7 @@ def test_an_administrator_s_day(office):
     assert "received SIGTERM; shutting down" in said and any("in term" in line for line in said)
 
 
-def test_a_new_disk_is_a_new_member_and_health_is_for_load_balancers(office):
+def test_a_member_with_a_new_disk_rejoins_and_only_the_host_returns_200_for_host(office):
     office.start(*MACHINES)
     host = office.until_all_are_here()
     office.ask("ann", "put", "kept", "yes")
@@ -75,7 +75,7 @@ def test_a_new_disk_is_a_new_member_and_health_is_for_load_balancers(office):
     assert sorted(health.values()) == [200, 503, 503] and health[host] == 200
 
 
-def test_a_command_that_asks_nobody_says_where_it_looked(office):
+def test_a_command_that_cannot_connect_reports_the_address_it_tried(office):
     done = subprocess.run(
         [*FAILOVER, "get", office.file, "--at", f"127.0.0.1:{office.ports['ann']}", "x"],
         capture_output=True,

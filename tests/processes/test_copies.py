@@ -89,7 +89,7 @@ def test_a_copy_of_a_closed_members_file_is_refused_and_the_original_is_not(open
     cluster.wait_until_complete()
 
 
-def test_a_backup_put_back_is_stopped_by_those_who_play(open_cluster, tmp_path):
+def test_a_restored_backup_is_detected_by_the_running_members(open_cluster, tmp_path):
     cluster = open_cluster(3)
     victim, backup = with_a_backup(cluster)
     victim.kill()
@@ -100,7 +100,7 @@ def test_a_backup_put_back_is_stopped_by_those_who_play(open_cluster, tmp_path):
 
 
 @pytest.mark.long  # tests/unit/api/test_copies.py covers this in virtual time
-def test_a_backup_put_back_is_stopped_when_everybody_was_killed_since(open_cluster, tmp_path):
+def test_a_restored_backup_is_detected_even_after_all_members_were_killed(open_cluster, tmp_path):
     """The restored member starts first, so the others must detect it from what they have stored on disk."""
     cluster = open_cluster(3)
     victim, backup = with_a_backup(cluster)
@@ -116,7 +116,7 @@ def test_a_backup_put_back_is_stopped_when_everybody_was_killed_since(open_clust
     check_exactly_once(cluster, tmp_path)
 
 
-def test_a_backup_of_somebody_alone_goes_on_from_there(open_cluster, tmp_path):
+def test_the_only_member_of_a_cluster_resumes_from_a_restored_backup(open_cluster, tmp_path):
     """No other member can detect the rollback; see docs/how-to/back-up.md."""
     cluster = open_cluster(1)
     path = closed(cluster, cluster.members[0])

@@ -47,7 +47,7 @@ def opened_again(tmp_path: Path) -> Iterator[object]:
         child.__exit__(None, None, None)
 
 
-def test_founding_goes_on_wherever_it_was_cut_off(tmp_path, opened_again):
+def test_creating_a_cluster_resumes_after_a_crash_at_any_point(tmp_path, opened_again):
     died = 0
     for statement in STATEMENTS:
         (tmp_path / "crashing.db").unlink(missing_ok=True)
@@ -60,7 +60,7 @@ def test_founding_goes_on_wherever_it_was_cut_off(tmp_path, opened_again):
 
 
 @pytest.mark.parametrize("statement", [STATEMENTS[2], *long(STATEMENTS[3])])
-def test_joining_goes_on_wherever_it_was_cut_off(open_cluster, tmp_path, opened_again, statement):
+def test_joining_resumes_after_a_crash_at_any_point(open_cluster, tmp_path, opened_again, statement):
     cluster = open_cluster(2)
     ticket = cluster.members[0].ask("invite", uses=1)["ticket"]
     killed(tmp_path, statement, ticket=ticket)

@@ -43,7 +43,7 @@ def local(source: Path, folder: Path, *replaced: tuple[str, str]) -> Path:
     return script
 
 
-def test_a_counter_counts_on_when_the_host_is_killed(tmp_path, observer):
+def test_the_counter_keeps_counting_when_the_host_is_killed(tmp_path, observer):
     script = local(
         EXAMPLES / "counter.py", tmp_path, ("create=ticket is None", 'create=ticket is None, bind="127.0.0.1"')
     )
@@ -75,7 +75,7 @@ def test_a_quiz_keeps_its_points_when_the_host_is_killed(tmp_path, observer):
         quiz.wait_for(lambda number, line: number == 1 and "{'ben': 1, 'cyn': 1} How many bits" in line)
 
 
-def test_a_page_is_served_by_one_of_three_and_counts_on(tmp_path, monkeypatch, observer):
+def test_the_web_service_fails_over_and_keeps_its_visitor_count(tmp_path, monkeypatch, observer):
     monkeypatch.chdir(tmp_path)
     page, *ports = free_ports(4)
     changes = [(f"127.0.0.1:{7701 + number}", f"127.0.0.1:{port}") for number, port in enumerate(ports)]
@@ -122,7 +122,7 @@ def coins(line: str, name: str) -> int:
     return int((re.search(rf"'{name}', (\d+)", line) or [0, -1])[1])
 
 
-def test_an_arena_goes_on_when_the_host_is_killed(tmp_path, monkeypatch, observer):
+def test_the_arena_continues_when_the_host_is_killed(tmp_path, monkeypatch, observer):
     monkeypatch.setenv("PYTHONPATH", str(EXAMPLES / "arena"), prepend=os.pathsep)
     script = tmp_path / "player.py"
     script.write_text(PLAYER, encoding="utf-8")
@@ -140,7 +140,7 @@ def test_an_arena_goes_on_when_the_host_is_killed(tmp_path, monkeypatch, observe
 
 
 @pytest.mark.parametrize("window", ["pygame_window", "pyglet_window"])
-def test_the_arena_has_a_window(window):
+def test_the_arena_opens_a_window_and_exits_when_it_is_closed(window):
     pytest.importorskip(window.partition("_")[0])
     from tests.ui.screen import Display, missing  # only this test needs the UI tests' helpers
 

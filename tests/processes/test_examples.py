@@ -172,7 +172,7 @@ def table(request, tmp_path, relaxed_timing):
     table.close()
 
 
-def test_three_terminals_play_on_when_the_host_is_killed_and_it_plays_on_when_it_is_back(table, observer):
+def test_the_game_continues_when_the_host_is_killed_and_the_old_host_rejoins(table, observer):
     ticket = table.start("ada").wait_for_line(TICKET)[1]
     table.start("ben", ticket)
     table.start("cyn", "-").type(ticket)
@@ -206,7 +206,7 @@ def test_three_terminals_play_on_when_the_host_is_killed_and_it_plays_on_when_it
     assert [terminal.strange() for terminal in table.started] == [[]] * 4
 
 
-def test_who_is_left_alone_is_warned_and_can_end_in_good_order(table, observer):
+def test_the_last_player_is_warned_of_quorum_loss_and_can_exit_cleanly(table, observer):
     ticket = table.start("ada").wait_for_line(TICKET)[1]
     table.start("ben", ticket)
     table.start("cyn", ticket)

@@ -24,7 +24,7 @@ def test_a_server_function_that_raises_hands_over_with_its_exception(open_cluste
 
 
 @pytest.mark.long
-def test_a_server_function_that_raises_alone_is_started_again(open_cluster):
+def test_a_failing_server_function_is_restarted_if_there_is_no_other_member(open_cluster):
     cluster = open_cluster(1, replace(RELAXED, serve_back_off_s=0.2))
     host = cluster.host
     host.ask("fault", kind="raise")
@@ -49,7 +49,7 @@ def test_a_server_function_that_hangs_is_replaced(open_cluster, tmp_path, limit)
 
 
 @pytest.mark.long
-def test_a_member_whose_machine_raises_stops_and_the_others_go_on(open_cluster):
+def test_a_member_whose_state_machine_raises_stops_and_the_others_continue(open_cluster):
     cluster = open_cluster(2)
     bad = cluster.join(poison=True)
     cluster.wait_until_complete()
@@ -65,7 +65,7 @@ def test_a_member_whose_machine_raises_stops_and_the_others_go_on(open_cluster):
     bad.kill()
 
 
-def test_a_host_whose_machine_raises_stops_and_another_hosts(open_cluster):
+def test_a_host_whose_state_machine_raises_stops_and_is_replaced(open_cluster):
     cluster = open_cluster(1, poison=True)
     bad = cluster.host
     cluster.join(poison=False)

@@ -8,7 +8,7 @@ from tests.processes.watching import check_exactly_once, events_of, under_load, 
 
 
 @pytest.mark.parametrize("way", ["SIGINT", "SIGTERM", "close"])
-def test_a_host_that_ends_hands_over(open_cluster, tmp_path, way):
+def test_a_host_hands_over_before_it_exits(open_cluster, tmp_path, way):
     cluster = open_cluster(3)
     host, survivors = cluster.host, cluster.others
     before = len(events_of(survivors[0], "HostChanged"))

@@ -61,7 +61,7 @@ def terminals(tmp_path, observer):
         terminal.process.communicate()
 
 
-def test_play_goes_on_when_the_host_leaves_and_when_the_next_is_killed(terminals, observer):
+def test_the_game_continues_when_the_host_quits_and_when_the_next_host_is_killed(terminals, observer):
     ada = terminals("Ada", "host")
     ticket = wait_for(lambda: ada.records("ticket"), "a ticket")[0]["ticket"]
     players = [ada, *(terminals(name, "join", ticket) for name in ("Björn", "Chloé", "Dmitri"))]
@@ -89,7 +89,7 @@ def test_play_goes_on_when_the_host_leaves_and_when_the_next_is_killed(terminals
         assert len({each[index] for each in digests if index in each}) == 1, "the players' states diverged"
 
 
-def test_the_showcase_times_a_quit_a_crash_and_a_silent_host(tmp_path, observer):
+def test_the_showcase_times_a_quit_a_crash_and_an_unresponsive_host(tmp_path, observer):
     figures_file = tmp_path / "figures.json"
     command = [*GAME, "showcase", "--headless", "--players", "3", "--json", str(figures_file)]
     done = subprocess.run(command, capture_output=True, text=True, timeout=3 * DEADLINE_S, check=False)
@@ -104,7 +104,7 @@ def test_the_showcase_times_a_quit_a_crash_and_a_silent_host(tmp_path, observer)
     assert figures["commands"] > 0
 
 
-def test_a_code_read_aloud_lets_in_and_is_nowhere_to_be_seen(terminals, tmp_path):
+def test_a_short_code_admits_a_player_and_stays_out_of_command_lines_and_logs(terminals, tmp_path):
     """Every local user can read a secret on a command line; see croc's CVE-2023-43621."""
     command = [*GAME, "host", "--name", "Ada", "--data", str(tmp_path / "Ada"), "--bind", "127.0.0.1"]
     command += ["--map", "small", "--players", "2", "--log", str(tmp_path / "log")]
@@ -149,7 +149,7 @@ def test_a_code_read_aloud_lets_in_and_is_nowhere_to_be_seen(terminals, tmp_path
         (["dance"], 2, "No such command"),
     ],
 )
-def test_bad_input_gets_a_line_that_says_what_to_do(arguments, status, says, tmp_path):
+def test_invalid_input_produces_a_one_line_error(arguments, status, says, tmp_path):
     data = ["--data", str(tmp_path / "data")] if arguments[0] != "dance" else []
     done = subprocess.run(
         [*GAME, *arguments, *data], capture_output=True, text=True, timeout=DEADLINE_S, check=False
@@ -160,7 +160,7 @@ def test_bad_input_gets_a_line_that_says_what_to_do(arguments, status, says, tmp
     assert len(lines) == 1 and re.search(says, lines[0])
 
 
-def test_a_port_in_use_is_named(terminals, tmp_path):
+def test_the_error_for_a_port_in_use_names_the_port(terminals, tmp_path):
     import socket
 
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as other:
@@ -182,7 +182,7 @@ def test_a_port_in_use_is_named(terminals, tmp_path):
     assert port in done.stderr and len(done.stderr.splitlines()) == 1
 
 
-def test_a_storage_in_use_is_named(terminals, tmp_path):
+def test_a_storage_file_in_use_produces_a_one_line_error(terminals, tmp_path):
     ada = terminals("Ada", "host")
     wait_for(lambda: ada.records("ticket"), "a ticket")
     command = [*GAME, "host", "--headless", "--bind", "127.0.0.1", "--data", str(tmp_path / "Ada")]
@@ -191,7 +191,7 @@ def test_a_storage_in_use_is_named(terminals, tmp_path):
     assert "another process" in done.stderr and len(done.stderr.splitlines()) == 1
 
 
-def test_a_headless_host_prints_the_ticket_by_which_others_join(terminals, tmp_path):
+def test_a_headless_host_prints_a_ticket_that_others_can_join_with(terminals, tmp_path):
     ada = terminals("Ada", "host")
     line = ada.process.stdout.readline()  # must be flushed at once, even though stdout is a pipe
     assert re.fullmatch(r"Ticket: failover1-[a-z2-7]+\n", line)
@@ -200,7 +200,7 @@ def test_a_headless_host_prints_the_ticket_by_which_others_join(terminals, tmp_p
     wait_for(lambda: [each for each in ada.events() if each.get("name") == "Björn"], "Björn joins")
 
 
-def test_a_damaged_storage_is_named_and_left_alone(tmp_path):
+def test_a_damaged_storage_file_is_reported_and_not_modified(tmp_path):
     folder = tmp_path / "data"
     folder.mkdir()
     (folder / "game.db").write_bytes(b"this was a game once" * 100)
@@ -211,7 +211,7 @@ def test_a_damaged_storage_is_named_and_left_alone(tmp_path):
     assert (folder / "game.db").read_bytes() == b"this was a game once" * 100
 
 
-def test_an_address_that_nobody_answers_is_named(terminals):
+def test_joining_an_unresponsive_host_produces_a_one_line_error(terminals):
     ada = terminals("Ada", "host")
     ticket = wait_for(lambda: ada.records("ticket"), "a ticket")[0]["ticket"]
     ada.process.kill()

@@ -37,7 +37,7 @@ def run_example(page: str, folder: Path, *replaced: tuple[str, str]) -> str:
     return done.stdout
 
 
-def test_positions_and_hits_go_on_when_the_host_ends(tmp_path):
+def test_positions_and_hits_continue_when_the_host_quits(tmp_path):
     printed = run_example("send-positions.md", tmp_path, ("play(players, 2.0)", "play(players, 1.0)"))
     said = re.match(r"others seen by each: (\[.*\]); (\d+) hits counted, (\d+) known to who shot", printed)
     seen, counted, known = said.groups()
@@ -46,18 +46,18 @@ def test_positions_and_hits_go_on_when_the_host_ends(tmp_path):
 
 
 @pytest.mark.parametrize("crash_after_s", ["0.0", "0.001", "1.0"])
-def test_a_sword_is_bought_once_whenever_the_game_crashes(tmp_path, crash_after_s):
+def test_a_sword_is_bought_exactly_once_regardless_of_when_the_game_crashes(tmp_path, crash_after_s):
     printed = run_example("ask-once.md", tmp_path, ("move_on_after(0.001)", f"move_on_after({crash_after_s})"))
     assert printed == "Ben has sword 1, and 1 was sold\n"
 
 
-def test_new_rules_begin_when_the_last_one_has_updated(tmp_path):
+def test_new_rules_take_effect_once_every_member_has_updated(tmp_path):
     page = (HOW_TO / "change-the-rules.md").read_text(encoding="utf-8")
     [expected] = re.findall(r"It prints:\n\n```\n(.*?)```", page, re.DOTALL)
     assert run_example("change-the-rules.md", tmp_path) == expected
 
 
-def test_three_programs_count_over_tcp_and_go_on_when_the_host_is_killed(tmp_path):
+def test_three_counters_over_tcp_continue_when_the_host_is_killed(tmp_path):
     for name, text in zip(("tcp.py", "play.py"), examples("bring-your-own-transport.md"), strict=True):
         (tmp_path / name).write_text(text, encoding="utf-8")
     programs = Programs(tmp_path / "play.py")
@@ -78,7 +78,7 @@ def test_three_programs_count_over_tcp_and_go_on_when_the_host_is_killed(tmp_pat
         programs.close()
 
 
-def test_asyncio_programs_count_on_when_the_host_is_told_to_end(tmp_path, observer):
+def test_asyncio_counters_continue_when_the_host_receives_sigterm(tmp_path, observer):
     script = tmp_path / "counter.py"
     script.write_text(examples("use-asyncio.md")[0], encoding="utf-8")
     programs = Programs(script)
@@ -117,7 +117,7 @@ def run_block(page: str, number: int, folder: Path) -> list[str]:
     return done.stdout.splitlines()
 
 
-def test_a_dictionary_and_a_queue_do_what_their_page_says(tmp_path):
+def test_the_built_in_state_machine_examples_print_the_expected_output(tmp_path):
     assert run_block("use-a-ready-machine.md", 0, tmp_path) == ["7 {'left': 7, 'purses': {'ann': 3}}"]
     assert run_block("use-a-ready-machine.md", 1, tmp_path) == [
         "ann reads what she wrote: 5",
@@ -140,7 +140,7 @@ def test_a_dictionary_and_a_queue_do_what_their_page_says(tmp_path):
     ]
 
 
-def test_what_is_not_deterministic_is_found_as_the_page_says(tmp_path):
+def test_the_determinism_example_detects_its_nondeterministic_state_machine(tmp_path):
     well, *found = run_block("test-your-failover.md", 2, tmp_path)
     assert re.match(r"101 commands matched in two processes; 15 snapshots restored, 15 chunks, slowest", well)
     assert found[0] == "command 1 (b'open' from member 0): the reply differs between two processes"

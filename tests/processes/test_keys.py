@@ -11,7 +11,7 @@ from tests.processes.watching import wait_until_equal
 ROUNDS = 3
 
 
-def test_a_requester_that_is_killed_asks_again_with_its_key_and_nothing_is_done_twice(open_cluster):
+def test_a_killed_requester_retries_with_its_key_and_nothing_is_applied_twice(open_cluster):
     """The kill comes at a random point between request and reply. In every third round, the host is killed too."""
     cluster = open_cluster(3, Settings())
     dice = random.Random(1)
@@ -39,7 +39,7 @@ def test_a_requester_that_is_killed_asks_again_with_its_key_and_nothing_is_done_
         assert child.ask("counts")["counts"] == dict.fromkeys(heard, 1)
 
 
-def test_a_key_is_refused_for_another_body_after_all_were_killed(open_cluster):
+def test_reusing_a_key_for_another_body_is_refused_after_a_full_cluster_restart(open_cluster):
     cluster = open_cluster(3, Settings())
     asker = cluster.others[0]
     assert asker.ask("request_with_key", body="buy", key="1")["reply"] == "1"

@@ -11,7 +11,7 @@ from tests.waiting import wait_for
 KILLS = 3
 
 
-def test_accepted_requests_survive_one_kill_after_another(open_cluster, tmp_path):
+def test_committed_requests_survive_repeated_host_kills(open_cluster, tmp_path):
     cluster = open_cluster(3, Settings())
     loads = {child: child.send("load", prefix=f"{child.name} 0") for child in cluster.members}
     for kill in range(1, KILLS + 1):
@@ -29,7 +29,7 @@ def test_accepted_requests_survive_one_kill_after_another(open_cluster, tmp_path
     assert check_exactly_once(cluster, tmp_path) > KILLS
 
 
-def test_requests_on_their_way_when_the_host_dies_are_done_once(open_cluster, tmp_path):
+def test_requests_in_flight_when_the_host_dies_are_applied_once(open_cluster, tmp_path):
     cluster = open_cluster(3, Settings())
     for kill in range(3):
         host = cluster.host
@@ -47,7 +47,7 @@ def test_requests_on_their_way_when_the_host_dies_are_done_once(open_cluster, tm
     assert check_exactly_once(cluster, tmp_path) == 3 * 2 * 20
 
 
-def test_two_of_three_killed_and_back_lose_nothing(open_cluster, tmp_path):
+def test_nothing_is_lost_when_two_of_three_members_are_killed_and_restarted(open_cluster, tmp_path):
     cluster = open_cluster(3)
     host, *others = cluster.host, *cluster.others
     for number in range(10):
@@ -72,7 +72,7 @@ def try_to_bind(udp_socket, port):
     return True
 
 
-def test_members_whose_ports_were_taken_meanwhile_find_each_other_again(open_cluster, tmp_path):
+def test_restarted_members_reconnect_when_their_old_ports_are_taken(open_cluster, tmp_path):
     """All three are killed at once. Two restart on new ports, and the third keeps its port."""
     cluster = open_cluster(3, Settings())
     cluster.members[0].ask("request", body="before")

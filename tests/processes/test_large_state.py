@@ -16,7 +16,7 @@ COMMAND = 8_192
 
 
 @pytest.mark.parametrize("mebibytes", [16, *long(64)])
-def test_a_large_state_is_sent_and_restored_while_commits_go_on(tmp_path, mebibytes):
+def test_a_large_snapshot_is_sent_and_restored_while_commits_continue(tmp_path, mebibytes):
     timing = replace(
         RELAXED.timing,
         snapshot_bytes=mebibytes * COMMAND,  # one snapshot, as soon as the state has its full size

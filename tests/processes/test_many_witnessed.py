@@ -14,7 +14,7 @@ from tests.waiting import DEADLINE_S
 GAMES = 20
 
 
-async def test_one_process_is_the_witness_of_twenty_games_and_none_of_them_harms_another(nursery, tmp_path):
+async def test_one_witness_process_serves_twenty_games_and_isolates_their_failures(nursery, tmp_path):
     async def found(task_status) -> None:
         async with failover.open_member(
             Ledger(), create=True, bind="127.0.0.1", name="ada", settings=RELAXED

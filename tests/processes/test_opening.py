@@ -26,7 +26,7 @@ def complaint(tmp_path):
     return check
 
 
-def test_one_storage_is_open_in_one_process(open_cluster, tmp_path, complaint):
+def test_a_storage_file_can_be_open_in_only_one_process(open_cluster, tmp_path, complaint):
     cluster = open_cluster(1)
     line = complaint(storage=str(tmp_path / "member-1.db"))
     assert line.startswith("StorageInUse: ")
@@ -34,7 +34,7 @@ def test_one_storage_is_open_in_one_process(open_cluster, tmp_path, complaint):
     assert cluster.host.ask("request", body="still here")["reply"] == "1"
 
 
-def test_a_port_in_use_is_named(tmp_path, complaint):
+def test_the_error_for_a_port_in_use_names_the_port(tmp_path, complaint):
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as taken:
         taken.bind(("127.0.0.1", 0))
         port = taken.getsockname()[1]
@@ -43,16 +43,16 @@ def test_a_port_in_use_is_named(tmp_path, complaint):
     assert str(port) in line
 
 
-def test_a_storage_that_is_new_needs_a_ticket(tmp_path, complaint):
+def test_a_new_storage_file_requires_a_ticket(tmp_path, complaint):
     assert complaint(storage=str(tmp_path / "new.db")).startswith("StorageMissing: ")
 
 
-def test_a_ticket_that_is_cut_off_is_refused(open_cluster, complaint):
+def test_a_truncated_ticket_is_refused(open_cluster, complaint):
     ticket = open_cluster(1).host.ask("invite", uses=1)["ticket"]
     assert complaint(ticket=ticket[:-4]).startswith("BadTicket: ")
 
 
-def test_a_ticket_of_a_game_that_has_ended_says_where_it_asked(open_cluster, complaint):
+def test_joining_a_game_that_has_ended_reports_the_address_that_was_tried(open_cluster, complaint):
     cluster = open_cluster(1)
     ticket = cluster.host.ask("invite", uses=1)["ticket"]
     cluster.host.kill()
@@ -61,7 +61,7 @@ def test_a_ticket_of_a_game_that_has_ended_says_where_it_asked(open_cluster, com
     assert "127.0.0.1" in line
 
 
-def test_a_damaged_storage_is_named_and_left_alone(open_cluster, tmp_path, complaint):
+def test_a_damaged_storage_file_is_reported_and_not_modified(open_cluster, tmp_path, complaint):
     cluster = open_cluster(1)
     cluster.host.ask("request", body="before")
     cluster.host.close()
@@ -73,7 +73,7 @@ def test_a_damaged_storage_is_named_and_left_alone(open_cluster, tmp_path, compl
     assert path.read_bytes() == damaged
 
 
-def test_a_misspelt_setting_is_loud(complaint):
+def test_a_misspelled_setting_is_reported_by_name(complaint):
     line = complaint(found=True, settings="request_timeouts_s = 3")
     assert line.startswith("BadSettings: ")
     assert "request_timeouts_s" in line

@@ -9,7 +9,7 @@ from tests.instrumentation import RELAXED
 from tests.processes.watching import check_exactly_once, events_of, wait_for_event
 
 
-def test_a_host_that_was_paused_stops_first_of_all_and_follows(open_cluster, tmp_path):
+def test_a_paused_host_stops_hosting_as_soon_as_it_resumes_and_becomes_a_follower(open_cluster, tmp_path):
     cluster = open_cluster(3)
     host, survivor = cluster.host, cluster.others[0]
     assert host.ask("commit", body="before")["reply"] == "1"
@@ -39,7 +39,7 @@ def test_a_host_that_was_paused_stops_first_of_all_and_follows(open_cluster, tmp
     assert not [body for body in counts if body.startswith("stale")], f"refused commands were applied: {counts}"
 
 
-def test_a_follower_that_was_paused_changes_nothing(open_cluster):
+def test_a_paused_follower_causes_no_host_migration(open_cluster):
     cluster = open_cluster(3)
     host, follower = cluster.host, cluster.others[0]
     term = host.ask("status")["term"]

@@ -62,7 +62,7 @@ def takers_in(folder: Path) -> Iterator[Takers]:
             takers.kill(name)
 
 
-def test_every_job_is_done_while_takers_and_hosts_are_killed(tmp_path):
+def test_every_job_is_completed_while_consumers_and_hosts_are_killed(tmp_path):
     with takers_in(tmp_path) as takers:
         ticket, *_ = takers.start("ann", "found")
         takers.start("bob", ticket)

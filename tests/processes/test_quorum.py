@@ -3,7 +3,7 @@
 from tests.processes.watching import check_exactly_once, events_of, wait_for_event
 
 
-def test_of_two_the_one_that_stays_hears_that_the_quorum_is_lost(open_cluster, tmp_path):
+def test_the_survivor_of_two_members_reports_quorum_loss_and_recovery(open_cluster, tmp_path):
     cluster = open_cluster(2)
     host, other = cluster.host, cluster.others[0]
     assert other.ask("request", body="before")["reply"] == "1"
@@ -35,7 +35,7 @@ def test_a_host_that_loses_its_quorum_stops(open_cluster, tmp_path):
     check_exactly_once(cluster, tmp_path)
 
 
-def test_a_quorum_that_stays_is_never_called_lost(open_cluster):
+def test_a_host_migration_with_a_quorum_does_not_report_quorum_loss(open_cluster):
     cluster = open_cluster(3)
     host, *others = cluster.host, *cluster.others
     before = len(events_of(others[0], "HostChanged"))

@@ -31,7 +31,7 @@ def rounds(script: Path, number: int) -> None:
     script.write_text(script.read_text(encoding="utf-8").replace("ROUNDS", str(number)), encoding="utf-8")
 
 
-def test_the_example_counts_and_goes_on_where_it_stopped(tmp_path, script):
+def test_the_example_counts_and_resumes_where_it_stopped(tmp_path, script):
     rounds(script, 10)
     for first in (1, 11):
         command = [sys.executable, "-W", "error", str(script), str(tmp_path / "counter.db")]

@@ -93,7 +93,7 @@ def kill_the_host(players: list[Player]) -> Player:
     return host
 
 
-def test_the_files_of_a_game_whose_host_was_killed_verify_and_agree(stack, tmp_path, observer):
+def test_the_replays_of_a_game_whose_host_was_killed_are_valid_and_agree(stack, tmp_path, observer):
     """This includes the replay of the killed host, which restarts from its storage file."""
     table = ["--players", "3", "--map", "small", "--rounds", "3"]
     ada = start(stack, tmp_path, "Ada", "host", *table)
@@ -179,7 +179,7 @@ def witness(folder: Path, ticket: str = "") -> Iterator[Witness]:
         opened.process.stdout.close()
 
 
-def test_two_players_with_a_witness_play_on_when_the_host_is_killed(stack, tmp_path, observer):
+def test_two_players_with_a_witness_continue_when_the_host_is_killed(stack, tmp_path, observer):
     ada = start(stack, tmp_path, "Ada", "host", "--players", "2", "--map", "small")
     ticket = ada.ticket()
     bjoern = start(stack, tmp_path, "Björn", "join", ticket=ticket)

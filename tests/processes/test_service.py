@@ -7,7 +7,7 @@ from tests.processes import service_faults
 from tests.processes.torture.ground import check_machine
 
 
-def test_a_command_never_runs_twice_and_runs_again_after_each_fault(require):
+def test_a_command_never_runs_on_two_machines_at_once_and_restarts_after_each_fault(require):
     try:
         check_machine()
     except NoLab as error:

@@ -21,7 +21,7 @@ def start(relaxed_timing):
         yield start
 
 
-def test_only_a_game_with_the_token_gets_in_and_only_one(start):
+def test_only_one_game_can_connect_and_it_needs_the_token(start):
     running = start("--create")
     stranger = running.connect()
     assert stranger.ask("request", body=1)["error"] == "UsageError"
@@ -35,7 +35,7 @@ def test_only_a_game_with_the_token_gets_in_and_only_one(start):
     assert stranger.ask("hello", token=running.said["token"])["value"] == {"protocol": 1}
 
 
-def test_it_hands_over_and_ends_as_soon_as_its_game_and_its_starter_are_gone(start, observer):
+def test_the_sidecar_hands_over_and_exits_once_its_game_and_its_parent_are_gone(start, observer):
     running = start("--create", "--name", "ada")
     game = running.play()
     other = start("--ticket", game.ask("invite")["value"], "--name", "ben").play()
@@ -49,14 +49,14 @@ def test_it_hands_over_and_ends_as_soon_as_its_game_and_its_starter_are_gone(sta
     assert running.process.wait(DEADLINE_S) == 0
 
 
-def test_a_game_without_an_input_of_its_own_has_time_to_connect(start):
+def test_a_game_has_time_to_connect_even_if_the_sidecars_stdin_is_closed(start):
     running = start("--found")  # the old name of --create
     running.process.stdin.close()
     time.sleep(1)
     assert running.play().ask("request", body=1)["type"] == "command"
 
 
-def test_a_page_that_is_loaded_again_is_not_the_end_of_the_game(start):
+def test_the_game_survives_a_page_reload(start):
     running = start("--create")
     for number in range(3):
         game = running.play()
@@ -66,7 +66,7 @@ def test_a_page_that_is_loaded_again_is_not_the_end_of_the_game(start):
     assert running.process.wait(DEADLINE_S) == 0
 
 
-def test_a_game_that_is_started_again_takes_the_place_of_the_frozen_one(start):
+def test_a_restarted_game_replaces_a_frozen_one(start):
     running = start("--create")
     frozen = running.play()
     frozen.ask("request", body="before")
@@ -75,7 +75,7 @@ def test_a_game_that_is_started_again_takes_the_place_of_the_frozen_one(start):
     assert frozen.is_closed()
 
 
-def test_what_cannot_be_opened_is_told_to_the_game_which_may_try_again(start):
+def test_a_failed_open_is_reported_to_the_game_which_may_retry(start):
     game = start().play()
     refused = game.ask("open", ticket="failover1-cut-off")
     assert refused["error"] == "BadTicket"
@@ -84,7 +84,7 @@ def test_what_cannot_be_opened_is_told_to_the_game_which_may_try_again(start):
     assert game.hear("opened")["name"] == "ada"
 
 
-def test_a_game_hears_why_its_sidecar_cannot_join(start):
+def test_a_game_receives_the_error_when_its_sidecar_cannot_join(start):
     running = start("--ticket", "failover1-cut-off")
     game = running.connect()
     assert game.ask("hello", token=running.said["token"])["error"] == "BadTicket"
@@ -106,7 +106,7 @@ def test_the_port_and_the_token_are_in_a_file_that_only_its_user_can_read(start,
     assert not file.exists()
 
 
-def test_a_game_goes_on_with_its_storage_after_its_sidecar_was_killed(start, tmp_path):
+def test_a_game_resumes_from_its_storage_file_after_its_sidecar_is_killed(start, tmp_path):
     storage = ("--storage", str(tmp_path / "ada.db"))
     running = start("--create", *storage)
     game = running.play()
@@ -118,7 +118,7 @@ def test_a_game_goes_on_with_its_storage_after_its_sidecar_was_killed(start, tmp
     assert [each["body"] for each in again.heard if each["type"] == "command"] == ["before"]
 
 
-def test_a_game_that_is_frozen_holds_up_nobody_and_misses_nothing(start):
+def test_a_frozen_game_blocks_no_other_member_and_misses_no_commands(start):
     running = start("--create")
     frozen = running.play()
     other = start("--ticket", frozen.ask("invite")["value"]).play()
@@ -128,7 +128,7 @@ def test_a_game_that_is_frozen_holds_up_nobody_and_misses_nothing(start):
     assert [each["body"][0] for each in frozen.heard if each["type"] == "command"] == list(range(300))
 
 
-def test_it_ends_in_good_order_when_the_system_asks(start):
+def test_the_sidecar_exits_cleanly_on_sigterm(start):
     running = start("--create")
     game = running.play()
     os.kill(running.process.pid, signal.SIGTERM)
@@ -138,13 +138,13 @@ def test_it_ends_in_good_order_when_the_system_asks(start):
     assert "Traceback" not in words
 
 
-def test_it_ends_on_request_also_while_it_looks_for_a_game_to_join(start):
+def test_the_sidecar_exits_on_sigterm_while_searching_for_a_game_to_join(start):
     running = start("--ticket", "K7QF-3MDA")
     running.process.terminate()
     assert running.process.wait(DEADLINE_S) == 0
 
 
-def test_a_line_without_an_end_closes_the_connection_and_nothing_else(start):
+def test_an_oversized_line_closes_only_its_own_connection(start):
     running = start("--create")
     game = running.play()
     game.send(b'"' + b"x" * 300_000)
@@ -160,7 +160,7 @@ def test_a_browser_page_without_the_token_reads_nothing(start):
         assert page.recv(100).startswith(b"HTTP/1.1 401")
 
 
-def test_who_is_left_goes_on_alone_and_who_comes_back_plays_on_there(start, tmp_path, observer):
+def test_the_survivor_continues_alone_and_a_restarted_player_rejoins_it(start, tmp_path, observer):
     storage = ("--storage", str(tmp_path / "ben.db"), "--name", "ben")
     ada = start("--create", "--name", "ada").play()
     running = start("--ticket", ada.ask("invite")["value"], *storage)
@@ -178,7 +178,7 @@ def test_who_is_left_goes_on_alone_and_who_comes_back_plays_on_there(start, tmp_
     ada.hear(lambda message: message["type"] == "command" and message["body"] == "together again")
 
 
-def test_the_host_s_player_is_asked_about_each_joiner(start, tmp_path):
+def test_the_hosts_game_is_asked_to_admit_each_joiner(start, tmp_path):
     settings = tmp_path / "settings.toml"
     settings.write_text("confirm_identity = true")
     ada = start("--create", "--settings", str(settings)).play()
@@ -202,7 +202,7 @@ def test_a_game_is_found_on_the_lan_and_joined_by_its_code(start):
     assert ada.hear("member_joined")["name"] == "ben"
 
 
-def test_a_player_who_leaves_for_good_hears_the_end(start):
+def test_a_player_who_leaves_permanently_receives_a_stopped_message(start):
     ada = start("--create").play()
     running = start("--ticket", ada.ask("invite")["value"], "--name", "ben")
     ben = running.play()

@@ -46,7 +46,7 @@ def fits(wanted: Any, heard: Any, known: dict[str, str]) -> bool:
     return type(wanted) is type(heard) and wanted == heard
 
 
-def test_all_conversations_of_the_page_go_as_they_stand_there():
+def test_every_exchange_on_the_page_matches_a_real_sidecar():
     with sidecars() as start:
         running = start()
         known, game, since = {"TOKEN": running.said["token"]}, None, 0
@@ -64,7 +64,7 @@ def test_all_conversations_of_the_page_go_as_they_stand_there():
     assert len(LINES) > 30
 
 
-def test_the_game_in_20_lines_counts(tmp_path, require):
+def test_the_javascript_counter_example_counts(tmp_path, require):
     require(shutil.which("node") is not None, "needs node")
     program, *_ = re.findall(r"```js\n(.*?)```", HOW_TO.read_text(encoding="utf-8"), re.DOTALL)
     (tmp_path / "counter.js").write_text(program, encoding="utf-8")
@@ -81,7 +81,7 @@ def test_the_game_in_20_lines_counts(tmp_path, require):
 
 
 @pytest.mark.parametrize("methods", [messages.Messages, sidecar.Lobby])
-def test_the_page_has_every_message_and_every_field(methods):
+def test_the_page_documents_every_message_and_every_field(methods):
     for name, call in calls.calls_of(methods.__new__(methods)).items():
         assert f"`{name}`" in PAGE
         for field in call.parameters:

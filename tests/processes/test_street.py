@@ -21,7 +21,7 @@ TRIOS = [("python", "csharp", "godot3"), ("page", "node", "node"), *long(("page"
 
 
 @pytest.mark.parametrize("languages", TRIOS, ids="-".join)
-def test_three_games_go_on_while_each_host_in_turn_is_killed(tmp_path, require, observer, languages):
+def test_three_games_continue_while_each_host_in_turn_is_killed(tmp_path, require, observer, languages):
     for program in {program for language in languages for program in NEEDED[language]}:
         require(shutil.which(program) is not None, f"needs {program}")
     with street(tmp_path, dict(zip(NAMES, languages, strict=True))) as start:

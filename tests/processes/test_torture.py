@@ -53,7 +53,7 @@ def run(require, tmp_path: Path) -> Run:
     return torture
 
 
-def test_half_a_minute_of_torture_breaks_nothing(run):
+def test_half_a_minute_of_random_faults_causes_no_violations(run):
     report = run(1, 0.5)
     assert not report["violations"], "\n".join([*report["found"], f"evidence: {report['evidence']}"])
     assert report["operations"] > 0
@@ -62,7 +62,7 @@ def test_half_a_minute_of_torture_breaks_nothing(run):
 
 @pytest.mark.long  # whether a fault exposes the bug depends on real timing
 @pytest.mark.parametrize("bug", BUGS)
-def test_a_bug_that_was_planted_is_found(run, bug):
+def test_an_injected_bug_is_detected(run, bug):
     def finds(seed: int) -> bool:
         report = run(seed, 0.0, planted=bug, storm_s=SHORT_S)
         return any(report["by_kind"].get(kind) for kind in FOUND_AS[bug])
@@ -70,7 +70,7 @@ def test_a_bug_that_was_planted_is_found(run, bug):
     assert any(map(finds, range(SEEDS_MAX)))
 
 
-def test_the_ground_cuts_off_and_fills_up_and_leaves_nothing_behind(require, tmp_path):
+def test_the_testbed_partitions_the_network_fills_disks_and_cleans_up(require, tmp_path):
     require_ground(require)
     began = time.monotonic()
     with Ground(2, tmp_path) as ground:

@@ -45,57 +45,57 @@ WRITE = row("ann", "w", 1 * S, 2 * S, arg="x", place=7)
 BOOK = book(("ann", 7))
 
 
-def test_a_write_that_is_in_all_states_and_is_read_is_nothing_to_complain_of():
+def test_a_write_that_is_in_every_state_and_is_read_back_is_not_a_violation():
     read = row("ben", "r", 3 * S, 4 * S, out="x", via="local", place=7.5)
     assert kinds([WRITE, read], a=BOOK, b=BOOK) == set()
 
 
-def test_an_acknowledged_write_that_one_state_lacks_is_lost():
+def test_an_acknowledged_write_missing_from_one_state_is_reported_as_lost():
     assert kinds([WRITE], a=BOOK, b=book()) == {"lost"}
 
 
-def test_what_was_applied_twice_is_doubled():
+def test_an_operation_applied_twice_is_reported():
     assert kinds([WRITE], a=BOOK | {"again": [["ann", 0, 9]]}) == {"doubled"}
 
 
-def test_what_nobody_asked_for_is_found():
+def test_an_operation_that_no_client_requested_is_reported():
     assert kinds([WRITE], a=book(("ann", 7), ("eve", 8))) == {"unasked"}
 
 
-def test_states_that_differ_are_found():
+def test_diverged_states_are_reported():
     assert kinds([WRITE], a=BOOK, b=BOOK | {"digest": "e"}) == {"diverged"}
 
 
-def test_a_command_of_an_earlier_host_after_one_of_a_later_is_found():
+def test_a_command_from_an_earlier_epoch_after_one_from_a_later_epoch_is_reported():
     assert kinds([WRITE], a=BOOK | {"epochs_back": [7]}) == {"epochs back"}
 
 
-def test_a_read_that_misses_what_was_over_before_is_found():
+def test_a_stale_read_is_reported():
     stale = row("ben", "r", 3 * S, 4 * S, out=None, via="local", place=6.5)
     assert kinds([WRITE, stale], a=BOOK) == {"not linearizable", "order of the log"}
 
 
 @pytest.mark.parametrize(("out", "places"), [("y", (("ann", 7), ("eve", 8))), ("x", (("ann", 7),))])
-def test_what_was_never_answered_may_have_happened_or_not(out, places):
+def test_an_unanswered_operation_may_or_may_not_have_taken_effect(out, places):
     killed = row("eve", "w", 3 * S, None, arg="y")
     read = row("ben", "r", 5 * S, 6 * S, out=out, via="local", place=places[-1][1] + 0.5)
     assert kinds([WRITE, killed, read], a=book(*places)) == set()
 
 
-def test_tenures_that_ran_at_one_moment_are_two_hosts():
+def test_overlapping_host_sessions_are_reported_as_two_hosts():
     verdict = Verdict()
     long = Tenure("a", 1, 0, 10 * S)
     judging.judge_tenures([long, Tenure("b", 2, 2 * S, 3 * S), Tenure("c", 3, 9 * S, 12 * S)], verdict)
     assert verdict.counts["two hosts"] == 2
 
 
-def test_tenures_that_follow_each_other_are_not():
+def test_consecutive_host_sessions_are_not_a_violation():
     verdict = Verdict()
     judging.judge_tenures([Tenure("a", 1, 0, S), Tenure("b", 2, S + 1, 2 * S)], verdict)
     assert not verdict.total
 
 
-def test_two_hosts_of_one_term_are_found_though_they_followed_each_other():
+def test_two_hosts_in_one_term_are_reported_even_without_overlap():
     verdict = Verdict()
     judging.judge_tenures([Tenure("a", 1, 0, S), Tenure("b", 1, 2 * S, 3 * S)], verdict)
     assert verdict.counts["two hosts"] == 1
@@ -114,7 +114,7 @@ class FakeHost:
 
 
 @pytest.mark.parametrize(("looks", "waits"), [(0, 0), (1, 0), (2, 1), (3, 1), (4, 2)])
-def test_a_moment_of_a_tenure_counts_if_it_ran_before_and_after(tmp_path, looks, waits):
+def test_a_timestamp_counts_only_if_the_host_was_running_before_and_after_it(tmp_path, looks, waits):
     waited: list[int] = []
     watch_tenure(FakeHost(looks), Notes(tmp_path / "a.tenures"), lambda _: waited.append(true_ns()))  # type: ignore
     noted = judging.tenures_in(tmp_path)
@@ -125,7 +125,7 @@ def test_a_moment_of_a_tenure_counts_if_it_ran_before_and_after(tmp_path, looks,
     )
 
 
-def test_a_line_that_a_kill_cut_off_is_left_out(tmp_path):
+def test_a_line_truncated_by_a_kill_is_ignored(tmp_path):
     path = tmp_path / "a.history"
     notes = Notes(path)
     notes.add(client="ann", number=0, key="k", op="w", arg="x", via="log", call=1)
@@ -135,7 +135,7 @@ def test_a_line_that_a_kill_cut_off_is_left_out(tmp_path):
     assert [(each["unknown"], each["ret"]) for each in histories.join(tmp_path)] == [(True, None)]
 
 
-def test_the_longest_time_without_an_answer_counts_in_calm_phases_alone():
+def test_the_longest_gap_between_replies_counts_only_fault_free_phases():
     rows = [row("ann", "r", 0, moment * S) for moment in (1, 9, 12, 13)]
     assert judging.longest_gap_s(rows, [(8 * S, 14 * S)]) == 3.0
     assert judging.longest_gap_s(rows, [(2 * S, 8 * S)]) == 6.0
@@ -150,7 +150,7 @@ def context(index: int, term: int = 3) -> failover.Context:
     return failover.Context(LogIndex(index), Epoch(Generation(b"g"), Term(term)), None, 0.0)
 
 
-def test_registers_note_what_was_applied_again_and_what_came_from_an_earlier_host():
+def test_registers_record_duplicate_commands_and_commands_from_an_earlier_host():
     machine = Registers()
     assert json.loads(machine.apply(command(0), context(5))) == {"out": None, "place": 5}
     assert json.loads(machine.apply(command(0), context(6)))["out"] == "v0"
@@ -161,7 +161,7 @@ def test_registers_note_what_was_applied_again_and_what_came_from_an_earlier_hos
     assert machine.places == {"ann": [5, 7, 8]}
 
 
-def test_registers_that_were_restored_are_equal_and_stay_so():
+def test_restored_registers_equal_the_original_and_stay_equal():
     one, other = Registers(), Registers()
     one.apply(command(3), context(5))
     pieces = one.snapshot()
@@ -172,14 +172,14 @@ def test_registers_that_were_restored_are_equal_and_stay_so():
     assert (one.digest(), one.values, one.places) == (other.digest(), other.values, other.places)
 
 
-def test_a_seed_draws_the_same_storm_again_with_a_stroke_of_each_kind():
+def test_a_seed_reproduces_its_fault_schedule_which_includes_every_kind_of_fault():
     storm = draw_storm(random.Random(7), 5, 14.0)
     assert storm == draw_storm(random.Random(7), 5, 14.0)
     assert {stroke.kind for stroke in storm} == set(Kind)
     assert [stroke.at_s for stroke in storm] == sorted(stroke.at_s for stroke in storm)
 
 
-def test_a_stroke_at_the_host_strikes_whoever_hosts():
+def test_a_fault_aimed_at_the_host_hits_the_current_host():
     stroke = Stroke(0.0, Kind.KILL, 1.0, True, (3, 1, 0, 2, 4), 2)
     assert stroke.struck(0) == (0, 1)
     assert stroke.struck(0, down=(0, 1))[0] not in (0, 1)
@@ -187,14 +187,14 @@ def test_a_stroke_at_the_host_strikes_whoever_hosts():
 
 
 @pytest.mark.parametrize("kind", [kind for kind in CUTS if kind is not Kind.UNPLUG])
-def test_a_cut_leaves_nobody_deaf_to_himself_and_is_of_its_kind(kind):
+def test_a_partition_never_cuts_a_member_off_from_itself_and_has_the_right_symmetry(kind):
     for places in ((0, 1, 2, 3, 4), (4, 2, 0, 3, 1)):
         pairs = set(Stroke(0.0, kind, 1.0, False, places, 1).pairs(None))
         assert pairs and all(who != other for who, other in pairs)
         assert ({(other, who) for who, other in pairs} == pairs) is (kind is not Kind.ONE_WAY)
 
 
-def test_clocks_stay_within_what_promises_count_on():
+def test_clock_rates_stay_within_the_drift_that_promises_assume():
     rates = {draw_clock(random.Random(seed))["rate"] for seed in range(50)}
     assert {0.9, 1.0, 1.1} < rates
     assert all(0.9 <= rate <= 1.1 for rate in rates)

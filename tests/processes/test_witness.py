@@ -59,7 +59,7 @@ def request(child: Child, body: str) -> None:
     assert child.ask("request", body=body)["reply"] == "1"
 
 
-def test_the_host_crashes_and_the_other_player_hosts(three, tmp_path):
+def test_the_other_player_becomes_host_when_the_host_crashes(three, tmp_path):
     host, other = three.cluster.host, three.cluster.others[0]
     assert sorted(kind for kind, _ in host.ask("status")["members"].values()) == ["voter", "voter", "witness"]
     request(other, "before")
@@ -75,7 +75,7 @@ def test_the_host_crashes_and_the_other_player_hosts(three, tmp_path):
 
 
 @pytest.mark.long
-def test_the_other_player_crashes_and_the_host_goes_on(three, tmp_path):
+def test_the_host_continues_when_the_other_player_crashes(three, tmp_path):
     host, other = three.cluster.host, three.cluster.others[0]
     request(host, "before")
     other.kill()
@@ -86,7 +86,7 @@ def test_the_other_player_crashes_and_the_host_goes_on(three, tmp_path):
     assert check_exactly_once(three.cluster, tmp_path) == 11
 
 
-def test_the_witness_crashes_and_comes_back_from_its_storage(three, tmp_path):
+def test_a_crashed_witness_resumes_from_its_storage_file(three, tmp_path):
     host, other = three.cluster.host, three.cluster.others[0]
     three.witness.kill()
     for number in range(10):
@@ -101,7 +101,7 @@ def test_the_witness_crashes_and_comes_back_from_its_storage(three, tmp_path):
 
 
 @pytest.mark.long
-def test_the_host_and_the_witness_crash_and_nothing_is_accepted(three, tmp_path):
+def test_nothing_is_committed_while_the_host_and_the_witness_are_down(three, tmp_path):
     host, other = three.cluster.host, three.cluster.others[0]
     request(other, "before")
     three.witness.kill()
@@ -119,7 +119,7 @@ def test_the_host_and_the_witness_crash_and_nothing_is_accepted(three, tmp_path)
 
 @pytest.mark.long
 @pytest.mark.parametrize("first_back", ["host", "other"])
-def test_both_players_crash_and_the_first_that_returns_hosts_with_all_that_was_accepted(
+def test_after_both_players_crash_the_first_to_return_hosts_with_all_committed_entries(
     three, tmp_path, first_back
 ):
     host, other = three.cluster.host, three.cluster.others[0]
@@ -141,7 +141,7 @@ def test_both_players_crash_and_the_first_that_returns_hosts_with_all_that_was_a
     assert check_exactly_once(three.cluster, tmp_path) == 11
 
 
-def test_the_witness_alone_holds_what_was_accepted_and_brings_it(three, tmp_path):
+def test_the_witness_supplies_committed_entries_that_the_surviving_player_lacks(three, tmp_path):
     """The other player is suspended while the host and the witness commit. Then the host crashes."""
     host, other = three.cluster.host, three.cluster.others[0]
     hosted = len(events_of(other, "BecomeHost"))  # nonzero if this player created the cluster
@@ -160,7 +160,7 @@ def test_the_witness_alone_holds_what_was_accepted_and_brings_it(three, tmp_path
     assert check_exactly_once(three.cluster, tmp_path) == 21
 
 
-def test_a_witness_that_is_told_to_end_gives_up_its_vote_and_comes_back(three):
+def test_a_terminated_witness_gives_up_its_vote_and_regains_it_on_restart(three):
     host, other = three.cluster.host, three.cluster.others[0]
     assert three.witness.terminate() == 0
     assert "will resume its games when restarted" in three.witness.lines[-1]
@@ -171,7 +171,7 @@ def test_a_witness_that_is_told_to_end_gives_up_its_vote_and_comes_back(three):
 
 
 @pytest.mark.long
-def test_a_witness_that_was_asleep_does_no_harm(three, tmp_path):
+def test_a_suspended_witness_does_no_harm(three, tmp_path):
     other = three.cluster.others[0]
     three.witness._process.send_signal(signal.SIGSTOP)
     time.sleep(1.5 * RELAXED.timing.promise_s)
