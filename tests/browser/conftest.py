@@ -1,4 +1,4 @@
-"""A service and a browser for the tests of its pages."""
+"""Fixtures for the browser tests: a running service and a Chromium window."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from webdriver import Browser, open_browser
 
 @pytest.fixture(scope="module")
 def service() -> Iterator[tuple[dict[str, str], Callable[[int, str], None]]]:
-    """The members' addresses by their names, and a way to write into their log."""
+    """Start the service. Yield its URLs by member name, and a function that writes to its log."""
     command = (sys.executable, Path(__file__).parent / "service.py")
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdin is not None
@@ -35,7 +35,7 @@ def service() -> Iterator[tuple[dict[str, str], Callable[[int, str], None]]]:
 
 @pytest.fixture(scope="module")
 def browser(require: Callable[[bool, str], None]) -> Iterator[Browser]:
-    """One window for all tests of a file."""
+    """A browser window shared by all tests in a module."""
     require(shutil.which("chromedriver") is not None, "needs Debian's chromium and chromium-driver")
     with open_browser() as window:
         yield window

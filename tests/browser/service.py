@@ -1,6 +1,7 @@
-"""Three members in one process, each with its page, and one page for all; prints where, until its input ends.
+"""Runs three service members in one process, each with a status page, plus a monitor page for all of them.
 
-The page for all can stop and start the members, each with its storage.
+Prints their URLs as JSON, then logs each line of standard input until it closes. The monitor can stop members and
+restart them from their storage files.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ NAMES = ("ann", "ben", "cleo")
 
 
 class Services:
-    """The members by their numbers."""
+    """The service's members, identified by their index in `NAMES`."""
 
     def __init__(self, folder: Path, nursery: trio.Nursery) -> None:
         self._folder = folder
@@ -30,14 +31,14 @@ class Services:
         self._ticket: str | None = None
         self.urls: list[str] = []
         self.open_url = ""
-        """The first member, where other machines could reach it, too."""
+        """A second URL of the first member, bound to all interfaces so that even reads require the token."""
 
     def start(self, number: int) -> None:
-        """Start one that was stopped."""
+        """Restart a stopped member."""
         self._nursery.start_soon(self.run, number)
 
     async def run(self, number: int, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
-        """One member, from its start to its stop."""
+        """Run one member and its HTTP server until it is stopped."""
         opening = failover.open_member(
             ServiceMachine(),
             storage=self._folder / f"{NAMES[number]}.db",
@@ -62,7 +63,7 @@ class Services:
 
 
 async def main(folder: Path) -> None:
-    """Open them, and wait."""
+    """Start the members and the monitor, and run until standard input closes."""
     async with trio.open_nursery() as nursery:
         services = Services(folder, nursery)
         for number in range(len(NAMES)):

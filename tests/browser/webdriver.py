@@ -1,4 +1,4 @@
-"""A real Chromium, told what to do in the protocol of W3C's WebDriver, which is JSON over HTTP."""
+"""A minimal W3C WebDriver client (JSON over HTTP) that drives a real Chromium."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from typing import Any
 
 from tests.waiting import DEADLINE_S, wait_for
 
-ELEMENT = "element-6066-11e4-a52e-4f735466cecf"  # how the protocol calls an element
+ELEMENT = "element-6066-11e4-a52e-4f735466cecf"  # the protocol's JSON key for an element reference
 ARGUMENTS = (
     "--headless",
     "--disable-gpu",
@@ -29,7 +29,7 @@ ARGUMENTS = (
 
 
 class Browser:
-    """One window."""
+    """A WebDriver session with one window."""
 
     def __init__(self, driver: str, arguments: tuple[str, ...]) -> None:
         self._url = driver
@@ -55,23 +55,23 @@ class Browser:
         self._ask("POST", "/url", {"url": url})
 
     def run(self, script: str, *arguments: object) -> Any:
-        """Run a script in the page; what it returns."""
+        """Run a script in the page and return its result."""
         return self._ask("POST", "/execute/sync", {"script": script, "args": arguments})
 
     def text(self, selector: str) -> str:
-        """What a person reads there."""
+        """Return the visible text of the first matching element, or "" if there is none."""
         return self.run("return document.querySelector(arguments[0])?.innerText ?? ''", selector)
 
     def until(self, what: str, condition: Callable[[], object]) -> None:
-        """Wait for it."""
+        """Wait until `condition` holds. On timeout, report `what` and the text of the page."""
         wait_for(condition, lambda: f"{what}; the page shows: {self.text('body')}")
 
     def until_text(self, selector: str, part: str) -> None:
-        """Wait until a text is there."""
+        """Wait until the text of the matching element contains `part`."""
         self.until(f"{selector} has {part!r}", lambda: part in self.text(selector))
 
     def click(self, words: str, within: str = "body") -> None:
-        """Press the button with these words."""
+        """Wait for a visible button labeled `words`, and click it."""
         script = (
             "return [...document.querySelector(arguments[0])?.querySelectorAll('button') ?? []]"
             ".find((button) => button.innerText === arguments[1] && button.checkVisibility())"
@@ -92,23 +92,23 @@ class Browser:
         self.until(f"a button {words!r} in {within}", try_click)
 
     def type(self, selector: str, text: str) -> None:
-        """Type into a field, in place of what is there."""
+        """Replace the contents of an input field by typing `text`."""
         element = self._ask("POST", "/element", {"using": "css selector", "value": selector})[ELEMENT]
         self._ask("POST", f"/element/{element}/clear")
         self._ask("POST", f"/element/{element}/value", {"text": text})
 
     def choose(self, selector: str, value: str) -> None:
-        """Choose in a list."""
+        """Select a value in a drop-down list."""
         script = "const list = document.querySelector(arguments[0]); list.value = arguments[1];"
         self.run(script + "list.dispatchEvent(new Event('change', {bubbles: true}))", selector, value)
 
     def complaints(self) -> list[str]:
-        """What the browser's console says of errors."""
+        """Return the errors logged to the browser's console since the last call."""
         entries = self._ask("POST", "/se/log", {"type": "browser"})
         return [entry["message"] for entry in entries if entry["level"] == "SEVERE"]
 
     def look_like(self, width: int, height: int, *, is_dark: bool = False) -> None:
-        """Take the place of a phone, say, by day or by night."""
+        """Emulate a screen size and a light or dark color scheme."""
         self._command(
             "Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False
         )
@@ -116,7 +116,7 @@ class Browser:
         self._command("Emulation.setEmulatedMedia", features=[scheme])
 
     def picture(self, path: Path) -> None:
-        """Keep a picture of the whole page."""
+        """Save a screenshot of the whole page."""
         data = self._command("Page.captureScreenshot", captureBeyondViewport=True)["data"]
         path.write_bytes(base64.b64decode(data))
 
@@ -124,13 +124,13 @@ class Browser:
         return self._ask("POST", "/goog/cdp/execute", {"cmd": name, "params": parameters})
 
     def close(self) -> None:
-        """End it."""
+        """End the session, which closes the browser."""
         self._ask("DELETE", "")
 
 
 @contextmanager
 def open_browser() -> Iterator[Browser]:
-    """A browser with a profile of its own, for the length of a block."""
+    """Run a headless browser with a temporary profile for the duration of the block."""
     with TemporaryDirectory(ignore_cleanup_errors=True) as profile:
         arguments = (*ARGUMENTS, f"--user-data-dir={profile}", *(["--no-sandbox"] if os.geteuid() == 0 else []))
         command = ("/usr/bin/chromedriver", "--port=0")

@@ -1,4 +1,4 @@
-"""A member with a large state: every command `fill N` adds a mebibyte to it, all others are counted."""
+"""A worker with a large state. Each `fill N` command adds a mebibyte; other commands are only counted."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ BLOCK = 65_536
 
 
 class Bulky:
-    """Blocks that nobody can compress, and a count of the commands that added none."""
+    """A state machine that holds incompressible blocks and counts how often each command was applied."""
 
     def __init__(self) -> None:
         self.blocks: list[bytes] = []
@@ -24,7 +24,7 @@ class Bulky:
         self.counts: dict[str, int] = {}
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
-        """The reply is how often this command was applied by now."""
+        """Apply a command, and reply with the number of times that it has been applied."""
         text = command.decode()
         if text.startswith("fill "):
             dice = random.Random(text)
@@ -33,16 +33,16 @@ class Bulky:
         return b"%d" % self.counts[text]
 
     def view(self) -> int:
-        """How many blocks."""
+        """Return the number of blocks."""
         return len(self.blocks)
 
     def snapshot(self) -> Iterator[bytes]:
-        """The counts, then block by block."""
+        """Return the counts as the first chunk, followed by one chunk per block."""
         head = json.dumps(self.counts).encode()
         return iter([len(head).to_bytes(4, "big") + head, *self.blocks])
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """Takes one chunk at a time, as a state machine with a large state should."""
+        """Consume one chunk at a time, as a state machine with a large state should."""
         self.restores += 1
         held, self.blocks, self.counts, head_size = bytearray(), [], {}, -1
         for chunk in chunks:
@@ -57,7 +57,7 @@ class Bulky:
                 del held[:BLOCK]
 
     def digest(self) -> bytes:
-        """Of the counts, and of how many blocks there are: hashing all of them would take too long."""
+        """Hash the counts and the number of blocks. Hashing the blocks themselves would be too slow."""
         return hashlib.sha256(f"{self.counts} {len(self.blocks)}".encode()).digest()
 
 

@@ -31,14 +31,14 @@ LOOK_S = 10.0
 
 
 def keep_busy() -> None:
-    """Use a core for as long as this process lives."""
+    """Keep one core busy until this process is killed."""
     while True:
         sum(range(10_000))
 
 
 @contextmanager
 def beside(what: str, hogs: int) -> Iterator[str]:
-    """What goes on beside the members; gives the module that is one of them."""
+    """Run the chosen background load during the block, and yield the name of the members' worker module."""
     if what == "busy":
         spawn = multiprocessing.get_context("spawn")
         processes = [spawn.Process(target=keep_busy, daemon=True) for _ in range(hogs)]
@@ -60,7 +60,7 @@ def beside(what: str, hogs: int) -> Iterator[str]:
 
 @contextmanager
 def screen() -> Iterator[None]:
-    """A display that nobody looks at; the members' processes inherit its name."""
+    """Run a virtual X display during the block. Member processes inherit it through `DISPLAY`."""
     read, write = os.pipe()
     command = ["Xvfb", "-displayfd", str(write), "-screen", "0", "1280x720x24", "-nolisten", "tcp"]
     with subprocess.Popen(command, pass_fds=(write,), stderr=subprocess.DEVNULL) as server:
@@ -74,7 +74,7 @@ def screen() -> Iterator[None]:
 
 
 def changes_since(known: dict[Child, int]) -> Iterator[dict[str, Any]]:
-    """What each member has said of changes of host, beyond so many."""
+    """Yield each member's `HostChanged` events, skipping as many as `known` gives for that member."""
     for child, count in known.items():
         yield from events_of(child, "HostChanged")[count:]
 
@@ -86,7 +86,7 @@ def report_change(change: dict[str, Any], after_s: float) -> None:
 
 
 def kill_hosts(cluster: Cluster, kills: int) -> list[float]:
-    """Kill the host so often; how long it took each time until another member's next request was answered."""
+    """Kill the host `kills` times. Return the seconds from each kill until a survivor's request was answered."""
     gaps = []
     for number in range(kills):
         host = cluster.host
@@ -96,7 +96,7 @@ def kill_hosts(cluster: Cluster, kills: int) -> list[float]:
         gaps.append(time.monotonic() - killed)
         cluster.bring_back(host)
         cluster.wait_until_complete()
-        time.sleep(LOOK_S / 2)  # whoever is back has its vote, and the next kill finds everybody at rest
+        time.sleep(LOOK_S / 2)  # let the restarted member regain its vote and the cluster settle
     return gaps
 
 
@@ -166,7 +166,7 @@ def main(
     every_s: float,
     json_file: Path | None,
 ) -> None:
-    """Watch members that nobody leaves. Exit status 1 if the host changed for no reason."""
+    """Count spurious host migrations in a healthy cluster. Exits with status 1 if there were any."""
     game = {"where": where, "busy_s": busy_ms / 1_000, "every_s": every_s} if what == "game" else None
     seen = watch(minutes * 60, what, members=members, hogs=hogs, game=game, kills=kills)
     seen |= game or {}

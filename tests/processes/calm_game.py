@@ -1,4 +1,4 @@
-"""One member whose game keeps its loop busy now and then, and which asks the host for something all the time."""
+"""A worker for `calm` whose game periodically blocks the event loop, and which sends requests continuously."""
 
 from __future__ import annotations
 
@@ -19,25 +19,23 @@ JSON_SIZE = 5_000_000
 
 
 class BusyLedger(Ledger):
-    """Takes its time in one of its methods."""
+    """A `Ledger` whose `apply` or `digest` blocks when the game's next stall is due."""
 
     def __init__(self, game: BusyGame) -> None:
         super().__init__()
         self._game = game
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
-        """Some commands take longer."""
         self._game.work("apply")
         return super().apply(command, context)
 
     def digest(self) -> bytes:
-        """So do some digests."""
         self._game.work("digest")
         return super().digest()
 
 
 class BusyGame(Worker):
-    """Where it is busy, for how long, and how often, is among its options."""
+    """A worker that stalls as its options specify: `where`, for `busy_s` seconds, every `every_s` seconds."""
 
     def __init__(self, options: dict[str, Any]) -> None:
         # By default a digest would be due only three times a minute.
@@ -45,7 +43,7 @@ class BusyGame(Worker):
         self.machine = BusyLedger(self)
         self._where, self._every_s = options["where"], options["every_s"]
         self._busy_s = options["busy_s"]
-        """0 = for as long as it takes to write a large state as JSON."""
+        """Length of a stall in seconds. 0 means as long as it takes to encode a large state as JSON."""
         self._due = math.inf
         self._state = (
             [{"name": f"player {n}", "at": n} for n in range(JSON_SIZE // 36)] if self._busy_s == 0 else []
@@ -54,14 +52,14 @@ class BusyGame(Worker):
         self.worked = 0
 
     def work(self, where: str) -> None:
-        """Keep the thread busy if it is time to, and this is the place."""
+        """Block the thread if a stall is due and `where` is the configured place."""
         if where != self._where or time.monotonic() < self._due:
             return
         end = time.perf_counter() + self._busy_s
         while time.perf_counter() < end:
             sum(range(100))
         if self._state:
-            json.dumps(self._state)  # in one piece: nobody else has Python's lock meanwhile
+            json.dumps(self._state)  # a single C call that holds the GIL throughout
         self._due = time.monotonic() + self._every_s
         self.worked += 1
 
@@ -72,7 +70,7 @@ class BusyGame(Worker):
             await request.propose()
 
     async def live(self) -> None:
-        """Ask, and measure; beside it, maybe, work."""
+        """Send requests and record their latency. Stalls configured for `task` happen here."""
         assert self.member is not None
         number = 0
         while True:
@@ -83,18 +81,17 @@ class BusyGame(Worker):
             self.answered_s.append(time.monotonic() - began)
 
     async def do_begin(self) -> dict[str, Any]:
-        """Be busy from now on: the very first time is watched, too."""
+        """Start stalling. This waits for the test's command so that even the first stall is observed."""
         self._due = time.monotonic() + self._every_s
         return {}
 
     async def do_measures(self) -> dict[str, Any]:
-        """How long answers took, and how often the game was busy; it is not any more."""
+        """Stop stalling, and return the request latencies and the number of stalls."""
         self._due = math.inf
         return {"answered_s": self.answered_s, "worked": self.worked}
 
 
 def main() -> None:
-    """Run it."""
     die_with_parent()
     trio.run(BusyGame(json.loads(sys.argv[1])).run)
 

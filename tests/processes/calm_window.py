@@ -1,4 +1,4 @@
-"""One member in a thread, and in the main thread a window that is drawn 60 times a second, as a game does."""
+"""A worker for `calm` that runs its member in a thread while the main thread draws a window at 60 fps."""
 
 from __future__ import annotations
 
@@ -17,18 +17,18 @@ SHAPES = 200
 
 
 class WindowedWorker(Worker):
-    """Says besides how many frames were drawn."""
+    """A worker that also reports the number of frames drawn."""
 
     frames = 0
 
     async def do_frames(self) -> dict[str, Any]:
-        """Up to now."""
+        """Return the number of frames drawn so far."""
         return {"frames": self.frames}
 
 
 def draw_for_ever(worker: WindowedWorker) -> None:
-    """A board's worth of shapes, a little different in each frame."""
-    import pyglet  # it opens the display
+    """Draw about as many shapes as a game board has, changing them slightly in every frame."""
+    import pyglet  # importing pyglet opens the display
 
     window = pyglet.window.Window(640, 480, "calm", vsync=False)
     batch = pyglet.graphics.Batch()
@@ -48,7 +48,7 @@ def draw_for_ever(worker: WindowedWorker) -> None:
 
 
 def main() -> None:
-    """The member begins first: a window takes half a second to open."""
+    """Start the member before the window, which takes half a second to open."""
     die_with_parent()
     worker = WindowedWorker(json.loads(sys.argv[1]))
     threading.Thread(target=trio.run, args=(worker.run,), daemon=True).start()

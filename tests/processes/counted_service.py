@@ -1,4 +1,4 @@
-"""A service that writes down that it runs, again and again, and so does a child that it leaves."""
+"""A command for `service_faults` that logs a timestamp every 5 ms, as does a daemon child that it forks."""
 
 from __future__ import annotations
 
@@ -11,15 +11,15 @@ TICK_S = 0.005
 
 
 def note(file: int, what: str) -> None:
-    """One write for each line, so that lines of several processes do not mix."""
+    """Append a line with a single write, so that lines from different processes do not interleave."""
     moment = time.clock_gettime(time.CLOCK_BOOTTIME)
     os.write(file, f"{moment:.4f} {what} {os.environ['FAILOVER_EPOCH']} {os.getpid()}\n".encode())
 
 
 def main(path: str, wishes: str) -> None:
-    """Live until told to end; with `stubborn`, beyond that."""
+    """Run until terminated. If `wishes` is `stubborn`, ignore SIGTERM."""
     file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
-    if os.fork() == 0:  # a helper in a session of its own, as daemons make them
+    if os.fork() == 0:  # the child detaches into its own session, like a daemon
         os.setsid()
         signal.signal(signal.SIGTERM, signal.SIG_IGN)
     elif wishes == "stubborn":

@@ -1,4 +1,4 @@
-"""Ways for a member's process to lose its member without simply exiting, shared by the tests and the torture."""
+"""Ways to destroy a member without exiting its process, shared by the exit notice tests and the torture test."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
-"""A process that floods members with initiations: as a stranger, or as the holder of a leaked ticket.
+"""Floods members with handshake initiations, either as an outsider or as the holder of a leaked ticket.
 
-`python -m tests.processes.flooder OPTIONS`, with JSON for its options; everything is computed before the first
-datagram leaves, and both their number and the time are bounded. One line of JSON at the end says what was sent and
-what came back.
+Run as `python -m tests.processes.flooder OPTIONS`, where OPTIONS is JSON. All datagrams are precomputed, and both
+the rate and the duration are capped. At the end, one line of JSON reports what was sent and received.
 """
 
 from __future__ import annotations
@@ -24,14 +23,14 @@ from tests.benchmarks.parentage import die_with_parent
 from tests.waiting import DEADLINE_S
 
 DIFFERENT = 2_000
-"""Datagrams made for each target; then they begin anew. Who answers with cookies remembers none of them."""
+"""Distinct datagrams per target, sent in a cycle. A member that replies with cookies remembers none of them."""
 SECONDS_MAX, RATE_MAX = 60.0, 20_000
 STEP_S = 0.001
 SOURCE = "127.0.0.2"
 
 
 def initiations(member: MemberId, entry_key: bytes) -> list[bytes]:
-    """Garbage with the best mac1 that this gate gives."""
+    """Return initiations with random contents, and a mac1 that is valid only if `entry_key` is."""
     key = handshake.mac1_key(member, entry_key)
     dice = random.Random(1)
     return [
@@ -41,7 +40,7 @@ def initiations(member: MemberId, entry_key: bytes) -> list[bytes]:
 
 
 def flood(options: dict[str, Any]) -> dict[str, Any]:
-    """Send; returns counts and the seconds that it took."""
+    """Send the flood. Return the numbers of datagrams sent and received, and the elapsed seconds."""
     rate, seconds = min(options["rate"], RATE_MAX), min(options["seconds"], SECONDS_MAX)
     ticket = options.get("ticket")
     entry_key = Ticket.parse(ticket).entry_key if ticket else bytes(32)
@@ -72,7 +71,7 @@ def flood(options: dict[str, Any]) -> dict[str, Any]:
 
 
 def received(sender: socket.socket) -> int | None:
-    """The size of an answer, if there is one."""
+    """Receive a reply without blocking and return its size, or None if there is none."""
     try:
         return len(sender.recv(2048))
     except BlockingIOError:
@@ -89,7 +88,6 @@ def flood_cluster(cluster: Cluster, ticket: str | None, *, rate: int, seconds: f
 
 
 def main() -> int:
-    """See the module's docstring."""
     die_with_parent()
     print(json.dumps(flood(json.loads(sys.argv[1]))))
     return 0

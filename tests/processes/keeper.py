@@ -1,4 +1,4 @@
-"""`failover witness` as a process: what it says, line by line; killed at the end of the block."""
+"""Runs `failover witness` as a subprocess and collects its output."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ COMMAND = [sys.executable, "-c", "from failover.cli.main import main; main()", "
 
 
 class KeeperProcess:
-    """One process. Its tickets come through a pipe, as a secret should."""
+    """A witness process, killed at the end of the `with` block. Tickets are secrets, so they are piped in."""
 
     def __init__(self, folder: Path, *arguments: str, tickets: tuple[str, ...] = (), **environment: str) -> None:
         self.folder = folder
@@ -51,17 +51,17 @@ class KeeperProcess:
         wait_for(lambda: any(text in line for line in self.lines), lambda: f"{text!r} in {self.lines}")
 
     def kill(self) -> None:
-        """With SIGKILL."""
+        """Kill the process with SIGKILL and wait for it to exit."""
         self._process.kill()
         self.wait_for_end()
 
     def terminate(self) -> int:
-        """Ask it to end, as a service manager does; returns its exit status."""
+        """Send SIGTERM, as a service manager does, and return the exit status."""
         self._process.terminate()
         return self.wait_for_end()
 
     def wait_for_end(self) -> int:
-        """Wait until it has ended; returns its exit status."""
+        """Wait for the process to exit and return its exit status."""
         status = self._process.wait(DEADLINE_S)
         self._reader.join(DEADLINE_S)
         return status

@@ -1,4 +1,4 @@
-"""A service of three members on this machine, worked with the commands of `failover`."""
+"""A three-member service on this computer, controlled through the `failover` command."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ MACHINES = ("ann", "ben", "cleo")
 
 
 class Office:
-    """Three members on this machine, each with a folder of its own."""
+    """Three `failover member` processes that share a cluster file, each with its own data folder."""
 
     def __init__(self, folder: Path) -> None:
         self.folder, self.file = folder, str(folder / "office.toml")

@@ -1,4 +1,4 @@
-"""Ports for programs that must be given theirs in advance."""
+"""Finds free ports for programs that need to know their port in advance."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Copies of one program of the docs, running side by side."""
+"""Runs several copies of an example program from the docs."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.waiting import DEADLINE_S
 
 
 class Programs:
-    """Several of them, and what they print, line by line, with the number of the one that did."""
+    """Copies of one script, numbered in starting order. `printed` queues their output as (number, line)."""
 
     def __init__(self, script: Path) -> None:
         self.script = script
@@ -29,7 +29,7 @@ class Programs:
         threading.Thread(target=self._read, args=(number, program), daemon=True).start()
 
     def type(self, number: int, text: str) -> None:
-        """Into the terminal of one of them."""
+        """Write a line to a program's standard input."""
         stdin = self.running[number].stdin
         assert stdin is not None
         stdin.write(f"{text}\n")

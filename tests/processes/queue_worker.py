@@ -1,7 +1,8 @@
-"""One process that takes jobs from a replicated queue, in a thread of its own; writes down what it took and did.
+"""A consumer of a replicated queue, whose member runs in a background thread.
 
-It prints its ticket if it founded the queue, then `ready`, and goes on until it is killed. Of each job it notes
-`got`, works for a moment, then `done` when the queue says so, or `not held`.
+It prints a ticket if it created the queue, then `ready`, and runs until it is killed. For each job it writes `got`
+to its journal, works briefly, and then writes `done` if the queue accepted the acknowledgment or `not held` if
+not.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ WORK_S = 0.02
 
 
 def main() -> None:
-    """Arguments: storage, journal, and the ticket, `found` or `again`."""
+    """Consume jobs. The arguments are STORAGE, JOURNAL, and a ticket, `found` (create) or `again` (resume)."""
     storage, journal, ticket = sys.argv[1:]
     die_with_parent()
     options = {"found": {"create": True}, "again": {}}.get(ticket, {"ticket": ticket})

@@ -1,7 +1,7 @@
-"""`python -m tests.processes.service_faults`: `failover run` on three machines, while one fault follows another.
+"""`python -m tests.processes.service_faults`: injects a series of faults into `failover run` on three machines.
 
-Each machine is a network namespace. The command notes every 5 ms that it runs, in one file for all: at no time may
-that come from two machines, and after each fault it must run again soon. Linux, root.
+Each machine is a network namespace. The supervised command appends a timestamp to a shared file every 5 ms. It
+must never run on two machines at once, and must restart soon after each fault. Requires Linux and root.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ FAULTS = ("kill", "stop", "cable", "term", "kill command")
 
 @dataclass
 class Run:
-    """One process of the command, or of what it left, as the file has it."""
+    """The lifetime of one process of the command, or of its forked child, according to the shared file."""
 
     epoch: int
     began: float
@@ -45,7 +45,7 @@ class Run:
 
 @dataclass
 class Machines:
-    """Three machines of one service."""
+    """The three machines of a service, each running `failover run`."""
 
     ground: Ground
     folder: Path
@@ -62,7 +62,7 @@ class Machines:
             file.write("exit_notice = true\n")  # must be ignored, because the command outlives a killed member
 
     def start(self, number: int) -> None:
-        """Start one; its log is beside the notes. Every second command ends only when it is killed."""
+        """Start a member, logging to the shared folder. On every second start, its command ignores SIGTERM."""
         self._started += 1
         wishes = "stubborn" if self._started % 2 == 0 else ""
         service = [sys.executable, str(Path(__file__).with_name("counted_service.py")), str(self.notes), wishes]
@@ -74,7 +74,7 @@ class Machines:
             )
 
     def runs(self) -> list[Run]:
-        """When which process ran, by the time at which it began."""
+        """Return the lifetimes of all of the command's processes, ordered by start time."""
         found: dict[str, Run] = {}
         for line in self.notes.read_text().splitlines() if self.notes.exists() else ():
             moment, _, epoch, process = line.split()
@@ -83,7 +83,7 @@ class Machines:
         return sorted(found.values(), key=lambda run: run.began)
 
     def wait_for_service(self, after: float) -> float:
-        """Return when one began after that moment; it must."""
+        """Wait for the command to start later than `after`, and return its start time."""
         return min(wait_for(lambda: [run.began for run in self.runs() if run.began > after], "the command to run"))
 
     def wait_until_healthy(self) -> None:
@@ -107,7 +107,7 @@ class Machines:
         wait_for(is_healthy, "a healthy cluster")
 
     def host(self) -> int:
-        """The machine on which the newest one runs."""
+        """Return the number of the machine whose command wrote the last timestamp."""
         process = self.notes.read_text().splitlines()[-1].split()[-1]
         while True:
             process = Path("/proc", process, "stat").read_text().rpartition(")")[2].split()[1]
@@ -116,7 +116,7 @@ class Machines:
                     return number
 
     def end(self) -> None:
-        """End all, as a service manager would, and wait."""
+        """Terminate all members, as a service manager would, and wait for them to exit."""
         for process in self.running.values():
             process.send_signal(signal.SIGCONT)
             process.terminate()
@@ -125,14 +125,14 @@ class Machines:
 
 
 def family(process: int) -> list[int]:
-    """A process and all that came from it."""
+    """Return the ids of a process and all of its descendants."""
     ask = ["ps", "-o", "pid=", "--ppid", str(process)]
     children = subprocess.run(ask, capture_output=True, text=True, check=False).stdout.split()
     return [process, *(each for child in children for each in family(int(child)))]
 
 
 def strike(machines: Machines, fault: str) -> tuple[float, float]:
-    """One fault where the command runs; returns when, and when the command ran again. All is mended afterwards."""
+    """Inject a fault on the host, then repair it. Return the times of the fault and of the command's restart."""
     number = machines.host()
     process = machines.running[number]
     began = time.clock_gettime(time.CLOCK_BOOTTIME)
@@ -148,7 +148,7 @@ def strike(machines: Machines, fault: str) -> tuple[float, float]:
             for each in family(process.pid):
                 os.kill(each, signal.SIGTERM)
         case "kill command":
-            os.kill(family(process.pid)[2], signal.SIGKILL)  # the child of the guard, a child of the member
+            os.kill(family(process.pid)[2], signal.SIGKILL)  # member -> supervisor -> command
     again = machines.wait_for_service(began)
     if fault == "stop":
         process.send_signal(signal.SIGCONT)
@@ -162,7 +162,7 @@ def strike(machines: Machines, fault: str) -> tuple[float, float]:
 
 
 def stall(machines: Machines) -> bool:
-    """The host's machine stands still for a second; whether the command was moved or started again."""
+    """Suspend the host's processes for a second. Return True if the command was moved or restarted."""
     began, processes = time.clock_gettime(time.CLOCK_BOOTTIME), family(machines.running[machines.host()].pid)
     for each in processes:
         os.kill(each, signal.SIGSTOP)
@@ -174,7 +174,7 @@ def stall(machines: Machines) -> bool:
 
 
 def judge(machines: Machines) -> list[str]:
-    """What two machines did at once."""
+    """Describe every case in which commands from two epochs ran at the same time."""
     found = []
     runs = machines.runs()
     for one in runs:
@@ -186,7 +186,7 @@ def judge(machines: Machines) -> list[str]:
 
 
 def run(faults: list[str], idle_s: float = 0.0, *, with_stall: bool = True) -> dict[str, Any]:
-    """Strike again and again; return how long nothing ran each time, and what was wrong."""
+    """Inject the faults in order. Return the downtime after each, any violations, and the members' logs."""
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder, Ground(3, Path(folder)) as ground:
         machines = Machines(ground, Path(folder))
         try:
@@ -211,7 +211,9 @@ def run(faults: list[str], idle_s: float = 0.0, *, with_stall: bool = True) -> d
 @click.option("--idle-minutes", type=float, default=0.0, help="Before that, nothing is to happen for so long.")
 @click.option("--seed", type=int, default=1, show_default=True)
 def main(faults: int, idle_minutes: float, seed: int) -> None:
-    """Exit status 1 if two ran at once, or nothing ran for more than 5 s."""
+    """Inject random faults. Exits with status 1 on overlapping runs, over 5 s of downtime or a spurious
+    failover.
+    """
     dice = random.Random(seed)
     seen = run([dice.choice(FAULTS) for _ in range(faults)], idle_minutes * 60)
     logs = seen.pop("logs")

@@ -1,4 +1,4 @@
-"""Real sidecars, and a plain game of the protocol: lines of JSON over TCP, nothing else."""
+"""Starts real sidecars, and provides a minimal client that speaks their protocol of JSON lines over TCP."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def game_environment() -> dict[str, str]:
 
 
 class Sidecar:
-    """A process of `failover sidecar`."""
+    """A `failover sidecar` process. `said` holds the port and token that it printed at startup."""
 
     def __init__(self, *arguments: str) -> None:
         command = [*FAILOVER, "sidecar", *arguments]
@@ -36,24 +36,24 @@ class Sidecar:
         self.said = json.loads(line)
 
     def connect(self) -> Game:
-        """A game that has yet to say hello."""
+        """Return a connected game that has not sent `hello` yet."""
         game = Game(self.said["port"])
         self.games.append(game)
         return game
 
     def play(self, **hello: Any) -> Game:
-        """A game that has said hello."""
+        """Return a connected game that has authenticated with `hello`."""
         game = self.connect()
         game.ask("hello", token=self.said["token"], **hello)
         return game
 
     def wait(self) -> tuple[int, str]:
-        """Its exit status, and what it has written on the standard error."""
+        """Wait for the process to exit, and return its exit status and standard error."""
         words = self.process.communicate(timeout=DEADLINE_S)[1]
         return self.process.returncode, words
 
     def close(self) -> None:
-        """At once."""
+        """Disconnect all games and kill the process."""
         for game in self.games:
             game.close()
         self.process.kill()
@@ -64,7 +64,7 @@ class Sidecar:
 
 
 class Game:
-    """What it hears is kept in `heard`, in order."""
+    """A client connection to a sidecar. `heard` lists the messages received so far, in order."""
 
     def __init__(self, port: int) -> None:
         self._socket = socket.create_connection(("127.0.0.1", port), timeout=DEADLINE_S)
@@ -73,22 +73,24 @@ class Game:
         self._last = 100
 
     def say(self, kind: str, **fields: Any) -> None:
-        """One message."""
+        """Send a message without waiting for a response."""
         self.send(json.dumps({"type": kind, **fields}).encode())
 
     def send(self, line: bytes) -> None:
-        """Whatever it is."""
+        """Send a raw line, which need not be valid JSON."""
         self._file.write(line + b"\n")
         self._file.flush()
 
     def ask(self, kind: str, **fields: Any) -> Message:
-        """One message, and its answer."""
+        """Send a message with a new id, and return the response with that id."""
         self._last += 1
         self.say(kind, id=self._last, **fields)
         return self.hear(lambda message: message.get("id") == self._last)
 
     def hear(self, wanted: str | Callable[[Message], object], since: int = 0) -> Message:
-        """The first message that is wanted, from `heard[since]` on; waits for it."""
+        """Wait for the first message in `heard[since:]` that has the type, or satisfies the predicate,
+        `wanted`.
+        """
         is_it = wanted if callable(wanted) else lambda message: message["type"] == wanted
         while True:
             for message in self.heard[since:]:
@@ -100,25 +102,25 @@ class Game:
             self.heard.append(json.loads(line))
 
     def lines(self) -> Iterator[bytes]:
-        """All that comes, for who wants it as it is; until the end."""
-        with suppress(OSError, ValueError):  # it was closed here
+        """Yield incoming lines without parsing them, until the connection closes."""
+        with suppress(OSError, ValueError):  # another thread closed the connection
             yield from self._file
 
     def is_closed(self) -> bool:
-        """Wait for the end of the connection."""
+        """Read until the sidecar closes the connection, then return True."""
         while line := self._file.readline():
             self.heard.append(json.loads(line))
         return True
 
     def close(self) -> None:
-        """As when its process ends."""
+        """Close the connection, as if the game had exited."""
         self._file.close()
         self._socket.close()
 
 
 @contextmanager
 def sidecars() -> Iterator[Callable[..., Sidecar]]:
-    """Start any number of them; none is left at the end of the block."""
+    """Yield a function that starts sidecars. All of them are killed at the end of the block."""
     running: list[Sidecar] = []
 
     def start(*arguments: str) -> Sidecar:

@@ -1,6 +1,6 @@
-"""Players of docs/examples/street: copies of the game in any of its languages, each with its sidecar.
+"""Runs the game in docs/examples/street in any of its languages, each copy with its own sidecar.
 
-Each is a bot that prints the number of every step it makes.
+Each player is a bot that prints the number of every step it makes.
 """
 
 from __future__ import annotations
@@ -36,46 +36,46 @@ NAMES = ("ada", "ben", "cyn")
 
 
 class Player:
-    """One of them, as a person at its screen sees it."""
+    """One copy of the game, observed through its output."""
 
     def __init__(self, name: str) -> None:
         self.name = name
         self.is_killed = False
 
     def lines(self) -> list[str]:
-        """All that it has said."""
+        """Return all lines printed so far."""
         raise NotImplementedError
 
     def ticket(self) -> str:
-        """For the others."""
+        """Return a ticket with which the other players can join."""
         return self.wait_for(r"ticket: (\S+)")[1]
 
     def kill(self) -> None:
-        """The game and its sidecar at once, as when the machine is gone."""
+        """Kill the game and its sidecar together, as if the computer had crashed."""
         raise NotImplementedError
 
     def wait_for(self, pattern: str, since: int = 0) -> re.Match[str]:
-        """The first line like this."""
+        """Wait for a line that matches `pattern`, starting at line `since`."""
         return self.wait(
             lambda: next(filter(None, (re.fullmatch(pattern, each) for each in self.lines()[since:])), None)
         )
 
     def walk_on(self, steps: int = 5) -> None:
-        """Wait until it has made so many more."""
+        """Wait until the player has made `steps` more steps."""
         wanted = len(self.steps()) + steps
         self.wait(lambda: len(self.steps()) >= wanted)
 
     def wait(self, condition: Callable[[], Any]) -> Any:
-        """Return what it comes to."""
+        """Wait until `condition` returns a true value, and return that value."""
         return wait_for(condition, lambda: f"{self.name}, whose last lines are {self.lines()[-5:]}")
 
     def steps(self) -> list[int]:
-        """The numbers of the steps that were accepted."""
+        """Return the numbers of the acknowledged steps."""
         return [int(match[1]) for match in (re.match(r"step (\d+),", line) for line in self.lines()) if match]
 
 
 class Program(Player):
-    """A game that starts its sidecar itself."""
+    """A game process that starts its own sidecar."""
 
     def __init__(self, folder: Path, language: str, name: str, *arguments: str) -> None:
         super().__init__(name)
@@ -94,11 +94,9 @@ class Program(Player):
                 self._lines.append(line.strip())
 
     def lines(self) -> list[str]:
-        """See `Player`."""
         return self._lines
 
     def kill(self) -> None:
-        """See `Player`."""
         self.is_killed = True
         # Godot starts its sidecar in a session of its own, where it would survive and hand over.
         for group in (*_children(self._process.pid), self._process.pid):
@@ -115,7 +113,7 @@ def _children(pid: int) -> list[int]:
 
 
 class Page(Player):
-    """A page in a frame of the browser, beside a sidecar that a person has started."""
+    """The game's web page in a browser frame, connected to a separately started sidecar."""
 
     def __init__(self, browser: Browser, folder: Path, name: str, *arguments: str) -> None:
         super().__init__(name)
@@ -130,15 +128,13 @@ class Page(Player):
         return self._browser.run("return frames[arguments[0]].eval(arguments[1])", self._frame, script)
 
     def lines(self) -> list[str]:
-        """See `Player`."""
         return self._run("game.lines ?? []")
 
     def ticket(self) -> str:
-        """See `Player`."""
         return self._run("game.ask('invite', {uses: 8})")
 
     def kill(self) -> None:
-        """See `Player`. The page stays, and hears of it."""
+        """Kill the sidecar, and wait until the page has noticed the disconnect."""
         self.is_killed = True
         self._sidecar.close()
         self.wait(lambda: not self._run("game.isConnected"))
@@ -146,12 +142,12 @@ class Page(Player):
 
 class _Quiet(SimpleHTTPRequestHandler):
     def log_message(self, *_: object) -> None:
-        """Say nothing."""
+        """Suppress the request log."""
 
 
 @contextmanager
 def _pages(folder: Path) -> Iterator[Browser]:
-    """A browser with a frame for each player, in which pages of this folder can be opened."""
+    """Serve `folder` over HTTP, and yield a browser that has one frame for each player."""
     frames = "<iframe width=300 height=500></iframe>" * len(NAMES)
     (folder / "frames.html").write_text(f"<!doctype html>{frames}", encoding="utf-8")
     with ThreadingHTTPServer(("127.0.0.1", 0), partial(_Quiet, directory=str(folder))) as server:
@@ -166,7 +162,7 @@ def _pages(folder: Path) -> Iterator[Browser]:
 
 @contextmanager
 def street(folder: Path, languages: dict[str, str]) -> Iterator[Callable[..., Player]]:
-    """Start players by their names and arguments; none is left at the end of the block."""
+    """Yield a function that starts a player by name. All players are killed at the end of the block."""
     shutil.copytree(GAMES, folder, dirs_exist_ok=True)
     for place in (folder, folder / "godot3"):
         shutil.copytree(CLIENTS, place, dirs_exist_ok=True)

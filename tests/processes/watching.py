@@ -1,4 +1,4 @@
-"""What the tests with real processes ask and compare."""
+"""Helpers that wait for worker processes and compare their states."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _load_rounds = count()
 
 
 def events_of(child: Child, *kinds: str) -> list[dict[str, Any]]:
-    """The events that the member heard, oldest first; of some kinds only, if named."""
+    """Return the member's events, oldest first. If `kinds` are given, return only events of those kinds."""
     return [event for event in child.ask("look")["events"] if not kinds or event["kind"] in kinds]
 
 
@@ -46,9 +46,9 @@ def under_load(*members: Child) -> Iterator[None]:
 
 
 def wait_until_equal(cluster: Cluster) -> None:
-    """Wait until all members have applied the same; their states must be equal then.
+    """Wait until all members have the same applied index, and assert that their digests match.
 
-    Each member says both in one answer: a request whose sender was told to stop may still be under way.
+    Index and digest come from the same status reply, because a canceled request may still be in flight.
     """
     seen: list[dict[str, Any]] = []
 
@@ -61,7 +61,7 @@ def wait_until_equal(cluster: Cluster) -> None:
 
 
 def check_exactly_once(cluster: Cluster, folder: Path) -> int:
-    """Every request that anybody ever accepted is in every state exactly once; returns how many there are."""
+    """Assert that every member applied every acknowledged request exactly once. Return the number of requests."""
     wait_until_equal(cluster)
     accepted = Counter(line for path in folder.glob("*.journal") for line in path.read_text().splitlines())
     twice = {body for body, times in accepted.items() if times != 1}

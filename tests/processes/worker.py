@@ -1,7 +1,8 @@
-"""One member in a process of its own, for tests that kill, pause and cut off; JSON lines in and out.
+"""Runs one member in its own process, for tests that kill, pause or partition it.
 
-It writes each accepted request to a journal before it acts on it, and stamps every event in `wake`, with the
-clock that counts suspend and that all processes of a machine share.
+The test sends commands on standard input and reads replies from standard output, one JSON object per line. The
+worker appends each acknowledged request to a journal before reporting it. It timestamps events in the `wake`
+callback with CLOCK_BOOTTIME, which includes suspended time and is shared by all processes on the computer.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from tests.instrumentation import known_commitment
 
 
 class Ledger:
-    """Counts how often each command was applied, and remembers their order in a digest."""
+    """A state machine that counts how often each command was applied, and hashes the commands in order."""
 
     def __init__(self, poison: bool = False) -> None:
         self.counts: dict[str, int] = {}
@@ -36,7 +37,7 @@ class Ledger:
         self._poison = poison
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
-        """The reply is how often this command was applied by now."""
+        """Apply a command, and reply with the number of times that it has been applied."""
         if self._poison and command == b"poison":
             raise ValueError("poisoned")
         text = command.decode()
@@ -45,25 +46,24 @@ class Ledger:
         return b"%d" % self.counts[text]
 
     def view(self) -> int:
-        """How many different commands."""
+        """Return the number of distinct commands."""
         return len(self.counts)
 
     def snapshot(self) -> Iterator[bytes]:
-        """Counts, and the digest as a new beginning of the order."""
+        """Serialize the counts and the digest, from which a restored copy continues the hash chain."""
         return iter([json.dumps([self.counts, self.digest().hex()]).encode()])
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """See `snapshot`."""
         self.counts, digest = json.loads(b"".join(chunks))
         self.order = _Resumed(bytes.fromhex(digest))
 
     def digest(self) -> bytes:
-        """Equal exactly after the same commands in the same order."""
+        """Return a hash that matches only after the same commands in the same order."""
         return self.order.digest()
 
 
 class _Resumed:
-    """A hash of which only the digest is known."""
+    """Stands in for a hash object after a restore, when only its digest is known."""
 
     def __init__(self, digest: bytes) -> None:
         self._digest = digest
@@ -73,19 +73,19 @@ class _Resumed:
 
 
 class Worker:
-    """Carries out what the test asks."""
+    """Runs a member and executes the test's commands. The method `do_NAME` handles the command `NAME`."""
 
     clock: trio.abc.Clock | None = None
-    """Of the whole process; None = the real one."""
+    """The trio clock for the whole process, or None for the default."""
     surroundings: failover.Surroundings | None = None
-    """Of its member."""
+    """The environment to inject into the member, or None for the real one."""
 
     def __init__(self, options: dict[str, Any]) -> None:
         self.options = options
         self.machine: failover.StateMachine = Ledger(options.get("poison", False))
         self.member: failover.Member | None = None
         self.host: failover.Host | None = None
-        """The newest one, also when its tenure is long over."""
+        """The most recent `Host`, kept even after this member has stopped hosting."""
         self.fault: str | None = None
         self.fault_called = trio.Event()
         self.events: list[dict[str, Any]] = []
@@ -97,7 +97,7 @@ class Worker:
         self.journal = Path(options["folder_"]) / f"{options['name'].replace(' ', '-')}.journal"
 
     async def run(self) -> None:
-        """Open the member; answer questions until stdin ends or SIGTERM comes."""
+        """Open the member, and handle commands until standard input closes or SIGTERM arrives."""
         opening = failover.open_member(
             self.machine,
             storage=self.storage(),
@@ -122,10 +122,12 @@ class Worker:
             nursery.cancel_scope.cancel()
 
     async def live(self) -> None:
-        """What it does besides, as long as it lives."""
+        """Run background work while the member is open. Subclasses override this."""
 
     def storage(self) -> failover.Storage | str | None:
-        """The file's name; or the open file, if this process is to die before some statement of SQL."""
+        """Return the storage path, or with the option `dies_at`, a storage that crashes before that SQL
+        statement.
+        """
         path, dies_at = self.options.get("storage"), self.options.get("dies_at")
         if path is None or dies_at is None:
             return path
@@ -142,13 +144,13 @@ class Worker:
         return storage
 
     async def obey_signals(self, scope: trio.CancelScope) -> None:
-        """SIGTERM means: leave the block. SIGINT is left to Python, which raises KeyboardInterrupt."""
+        """Close the member on SIGTERM. SIGINT keeps Python's default handler, which raises KeyboardInterrupt."""
         with trio.open_signal_receiver(signal.SIGTERM) as signals:
             async for _ in signals:
                 scope.cancel()
 
     def hear_heartbeats(self) -> None:
-        """Note when each reaches the core of this process."""
+        """Patch the Raft core to record the arrival time of every heartbeat."""
         receive = Core.receive
 
         def noting(core: Core, sender: MemberId, message: Message, now: float) -> None:
@@ -159,7 +161,7 @@ class Worker:
         Core.receive = noting  # type: ignore[method-assign]
 
     def hear(self) -> None:
-        """Stamp what has happened."""
+        """Record the member's pending events with a timestamp."""
         now = time.clock_gettime(time.CLOCK_BOOTTIME)
         for event in self.member.poll() if self.member is not None else ():
             told: dict[str, Any] = {"at": now, "kind": type(event).__name__}
@@ -169,7 +171,7 @@ class Worker:
             self.events.append(told)
 
     async def serve(self, host: failover.Host) -> None:
-        """Propose every request, until the test wants something worse."""
+        """Propose every request, until the test injects a fault."""
         self.host = host
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self.go_wrong)
@@ -181,20 +183,20 @@ class Worker:
                 await request.propose()
 
     async def say_that_it_lives(self, host: failover.Host) -> None:
-        """Call `host.alive()` as a game's own loop would, until that hangs."""
+        """Call `host.alive()` regularly, as a game loop would, until the test injects a hang."""
         while self.fault != "hang":
             host.alive()
             await trio.sleep(0.1)
 
     async def go_wrong(self) -> None:
-        """Raise in the server function, when told to."""
+        """Raise inside the server function when the test injects the fault `raise`."""
         await self.fault_called.wait()
         if self.fault == "raise":
             self.fault, self.fault_called = None, trio.Event()
             raise RuntimeError("the server function has had enough")
 
     async def listen(self, nursery: trio.Nursery) -> None:
-        """Each line is carried out in a task of its own."""
+        """Read commands from standard input, and run each one in its own task."""
         held = b""
         async with trio.lowlevel.FdStream(os.dup(sys.stdin.fileno())) as stream:
             async for data in stream:
@@ -203,7 +205,7 @@ class Worker:
                     nursery.start_soon(self.carry_out, json.loads(line))
 
     async def carry_out(self, question: dict[str, Any]) -> None:
-        """Do what the line says; errors are answers too."""
+        """Execute a command, and reply with its result or its error."""
         number, do = question.pop("number"), question.pop("do")
         try:
             answer = await getattr(self, f"do_{do}")(**question)
@@ -214,10 +216,10 @@ class Worker:
         else:
             say(number, **answer)
 
-    # --- what can be asked ---
+    # --- commands ---
 
     async def do_status(self) -> dict[str, Any]:
-        """Who is who, as seen from here."""
+        """Return this member's view of the cluster."""
         assert self.member is not None
         status = self.member.status()
         return {
@@ -236,18 +238,18 @@ class Worker:
         }
 
     async def do_invite(self, uses: int) -> dict[str, Any]:
-        """A ticket."""
+        """Create a ticket."""
         assert self.member is not None
         return {"ticket": await self.member.invite(uses=uses)}
 
     async def do_hand_over(self, to: str | None = None) -> dict[str, Any]:
-        """Let somebody else host."""
+        """Transfer leadership, to the member `to` if it is given."""
         assert self.member is not None
         await self.member.hand_over(failover.MemberId(bytes.fromhex(to)) if to else None)
         return {}
 
     async def do_request(self, body: str, within_s: float = 20.0) -> dict[str, Any]:
-        """One request, journalled when accepted."""
+        """Send a request, and append it to the journal once it is acknowledged."""
         assert self.member is not None
         reply = await self.member.request(body.encode(), within_s)
         with self.journal.open("a") as journal:
@@ -255,16 +257,16 @@ class Worker:
         return {"reply": reply.decode(), "at": time.monotonic()}
 
     async def do_request_with_key(self, body: str, key: str) -> dict[str, Any]:
-        """One request with a key, until it is known what became of it."""
+        """Send a request with an idempotency key, retrying until its outcome is known."""
         assert self.member is not None
         while True:
             try:
                 return {"reply": (await self.member.request(body.encode(), 2.0, key=key.encode())).decode()}
             except failover.OutcomeUnknown:
-                pass  # ask again: that is what a key is for
+                pass  # the key makes a retry safe
 
     async def do_load(self, prefix: str) -> dict[str, Any]:
-        """Send one different request after the other until `unload`; returns when each was sent and answered."""
+        """Send distinct requests one at a time until `unload`. Return the send and reply time of each."""
         done, unknown, number = [], 0, 0
         self.load_accepted, self.loaded = trio.Event(), trio.Event()
         with trio.CancelScope() as self.load:
@@ -282,59 +284,61 @@ class Worker:
         return {"done": done, "unknown": unknown}
 
     async def do_unload(self) -> dict[str, Any]:
-        """End the load, once something of it was accepted: on a busy machine an election may take a second."""
+        """Stop the load, but not before one request has succeeded: an election can take a second on a busy
+        computer.
+        """
         await self.load_accepted.wait()
         self.load.cancel()
         await self.loaded.wait()
         return {}
 
     async def do_commit(self, body: str) -> dict[str, Any]:
-        """Commit with the newest `Host` that this process was ever given."""
+        """Commit a command through the most recent `Host`, even if that is stale."""
         assert self.host is not None
         return {"reply": (await self.host.commit(body.encode())).decode()}
 
     async def do_continue_alone(self, accept_loss: bool = False) -> dict[str, Any]:
-        """Go on without a quorum."""
+        """Continue without a quorum, and report the possible loss."""
         assert self.member is not None
         loss = await self.member.continue_alone(accept_loss=accept_loss)
         return {"entries": loss.entries, "left_behind": [member.hex() for member in loss.left_behind]}
 
     async def do_rejoin(self, generation: str) -> dict[str, Any]:
-        """Give the own generation up."""
+        """Abandon this member's generation and rejoin the given one."""
         assert self.member is not None
         self.member.rejoin(failover.Generation(bytes.fromhex(generation)))
         return {}
 
     async def do_look(self) -> dict[str, Any]:
-        """What happened up to now, and whether this member is host."""
+        """Return all events so far, and whether this member is the host."""
         assert self.member is not None
         self.hear()
         return {"events": self.events, "is_host": self.member.is_host}
 
     async def do_heartbeats(self) -> dict[str, Any]:
-        """When heartbeats of others came, if this process was told to note it."""
+        """Return the arrival times of heartbeats. They are recorded only with the option `hearing`."""
         return {"moments": self.heartbeats}
 
     async def do_counts(self) -> dict[str, Any]:
-        """How often each command was applied."""
+        """Return how often each command was applied."""
         assert isinstance(self.machine, Ledger)
         return {"counts": self.machine.counts}
 
     async def do_fault(self, kind: str) -> dict[str, Any]:
-        """Let the server function go wrong."""
+        """Inject a fault into the server function: `raise` or `hang`."""
         self.fault = kind
         self.fault_called.set()
         return {}
 
 
 def say(number: int, **values: Any) -> None:
-    """One line to the test."""
+    """Send the test a reply to the command with this number. Number 0 announces that the member is open."""
     sys.stdout.write(json.dumps({"number": number, **values}) + "\n")
     sys.stdout.flush()
 
 
 def main(kind: type[Worker] = Worker) -> int:
-    """A program as players write it: one clear line for what goes wrong while opening."""
+    """Run a worker. Like a real game, print a library error as one line and exit with status 1."""
     die_with_parent()
     try:
         worker = kind(json.loads(sys.argv[1]))

@@ -113,7 +113,7 @@ def _readme_counter() -> str:
 
 
 def run(windows: Windows, platforms: Sequence[Platform]) -> None:
-    """Start a member on each platform, the founder first; kill the host and restart it without a ticket."""
+    """Start a member on each platform, creating the cluster on the first. Kill the host, then restart it."""
     with tempfile.TemporaryDirectory(prefix="failover-wine-") as folder:
         Path(folder, "counter.py").write_text(_readme_counter(), encoding="utf-8")
         cluster = _Cluster(windows, Path(folder))
