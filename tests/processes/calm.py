@@ -147,13 +147,25 @@ def watch(
 @click.option("--minutes", type=click.FloatRange(0.1, 600), default=60.0, show_default=True)
 @click.option("--beside", "what", type=click.Choice(BESIDE), default="nothing", show_default=True)
 @click.option("--members", type=click.IntRange(1, 10), default=3, show_default=True)
-@click.option("--hogs", type=click.IntRange(1, 64), default=1, show_default=True, help="Busy processes (busy).")
-@click.option("--kills", type=click.IntRange(0, 100), default=0, help="Kill the host so often at the end.")
-@click.option("--where", type=click.Choice(WHERE), default="task", show_default=True, help="In what (game).")
-@click.option("--busy-ms", type=float, default=300.0, show_default=True, help="So long (game); 0 = 5 MB of JSON.")
-@click.option("--every", "every_s", type=float, default=1.0, show_default=True, help="Seconds between (game).")
 @click.option(
-    "--json", "json_file", type=click.Path(dir_okay=False, path_type=Path), help="Write what was seen there."
+    "--hogs", type=click.IntRange(1, 64), default=1, show_default=True, help="Processes for --beside busy."
+)
+@click.option("--kills", type=click.IntRange(0, 100), default=0, help="Number of host kills at the end.")
+@click.option(
+    "--where", type=click.Choice(WHERE), default="task", show_default=True, help="Where the game blocks."
+)
+@click.option(
+    "--busy-ms",
+    type=float,
+    default=300.0,
+    show_default=True,
+    help="How long the game blocks; 0 encodes 5 MB of JSON instead.",
+)
+@click.option(
+    "--every", "every_s", type=float, default=1.0, show_default=True, help="Seconds between the game's stalls."
+)
+@click.option(
+    "--json", "json_file", type=click.Path(dir_okay=False, path_type=Path), help="Write the results to this file."
 )
 def main(
     minutes: float,

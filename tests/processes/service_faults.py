@@ -181,7 +181,7 @@ def judge(machines: Machines) -> list[str]:
         for other in runs:
             if one.epoch < other.epoch and one.ended >= other.began:
                 ms = (one.ended - other.began) * 1_000
-                found.append(f"epoch {one.epoch} ran until {ms:.0f} ms after {other.epoch} had begun")
+                found.append(f"epoch {one.epoch} was still running {ms:.0f} ms after epoch {other.epoch} started")
     return found
 
 
@@ -208,7 +208,7 @@ def run(faults: list[str], idle_s: float = 0.0, *, with_stall: bool = True) -> d
 
 @click.command()
 @click.option("--faults", type=click.IntRange(0, 10_000), default=100, show_default=True)
-@click.option("--idle-minutes", type=float, default=0.0, help="Before that, nothing is to happen for so long.")
+@click.option("--idle-minutes", type=float, default=0.0, help="Minutes to run without faults first.")
 @click.option("--seed", type=int, default=1, show_default=True)
 def main(faults: int, idle_minutes: float, seed: int) -> None:
     """Inject random faults. Exits with status 1 on overlapping runs, over 5 s of downtime or a spurious

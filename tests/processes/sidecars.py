@@ -98,7 +98,7 @@ class Game:
                     return message
             since = len(self.heard)
             line = self._file.readline()
-            assert line, f"the connection was closed; heard: {self.heard[-5:]}"
+            assert line, f"the connection was closed; last messages: {self.heard[-5:]}"
             self.heard.append(json.loads(line))
 
     def lines(self) -> Iterator[bytes]:

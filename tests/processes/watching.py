@@ -56,8 +56,8 @@ def wait_until_equal(cluster: Cluster) -> None:
         seen[:] = [child.ask("status") for child in cluster.members]
         return len({each["applied"] for each in seen}) == 1
 
-    cluster.wait_for(look, "the members differ")
-    assert len({each["digest"] for each in seen}) == 1, f"the same log has led to different states: {seen}"
+    cluster.wait_for(look, "the members' applied indexes differ")
+    assert len({each["digest"] for each in seen}) == 1, f"the same log produced different states: {seen}"
 
 
 def check_exactly_once(cluster: Cluster, folder: Path) -> int:
@@ -65,11 +65,11 @@ def check_exactly_once(cluster: Cluster, folder: Path) -> int:
     wait_until_equal(cluster)
     accepted = Counter(line for path in folder.glob("*.journal") for line in path.read_text().splitlines())
     twice = {body for body, times in accepted.items() if times != 1}
-    assert not twice, f"accepted twice: {twice}"
+    assert not twice, f"acknowledged twice: {twice}"
     for child in cluster.members:
         counts = child.ask("counts")["counts"]
         wrong = {body: counts.get(body) for body in accepted if counts.get(body) != 1}
-        assert not wrong, f"lost or doubled at {child.name}: {wrong}"
+        assert not wrong, f"lost or duplicated at {child.name}: {wrong}"
         twice = {body for body, times in counts.items() if times != 1}
-        assert not twice, f"took effect twice at {child.name}: {twice}"
+        assert not twice, f"applied twice at {child.name}: {twice}"
     return len(accepted)
