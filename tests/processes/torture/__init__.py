@@ -1,9 +1,13 @@
-"""Torture: five real members on SQLite, each with a network and a disk of its own, while all goes wrong.
+"""The torture test: injects random faults into five real members, each with its own network namespace and disk.
 
-General layout: `torture` is one run. `strokes` says what goes wrong and when, from a seed; `ground` has the
-networks and disks that it happens to, `seats` the processes. A `worker` is one member, with `clients` that ask it
-for things of the `registers`, and a clock of `clocks`; it writes `notes`. `histories` puts them together, and
-`judging` judges. `planted` has bugs that must be found.
+- `torture` drives one run.
+- `strokes` generates the fault schedule from a seed.
+- `ground` provides the namespaces and disks, and `seats` manages the member processes.
+- `worker` runs one member, whose `clients` operate on the state machine in `registers`.
+- `clocks` gives each worker a drifting clock, and `notes` writes its records to disk.
+- `histories` merges those records, and `judging` checks them.
+- `planted` contains injected bugs that the checks must detect.
 
-It shows nothing about power loss (a SIGKILL leaves the kernel's cache alone), and nothing that time alone shows.
+The test does not cover power loss, because SIGKILL leaves the kernel's page cache intact. Nor does it cover bugs
+that appear only after a long uptime.
 """

@@ -1,7 +1,7 @@
-"""`python -m tests.processes.torture`: real members, killed, paused, cut off and filled up, as long as you like.
+"""`python -m tests.processes.torture`: kills, pauses and partitions real members, and fills their disks.
 
-Exit status 0: nothing was broken, and everything was tried. 1: something was broken; the evidence is kept.
-2: this machine cannot do it (Linux, root and nftables are needed).
+The exit status is 0 if all checks passed and every required kind of fault occurred. It is 1 if a check failed; the
+output files are then kept. It is 2 if this computer cannot run the test, which requires Linux, root and nftables.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from tests.processes.torture.torture import Torture
 
 
 def main() -> int:
-    """Read the command line, run, and print the report."""
+    """Parse the command line, run the test and print the report."""
     parser = argparse.ArgumentParser(prog="python -m tests.processes.torture", description=__doc__)
     parser.add_argument("--minutes", type=float, default=10.0, help="how long (default 10); one storm at least")
     parser.add_argument("--seed", type=int, default=None, help="of what is done to them (default: a new one)")

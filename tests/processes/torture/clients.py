@@ -1,6 +1,6 @@
-"""Clients: each asks for one thing after the other, by one way after the other, and notes what it hears.
+"""Clients that perform random register operations, one at a time, and record each call and its result.
 
-What a client does follows from its dice. It refuses to guess: what it did not hear is unknown.
+Each client has its own seeded RNG. An operation that gets no definite response is recorded as unknown.
 """
 
 from __future__ import annotations
@@ -19,27 +19,27 @@ from tests.processes.torture.registers import View
 
 KEYS = 5
 KEYS_CHANGE_NS = 20_000_000_000
-"""A handful of keys, and new ones after a while: what is never answered burdens the judge of that while alone."""
+"""How often clients move to a fresh set of keys. An unknown outcome then slows the checker only for that set."""
 REST_MAX_S = 0.15
 TIMEOUT_S = (0.3, 1.0, 4.0)
 
 Way = Callable[[dict[str, Any]], Awaitable[dict[str, Any]]]
-"""Has something done, and returns `out` and `place`; raises what the library raises."""
+"""Performs an operation and returns its result (`out`) and log position (`place`). Library errors propagate."""
 
 
 class Client:
-    """Asks, and notes a call before, and a return after it."""
+    """Performs operations, recording each call before it starts and its result after it returns."""
 
     def __init__(self, name: str, notes: Notes, dice: random.Random) -> None:
         self._name, self._notes, self._dice = name, notes, dice
         self._number = 0
         self._seen: dict[str, str | None] = {}
-        """The newest value of a key that it knows of."""
+        """The latest value that this client has seen for each key."""
         self._newest = ""
-        """The key that it knows something of since last."""
+        """The key of this client's last successful operation."""
 
     async def play(self, change: Way, look: Way, until: Callable[[], bool]) -> None:
-        """Ask until told otherwise: changes and reads by the log, and reads by `look`."""
+        """Perform operations until `until()` is true. `change` goes through the log; `look` reads local state."""
         while not until():
             await trio.sleep(self._dice.random() * REST_MAX_S)
             asked = self.draw()
@@ -47,7 +47,7 @@ class Client:
             await self.ask(asked, "local" if is_look else "log", look if is_look else change)
 
     def draw(self) -> dict[str, Any]:
-        """What to ask for next."""
+        """Generate a random operation."""
         key = f"{true_ns() // KEYS_CHANGE_NS}.{self._dice.randrange(KEYS)}"
         mine = f"{self._name}.{self._number}"
         match self._dice.choice(["r", "r", "w", "cas"]):
@@ -55,12 +55,15 @@ class Client:
                 return {"op": "r", "key": key}
             case "w":
                 return {"op": "w", "key": key, "arg": mine}
-        # Mostly of what it saw last, so that some succeed.
+        # Usually compare against the value seen last, so that some compare-and-sets succeed.
         key = self._newest if self._newest and self._dice.random() < 0.8 else key
         return {"op": "cas", "key": key, "arg": self._seen.get(key), "arg2": mine}
 
     async def ask(self, asked: dict[str, Any], via: str, way: Way) -> bool:
-        """Ask once; returns whether it was done for certain. Cancelled, the history has a call without return."""
+        """Perform one operation, and return True if it definitely succeeded.
+
+        If this is canceled, the history contains a call without a return.
+        """
         me = {"client": self._name, "number": self._number}
         self._number += 1
         self._notes.add(**me, **asked, via=via, call=true_ns())
@@ -69,7 +72,7 @@ class Client:
         except (failover.NotHost, failover.Refused, failover.Closed) as error:
             self._notes.add(**me, ok=False, ret=true_ns())
             if isinstance(error, failover.Closed):
-                raise  # nobody closes members here: it has stopped, and its process shall say so
+                raise  # the test never closes members, so this one failed and its process must report it
             return False
         except failover.OutcomeUnknown:
             self._notes.add(**me, ok=False, unknown=True, ret=true_ns())
@@ -86,12 +89,12 @@ class Client:
             self._seen[asked["key"]] = asked.get("arg", out)
 
     def timeout_s(self) -> float:
-        """How patient it is this time."""
+        """Return a random timeout for the next operation."""
         return self._dice.choice(TIMEOUT_S)
 
 
 def changes_of(member: failover.Member, client: Client) -> Way:
-    """By requests to whoever hosts."""
+    """Return a function that performs operations as requests to the current host."""
 
     async def change(asked: dict[str, Any]) -> dict[str, Any]:
         heard: dict[str, Any] = json.loads(await member.request(json.dumps(asked).encode(), client.timeout_s()))
@@ -103,7 +106,7 @@ def changes_of(member: failover.Member, client: Client) -> Way:
 
 
 def looks_of(member: failover.Member, client: Client) -> Way:
-    """At the state here, when it has all that was accepted before."""
+    """Return a function that reads the local state after a read barrier."""
 
     async def look(asked: dict[str, Any]) -> dict[str, Any]:
         with trio.move_on_after(client.timeout_s()):
@@ -115,7 +118,7 @@ def looks_of(member: failover.Member, client: Client) -> Way:
 
 
 def commits_of(host: failover.Host) -> Way:
-    """By the host itself, without asking anybody."""
+    """Return a function that commits operations directly on the host."""
 
     async def change(asked: dict[str, Any]) -> dict[str, Any]:
         command = json.dumps(asked | {"term": host.epoch.term}).encode()
@@ -128,7 +131,7 @@ def commits_of(host: failover.Host) -> Way:
 
 
 def lease_looks_of(host: failover.Host) -> Way:
-    """At the state that the host may read at once, by its lease."""
+    """Return a function that reads the host's state under its lease, without a round trip."""
 
     async def look(asked: dict[str, Any]) -> dict[str, Any]:
         return seen(host.state, asked)
@@ -137,6 +140,6 @@ def lease_looks_of(host: failover.Host) -> Way:
 
 
 def seen(state: object, asked: dict[str, Any]) -> dict[str, Any]:
-    """What a picture of the state says; it stands behind all that is in it, and before all that is not."""
+    """Read a key from a view. The read is ordered between the view's last entry and the next one."""
     assert isinstance(state, View)
     return {"out": state.values.get(asked["key"]), "place": state.index + 0.5}

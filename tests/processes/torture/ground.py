@@ -1,7 +1,8 @@
-"""The ground on which members are tortured: a namespace and a small disk of its own for each. Linux, root.
+"""The torture test's testbed: a network namespace and a small disk for each member. Requires Linux and root.
 
-Cuts and full disks are undone in any order; what several cuts forbid stays forbidden until the last of them ends.
-All of it is gone again afterwards, and what a process that was killed has left is removed by the next.
+Partitions and full disks can be undone in any order. A link that several partitions block stays blocked until the
+last of them is removed. Everything is cleaned up on exit, and the next run removes whatever a killed run left
+behind.
 """
 
 from __future__ import annotations
@@ -23,16 +24,16 @@ PIECE_SIZE = 64 * 1024
 _OWNED = re.compile(r"fo-torture-([0-9]+)")
 
 Pair = tuple[int, int]
-"""Who does not hear whom."""
+"""A blocked direction as (receiver, sender): the first member receives nothing from the second."""
 
 
 def check_machine() -> None:
-    """Raise `NoLab` unless this machine has all that the ground needs."""
+    """Raise `NoLab` if this computer lacks the required tools or privileges."""
     namespaces.check_machine("nft", "mount", "umount")
 
 
 class Ground:
-    """Places for so many members; open it in a `with` block."""
+    """Namespaces and disks for `size` members. Use it as a context manager."""
 
     def __init__(self, size: int, folder: Path) -> None:
         self.size = size
@@ -62,7 +63,7 @@ class Ground:
         self.close()
 
     def close(self) -> None:
-        """Take it apart; end the processes before."""
+        """Remove the disks and namespaces. Stop the members' processes first."""
         for disk in self._mounted:
             subprocess.run(["umount", "--lazy", str(disk)], capture_output=True, check=False)
         self._mounted.clear()
@@ -70,63 +71,63 @@ class Ground:
 
     @property
     def namespaces(self) -> list[str]:
-        """Of the members."""
+        """The names of the members' network namespaces."""
         return self._lan.namespaces
 
     def prefix(self, number: int) -> list[str]:
-        """What to put before the command of a member. Nothing puts members before other programs here."""
+        """Return the command prefix that runs a program in a member's namespace, at normal priority."""
         return inside(self._lan.namespaces[number])
 
     def address(self, number: int) -> str:
-        """To bind to."""
+        """Return the IP address that a member should bind to."""
         return self._lan.addresses[number]
 
     def cut(self, pairs: Iterable[Pair]) -> frozenset[Pair]:
-        """From now on these do not hear each other; returns what to `mend`."""
+        """Block the given directions, and return a handle to pass to `mend`."""
         cut = frozenset(pairs)
         self._cuts.append(cut)
         self._set_deaf()
         return cut
 
     def mend(self, cut: frozenset[Pair]) -> None:
-        """Undo one cut."""
+        """Remove one partition."""
         self._cuts.remove(cut)
         self._set_deaf()
 
     def unplug(self, number: int) -> None:
-        """The member's machine sees its interface go down."""
+        """Take a member's network interface down."""
         self._lan.cut(number)
         self._unplugged.add(number)
 
     def plug_in(self, number: int) -> None:
-        """Undo it."""
+        """Bring a member's network interface back up."""
         self._lan.mend(number)
         self._unplugged.discard(number)
 
     def fill(self, number: int) -> None:
-        """Leave no room on the disk."""
+        """Fill a member's disk completely."""
         with self._ballast(number).open("ab", buffering=0) as file:
             piece = bytes(PIECE_SIZE)
             while piece:
                 try:
                     written = file.write(piece)
-                except OSError:  # full, for a piece of this size
+                except OSError:  # no room for a chunk of this size; try a smaller one
                     piece = piece[: len(piece) // 2]
                 else:
                     piece = piece[:written]
 
     def free(self, number: int) -> None:
-        """Make room again."""
+        """Free the space that `fill` took."""
         if self._ballast(number).exists():
             self._ballast(number).unlink()
             self._freed_at[number] = time.monotonic()
 
     def was_full(self, number: int, since: float) -> bool:
-        """Whether it has been full at some moment since then, or is."""
+        """Return whether the disk is full, or has been full at any time since `since`."""
         return self._ballast(number).exists() or self._freed_at.get(number, -math.inf) >= since
 
     def heal(self) -> None:
-        """Undo all."""
+        """Undo all network and disk faults."""
         self._cuts.clear()
         self._set_deaf()
         for number in tuple(self._unplugged):
@@ -144,7 +145,7 @@ class Ground:
 
 
 def remove_orphaned_disks() -> None:
-    """Unmount what processes that are gone have left."""
+    """Unmount the disks left behind by processes that no longer exist."""
     for line in Path("/proc/self/mounts").read_text(encoding="utf-8").splitlines():
         source, point, *_ = line.split()
         owner = _OWNED.fullmatch(source)

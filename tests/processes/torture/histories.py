@@ -1,6 +1,6 @@
-"""The history of a run, put together from the notes of all lives of all workers.
+"""Merges the records of all worker processes into the history of a run.
 
-It believes nothing: a call without return is an operation that may have happened, whoever was killed meanwhile.
+A call without a return has an unknown outcome: it may have taken effect, even if its process was killed.
 """
 
 from __future__ import annotations
@@ -15,13 +15,15 @@ from tests.processes.torture.notes import read_notes
 
 FIELDS = ("client", "number", "key", "op", "arg", "arg2", "via", "out", "ok", "unknown", "place", "call", "ret")
 Row = dict[str, Any]
-"""One operation: see `FIELDS`. Times are nanoseconds of CLOCK_MONOTONIC; `ret` is None where nothing was heard."""
+"""One operation, with the keys in `FIELDS`. Times are CLOCK_MONOTONIC nanoseconds; `ret` is None if it never
+returned.
+"""
 Name = tuple[str, int]
-"""Of an operation: its client and number."""
+"""Identifies an operation by its client and sequence number."""
 
 
 def join(folder: Path) -> list[Row]:
-    """All operations, in the order of asking."""
+    """Return all operations, ordered by call time."""
     rows: dict[Name, Row] = {}
     for path in sorted(folder.glob("*.history")):
         for note in read_notes(path):
@@ -35,14 +37,14 @@ def join(folder: Path) -> list[Row]:
 
 
 def write(rows: Iterable[Row], path: Path) -> None:
-    """Keep it, a JSON line for each operation."""
+    """Save the history with one line of JSON per operation."""
     with path.open("w", encoding="utf-8") as file:
         for row in rows:
             file.write(json.dumps(row) + "\n")
 
 
 def as_history(rows: list[Row], places: Mapping[Name, int]) -> History:
-    """For the judges. Of what nobody heard the end of, `places` says where it took effect, if it did."""
+    """Convert rows to a `History`. `places` gives the log index of unknown operations that took effect."""
     history, numbers = History(), {}
     for now_ns, is_end, at in sorted(_moments(rows)):
         row, now = rows[at], now_ns / 1e9
@@ -62,7 +64,7 @@ def as_history(rows: list[Row], places: Mapping[Name, int]) -> History:
 
 
 def _moments(rows: list[Row]) -> Iterable[tuple[int, bool, int]]:
-    """Beginnings and ends. Of one nanosecond the beginnings come first: then nobody is called too late."""
+    """Yield every call and return. Calls sort first on a tie, so the tied operations count as concurrent."""
     for at, row in enumerate(rows):
         yield row["call"], False, at
         if row["ret"] is not None:

@@ -1,6 +1,6 @@
-"""What a run is judged by: the history of its clients, the states of its members, the tenures of its hosts.
+"""Checks a run's client history, final member states and host sessions.
 
-The judges see notes alone, and know nothing of what was done to anybody.
+The checks see only the workers' records, and know nothing about the injected faults.
 """
 
 from __future__ import annotations
@@ -17,35 +17,35 @@ from tests.processes.torture.histories import Name, Row, as_history
 from tests.processes.torture.notes import read_notes
 
 STEPS_FIRST, STEPS_EACH = 500_000, 40
-"""Effort of the search for a linearization, in all and for each operation."""
+"""Step budget of the linearizability search: a base amount, plus an amount per operation."""
 SHOWN_MAX = 5
-"""Of violations of one kind."""
+"""The maximum number of violations described per call to `Verdict.count`."""
 
 
 @dataclass
 class Verdict:
-    """What the judges say."""
+    """The violations that the checks found."""
 
     violations: list[str] = field(default_factory=list)
-    """In words; those beyond some of each kind are only counted."""
+    """Descriptions of the first few violations of each kind. The rest are only counted."""
     counts: dict[str, int] = field(default_factory=dict)
-    """Of each kind."""
+    """The number of violations of each kind."""
 
     def count(self, kind: str, found: Iterable[str]) -> None:
-        """Add what was found of a kind; nothing is a finding too."""
+        """Record violations of one kind. If there are none, the kind is still listed with a count of zero."""
         words = list(found)
         self.counts[kind] = self.counts.get(kind, 0) + len(words)
         self.violations += [f"{kind}: {each}" for each in words[:SHOWN_MAX]]
 
     @property
     def total(self) -> int:
-        """How many violations there are."""
+        """The total number of violations."""
         return sum(self.counts.values())
 
 
 @dataclass(frozen=True)
 class Tenure:
-    """When a tenure ran for certain, in nanoseconds of true time."""
+    """An interval in which a member was definitely the host, in nanoseconds of true time."""
 
     who: str
     term: int
@@ -54,7 +54,7 @@ class Tenure:
 
 
 def judge(rows: list[Row], books: dict[str, Any], folder: Path, verdict: Verdict) -> None:
-    """Judge a run: `books` are the last states, by the names of the workers; none, if it came to no end."""
+    """Run all checks. `books` maps worker names to final states, and is empty if the run did not finish."""
     judge_tenures(tenures_in(folder), verdict)
     judge_news(folder, verdict)
     if books:
@@ -63,7 +63,7 @@ def judge(rows: list[Row], books: dict[str, Any], folder: Path, verdict: Verdict
 
 
 def judge_states(rows: list[Row], books: dict[str, Any], verdict: Verdict) -> None:
-    """All states are equal; each acknowledged operation is in all of them, and none is there twice."""
+    """Check that all states are equal, and that each contains every acknowledged operation exactly once."""
     lost: dict[Name, str] = {}
     doubled: dict[Name, str] = {}
     unasked: dict[Name, str] = {}
@@ -87,16 +87,17 @@ def judge_states(rows: list[Row], books: dict[str, Any], verdict: Verdict) -> No
 
 
 def judge_order(rows: list[Row], books: dict[str, Any], verdict: Verdict) -> None:
-    """The history is linearizable; the order of the log is a linearization of it.
+    """Check that the history is linearizable, and that the log order is a valid linearization.
 
-    The first judge believes no place. Where it gives up, the second decides: an order that fits is a proof.
+    The first check ignores log indexes. If its search runs out of steps, the second check decides, because a valid
+    order proves linearizability.
     """
     places = places_in(next(iter(books.values()))) if books else {}
     history = as_history(rows, places)
     found = check_linearizable(history, KeyValue(), steps_max=STEPS_FIRST + STEPS_EACH * len(rows))
     verdict.count("not linearizable", [found.explanation] if found.result is Result.VIOLATED else [])
     misplaced = []
-    if books:  # else nobody knows where those operations stand that were answered to nobody
+    if books:  # without a final state, operations with an unknown outcome cannot be placed in the log
         try:
             check_order(history, KeyValue())
         except Violation as violation:
@@ -107,7 +108,7 @@ def judge_order(rows: list[Row], books: dict[str, Any], verdict: Verdict) -> Non
 
 
 def judge_tenures(tenures: list[Tenure], verdict: Verdict) -> None:
-    """No two ran at one moment, and a term has one."""
+    """Check that no two host sessions overlap, and that each term has at most one host."""
     overlaps, latest = [], None
     for each in sorted(tenures, key=lambda tenure: tenure.since):
         if latest is not None and each.since <= latest.until:
@@ -123,14 +124,14 @@ def judge_tenures(tenures: list[Tenure], verdict: Verdict) -> None:
 
 
 def judge_news(folder: Path, verdict: Verdict) -> None:
-    """What no member may ever say of itself."""
+    """Check that no member reported that it diverged or stopped."""
     for path in sorted(folder.glob("*.news")):
         bad = (note for note in read_notes(path) if note["kind"] != "trouble")
         verdict.count("bad news", (f"{path.stem}: {note['kind']} {note['text']}" for note in bad))
 
 
 def tenures_in(folder: Path) -> list[Tenure]:
-    """Each with the longest time that was noted of it."""
+    """Return all host sessions, each with the longest interval that was recorded for it."""
     found: dict[tuple[str, int], Tenure] = {}
     for path in sorted(folder.glob("*.tenures")):
         for note in read_notes(path):
@@ -139,7 +140,7 @@ def tenures_in(folder: Path) -> list[Tenure]:
 
 
 def longest_gap_s(rows: list[Row], windows: Iterable[tuple[int, int]]) -> float:
-    """The longest time within one of these windows in which nothing was accepted anywhere, in seconds."""
+    """Return the longest time without a successful operation inside any of the windows, in seconds."""
     heard = sorted(row["ret"] for row in rows if row["ok"])
     longest = 0
     for since, until in windows:
@@ -149,7 +150,7 @@ def longest_gap_s(rows: list[Row], windows: Iterable[tuple[int, int]]) -> float:
 
 
 def places_in(book: dict[str, Any]) -> dict[Name, int]:
-    """Where each operation took effect, in the state of one member."""
+    """Return the log index at which each operation took effect, according to one member's final state."""
     return {
         (client, number): place
         for client, places in book["places"].items()

@@ -1,8 +1,8 @@
-"""Notes of one life of one process, in lines that outlive it: a SIGKILL loses no line that was written.
+"""Append-only record files that survive SIGKILL.
 
-A line is one JSON object, handed to the kernel in one call before what it announces is done. A process that is
-killed in the middle of a call leaves at most a line without an end, which readers leave out: what a call line
-announces was not done then, and what a return line says was heard by nobody.
+Each record is one line of JSON, written with a single system call before the action that it announces. A kill
+during that call leaves at most one unterminated line, which readers ignore. That is safe: a truncated call record
+means that the operation never started, and a truncated return record leaves its outcome unknown.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ TAIL_SIZE = 4096
 
 
 class Notes:
-    """A file that grows by lines; from any thread."""
+    """An append-only file of JSON lines that any thread may write to."""
 
     def __init__(self, path: Path) -> None:
         self._file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
@@ -26,12 +26,12 @@ class Notes:
         return self._file
 
     def add(self, **values: Any) -> None:
-        """One line more; with the kernel when this returns."""
+        """Append a record. The kernel has it by the time this returns."""
         os.write(self._file, json.dumps(values, separators=(",", ":")).encode() + b"\n")
 
 
 def read_notes(path: Path) -> Iterator[dict[str, Any]]:
-    """The whole lines of a file; none if there is no file."""
+    """Yield the complete records in a file, or nothing if the file does not exist."""
     if not path.exists():
         return
     with path.open("rb") as file:
@@ -41,7 +41,7 @@ def read_notes(path: Path) -> Iterator[dict[str, Any]]:
 
 
 def newest_note(path: Path) -> dict[str, Any] | None:
-    """The last whole line of a file."""
+    """Return the last complete record in a file, or None if there is none."""
     try:
         with path.open("rb") as file:
             file.seek(max(0, path.stat().st_size - TAIL_SIZE))

@@ -1,6 +1,6 @@
-"""Bugs that the torture must find: each is put into the worker processes of one run, and nowhere else.
+"""Bugs that the torture test must detect. Each is patched into the worker processes of a single run.
 
-They are chosen so that each judge has something to find. No judge knows of them.
+They are chosen to exercise every check. The checks know nothing about them.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ LATE_S = 0.4
 
 
 def replies_before_commit(worker: Worker) -> None:
-    """The host answers when it has appended, with what the state says by then."""
+    """The host replies as soon as it has appended a command, with a result taken from its current state."""
     propose = Request.propose
 
     async def hasty(self: Request, command: bytes | None = None) -> None:
@@ -49,23 +49,23 @@ def replies_before_commit(worker: Worker) -> None:
 
 
 def applies_what_is_asked_again(worker: Worker) -> None:
-    """Nobody remembers which requests were carried out."""
+    """Requests are not deduplicated, so a retry is applied again."""
     ClientSessions.is_new = lambda self, caller: True  # type: ignore[method-assign]
     ClientSessions.reply = lambda self, caller: None  # type: ignore[method-assign]
 
 
 def host_ignores_its_end(worker: Worker) -> None:
-    """A server function goes on when it was told to stop."""
+    """The server function keeps running after its host session has ended."""
     HostSession.is_running = lambda self: True  # type: ignore[method-assign]
 
 
 def host_does_not_look_at_its_clock(worker: Worker) -> None:
-    """It stops when it is told to; who was paused is told too late."""
+    """The host does not check its lease, so after a pause it learns too late that it has been replaced."""
     HostSession.is_running = lambda self: not self.ended.is_set()  # type: ignore[method-assign]
 
 
 def reads_wait_for_nothing(worker: Worker) -> None:
-    """Local reads show what happens to be here."""
+    """Read barriers return immediately, so local reads can be stale."""
 
     async def at_once(self: ReadBarriers) -> None:
         await trio.lowlevel.checkpoint()
@@ -74,7 +74,7 @@ def reads_wait_for_nothing(worker: Worker) -> None:
 
 
 def disk_says_too_early_that_it_has_stored(worker: Worker) -> None:
-    """What is killed loses its last writes."""
+    """Writes are acknowledged before they are stored, so a killed member loses its latest writes."""
     born, take, store = ThreadWriter.__init__, ThreadWriter.write, SqliteStorage.write
     tell: list[Callable[[int], None]] = []
 
@@ -87,7 +87,7 @@ def disk_says_too_early_that_it_has_stored(worker: Worker) -> None:
         self._token.run_sync_soon(tell[-1], write.number)
 
     def late(self: SqliteStorage, batch: Any) -> None:
-        if threading.current_thread() is not threading.main_thread():  # there, it is just being opened
+        if threading.current_thread() is not threading.main_thread():  # the main thread writes only while opening
             time.sleep(LATE_S)
         store(self, batch)
 
@@ -97,7 +97,7 @@ def disk_says_too_early_that_it_has_stored(worker: Worker) -> None:
 
 
 def machine_is_not_deterministic(worker: Worker) -> None:
-    """One member keeps other values than the rest, now and then."""
+    """One member occasionally stores a value that the others do not."""
     apply = worker.machine.apply
 
     def odd(command: bytes, context: Any) -> bytes:
@@ -154,10 +154,10 @@ SHOWS_IN = {
     forked_child_keeps_the_lease.__name__: (Kind.FORK, Kind.HAND_OVER),
     closed_pipe_counts_as_exit.__name__: (Kind.CLOSE_DESCRIPTORS, Kind.HAND_OVER),
 }
-"""For a bug that would show in any storm, but rarely: the strokes that it is looked for with."""
+"""The kinds of fault to inject for bugs that a full fault mix would expose only rarely."""
 
 
 def plant(name: str | None, worker: Worker) -> None:
-    """Put one into this process, if one is named."""
+    """Patch the named bug into this process. Do nothing if `name` is None."""
     if name is not None:
         BUGS[name](worker)

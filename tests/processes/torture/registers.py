@@ -1,7 +1,7 @@
-"""The machine that is tortured: registers with names, and a book of where each operation took effect.
+"""The torture test's state machine: named registers, and a record of the index at which each operation applied.
 
-The book is part of the state, so it is what the members agree about; whether they may is judged from outside.
-It grows with the run, to stated bounds, and is refused beyond them.
+The record is part of the replicated state, so the members must agree on it; `judging` compares it with what the
+clients saw. It grows during the run, and operations beyond the limits below are refused.
 """
 
 from __future__ import annotations
@@ -16,37 +16,39 @@ import failover
 
 CLIENTS_MAX = 20_000
 OPERATIONS_MAX = 100_000
-"""Of one client."""
+"""The maximum number of operations per client."""
 AGAIN_MAX = 1_000
-"""Operations noted that were applied more than once; one is one too many."""
+"""The maximum number of duplicates and epoch violations recorded. Even one fails the run."""
 
 
 @dataclass(frozen=True)
 class View:
-    """A picture of the registers."""
+    """An immutable view of the registers."""
 
     index: int
-    """Of the newest command in it."""
+    """The log index of the last applied command."""
     values: Mapping[str, str]
 
 
 class Registers:
-    """Reads, writes and compare-and-sets; each has its client and a number, and is counted."""
+    """Applies reads, writes and compare-and-sets, and tracks each by its client and sequence number."""
 
     def __init__(self) -> None:
         self.values: dict[str, str] = {}
         self.places: dict[str, list[int]] = {}
-        """By client and number, the index at which it was applied first; 0 = not yet."""
+        """For each client, the index at which each of its operations was first applied, or 0 if it has not
+        been.
+        """
         self.again: list[tuple[str, int, int]] = []
-        """What was applied more than once: client, number, index."""
+        """Operations that were applied more than once, as (client, sequence number, index)."""
         self.epochs_back: list[int] = []
-        """Indices of commands that an earlier host proposed, after those of a later one."""
+        """Indexes of commands that were applied under the wrong epoch, or after a later host's commands."""
         self._term = 0
         self._index = 0
         self._order = b""
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
-        """The reply is what came of it, and the index."""
+        """Apply an operation, and reply with its result and its log index."""
         asked = json.loads(command)
         self._index = context.index
         self._order = hashlib.sha256(self._order + b"%d " % context.index + command).digest()
@@ -68,7 +70,7 @@ class Registers:
         return held
 
     def _check_epoch(self, term: int, context: failover.Context) -> None:
-        """What a host proposes is applied as of its tenure, and never after what a later host proposed."""
+        """Record a violation unless the command is applied in its proposer's term, before any later host's."""
         if (term != context.epoch.term or term < self._term) and len(self.epochs_back) < AGAIN_MAX:
             self.epochs_back.append(context.index)
         self._term = max(self._term, context.epoch.term)
@@ -85,17 +87,15 @@ class Registers:
         return True
 
     def view(self) -> View:
-        """See `View`."""
         return View(self._index, dict(self.values))
 
     def snapshot(self) -> Iterator[bytes]:
-        """A line for all but the places, then a line for each client."""
+        """Serialize everything except `places` as one line, followed by one line of `places` per client."""
         head = [self.values, self.again, self.epochs_back, self._term, self._index, self._order.hex()]
         frozen = [(client, tuple(places)) for client, places in self.places.items()]
         return _lines(json.dumps(head), frozen)
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """See `snapshot`."""
         head, *rows = (json.loads(line) for line in b"".join(chunks).splitlines())
         self.values, again, self.epochs_back, self._term, self._index, order = head
         self.again = [(client, number, index) for client, number, index in again]
@@ -103,7 +103,7 @@ class Registers:
         self.places = dict(rows)
 
     def digest(self) -> bytes:
-        """Equal exactly after the same commands at the same indices."""
+        """Return a hash that matches only after the same commands at the same indexes."""
         return hashlib.sha256(self._order + b"%d" % self._index).digest()
 
 

@@ -1,4 +1,6 @@
-"""Seats: each a place on the ground, with one member after the other in it, and one process after the other."""
+"""Manages the member processes. A seat is one slot in the testbed, which members and their processes occupy in
+turn.
+"""
 
 from __future__ import annotations
 
@@ -20,23 +22,23 @@ digest_every = 32
 snapshot_entries = 600
 kept_entries = 150
 """
-"""Small ones, so that who was away needs a snapshot, and finds a wrong state soon."""
+"""Small limits, so that a reconnecting member needs a snapshot and divergence is detected quickly."""
 
 
 class Seat:
-    """One of them."""
+    """One namespace and disk, with the member and the process that currently use them."""
 
     def __init__(self, number: int, ground: Ground, folder: Path, options: dict[str, Any]) -> None:
         self.number = number
         self.name = ""
-        """Of the present life."""
+        """The name of the current process, which changes with every restart."""
         self.member = ""
-        """The id of the member that sits here; "" until it is known."""
+        """The id of the current member, or "" until it is known."""
         self.child: Child | None = None
         self._abandoned: Child | None = None
         self.is_paused = False
         self.failures: list[str] = []
-        """Why a process ended that nobody killed."""
+        """Descriptions of unexpected process exits."""
         self._ground, self._folder, self._options = ground, folder, options
         self._lives = self._members = 0
         self._is_open = False
@@ -44,11 +46,11 @@ class Seat:
 
     @property
     def storage(self) -> Path:
-        """The file of the present member."""
+        """The current member's storage file."""
         return self._ground.disks[self.number] / f"member-{self._members}.db"
 
     def start(self, clock: dict[str, float], **options: Any) -> None:
-        """Begin a life: of the member that sits here, or with `found` or a `ticket` of a new one."""
+        """Start a process. It resumes the current member, or becomes a new one if given `found` or `ticket`."""
         assert self.child is None
         self._kill_abandoned()
         if options:
@@ -69,14 +71,14 @@ class Seat:
         self.child = Child(WORKER, self._options | given | clock | options, self._ground.prefix(self.number))
 
     def is_open(self) -> bool:
-        """Whether its member is open; never waits. A process that has ended by itself is buried."""
+        """Return whether the member is open, without blocking. Also reap the process if it has exited."""
         if self.child is None:
             return False
         if not self._is_open:
             try:
                 self.member = self.child.wait(0, 0.0)["id"]
             except ChildFailed:
-                pass  # not yet, or never: see below
+                pass  # still opening, or exited, which is handled below
             else:
                 self._is_open = True
         if not self.child.is_running():
@@ -85,7 +87,7 @@ class Seat:
         return self._is_open
 
     def wait_until_open(self) -> None:
-        """Wait, for so long at most."""
+        """Wait until the member is open. Raises ChildFailed if it exits or takes longer than `OPEN_S`."""
         until = time.monotonic() + OPEN_S
         while not self.is_open():
             if self.child is None or time.monotonic() > until:
@@ -93,7 +95,7 @@ class Seat:
             time.sleep(0.01)
 
     def ask(self, do: str, seconds: float = OPEN_S, **arguments: Any) -> dict[str, Any]:
-        """Ask its process, and wait."""
+        """Send the worker a command and wait for its reply. Raises ChildFailed if the command fails."""
         if self.child is None:
             raise ChildFailed(f"{self.name} is not there")
         answer = self.child.ask(do, seconds, **arguments)
@@ -102,7 +104,7 @@ class Seat:
         return answer
 
     def kill(self) -> bool:
-        """Kill its process; returns whether there was one."""
+        """Kill the process, and return whether one was running."""
         self._kill_abandoned()
         if self.child is None or not self.child.is_running():
             return False
@@ -125,11 +127,11 @@ class Seat:
 
     @property
     def is_running(self) -> bool:
-        """Whether its process is there, and not paused."""
+        """Whether the process exists and is not paused."""
         return self.child is not None and not self.is_paused and self.child.is_running()
 
     def pause(self) -> bool:
-        """Stop its process where it is; returns whether it ran."""
+        """Suspend the process with SIGSTOP, and return whether it was running."""
         if self.child is None or not self.is_running:
             return False
         self.child.signal(signal.SIGSTOP)
@@ -137,18 +139,20 @@ class Seat:
         return True
 
     def go_on(self) -> None:
-        """Let it go on, if it was paused."""
+        """Resume the process if it is paused."""
         if self.child is not None and self.is_paused:
             self.child.signal(signal.SIGCONT)
         self.is_paused = False
 
     def hosted_ns(self) -> int:
-        """When it last noted that it hosts; 0 = never in this life."""
+        """Return the last time at which the current process recorded being the host, or 0 if it never did."""
         note = newest_note(self._folder / f"{self.name}.tenures")
         return note["until"] if note is not None and self.child is not None else 0
 
     def _bury(self) -> None:
-        """Its process has ended by itself. A disk that was full while it opened is a reason, and nothing else."""
+        """Reap a process that exited on its own. That is a failure, unless a full disk prevented it from
+        opening.
+        """
         assert self.child is not None
         status, errors = self.child.wait_for_end()
         self.child = None
@@ -158,6 +162,6 @@ class Seat:
 
 
 def host_among(seats: list[Seat], now_ns: int) -> int | None:
-    """The seat that hosted last, as the notes say; None if that is long ago."""
+    """Return the number of the seat that last recorded being the host, or None if no record is recent."""
     newest = max(seats, key=Seat.hosted_ns)
     return newest.number if newest.hosted_ns() > now_ns - FRESH_NS else None

@@ -1,7 +1,7 @@
-"""What goes wrong, and when: drawn from a seed, without a clock and without knowing anything of the members.
+"""Generates fault schedules from a seed, independently of the clock and of the members' state.
 
-A storm is a list of strokes. One of every kind is among them, so that no run, however short, leaves one out; the
-others, and the order, are as the dice have it.
+A fault phase (a "storm") is a list of faults. It includes one fault of every kind, so that even the shortest run
+covers them all. The remaining faults and the order are random.
 """
 
 from __future__ import annotations
@@ -14,14 +14,14 @@ from enum import Enum
 from tests.processes.torture.ground import Pair
 
 BETWEEN_S = 1.0
-"""Between two strokes, on average."""
+"""The average time between two faults."""
 LAST_AT = 0.9
-"""In the last part of a storm nothing new begins: what just began would be healed before it was felt."""
+"""Faults start only within this fraction of a phase. Later ones would be repaired before having any effect."""
 RATES = (0.9, 1.1)
 
 
 class Kind(Enum):
-    """Of strokes."""
+    """The kinds of fault."""
 
     KILL = "kill"
     KILL_ALL = "kill all"
@@ -47,26 +47,26 @@ CUTS = (Kind.ONE_WAY, Kind.BOTH_WAYS, Kind.HALVES, Kind.UNPLUG)
 
 @dataclass(frozen=True)
 class Stroke:
-    """One thing that goes wrong."""
+    """One scheduled fault."""
 
     at_s: float
-    """After the beginning of the storm."""
+    """The start time, in seconds from the beginning of the fault phase."""
     kind: Kind
     lasts_s: float
-    """Down, paused, cut off, full for so long, or until the storm is over."""
+    """The duration in seconds. The end of the fault phase cuts it short."""
     at_host: bool
-    """Whether whoever hosts by then takes the first of `places`, and gives it its own."""
+    """Whether the current host swaps positions with the first member in `places`, and so becomes a target."""
     places: tuple[int, ...]
-    """All members, the ones that are struck first."""
+    """All seat numbers, with the targets first."""
     count: int
-    """How many of them are struck."""
+    """The number of targets."""
 
     def struck(self, host: int | None, down: Collection[int] = ()) -> tuple[int, ...]:
-        """Whom it strikes: those that are `down` already only if there are not enough others."""
+        """Return the targets. Members that are already `down` are chosen only if there are too few others."""
         return tuple(sorted(self._order(host), key=down.__contains__))[: self.count]
 
     def pairs(self, host: int | None) -> list[Pair]:
-        """For a cut: who does not hear whom."""
+        """Return the directions that a partition blocks, as (receiver, sender) pairs."""
         order = self._order(host)
         struck, others = order[: self.count], order[self.count :]
         match self.kind:
@@ -76,7 +76,7 @@ class Stroke:
             case Kind.BOTH_WAYS:
                 return _between(struck, others[self.count :], both=True)
             case _:
-                # A member that is heard by nobody, or one that hears nobody, or a little of either.
+                # Block either the target's incoming or its outgoing traffic, depending on the random order.
                 pairs = _between(struck, others, both=False)
                 turned = [(other, who) for who, other in pairs]
                 return turned if self.places[0] < self.places[1] else pairs
@@ -91,7 +91,7 @@ class Stroke:
 def draw_storm(
     dice: random.Random, members: int, seconds: float, of: Sequence[Kind] = tuple(Kind)
 ) -> list[Stroke]:
-    """The strokes of one storm, in their order."""
+    """Generate the faults of one phase, ordered by start time."""
     kinds = list(of)
     kinds += dice.choices(kinds, k=max(0, round(seconds / BETWEEN_S) - len(kinds)))
     dice.shuffle(kinds)
@@ -113,7 +113,7 @@ def _draw(dice: random.Random, kind: Kind, at_s: float, members: int) -> Stroke:
 
 
 def draw_clock(dice: random.Random) -> dict[str, float]:
-    """Rate and origin of the clock of one life: often at the limits of what promises allow."""
+    """Generate a clock rate and offset for a process. The rate is often at the limit that promises tolerate."""
     slow, fast = RATES
     rate = dice.choice((slow, fast, 1.0, dice.uniform(slow, fast)))
     return {"rate": rate, "offset_s": dice.choice((0.0, dice.uniform(0.0, 1e6)))}

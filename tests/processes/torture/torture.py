@@ -1,6 +1,7 @@
-"""One run: five members under load, storms of strokes and calm phases in turn, and a report at the end.
+"""Drives one run: five members under load go through alternating fault phases and recovery phases.
 
-Times are real here, so two runs of one seed differ; what is done, and in which order, is the same.
+The test runs in real time, so two runs with the same seed differ in timing. The faults and their order are the
+same.
 """
 
 from __future__ import annotations
@@ -43,15 +44,15 @@ COUNTED = (
     "false exits",
 )
 NEEDED = ("kills", "pauses", "cuts", "fills", "tenures", "operations", "exit notices")
-"""A run without these has tortured nobody."""
+"""Counts that must be nonzero for a run to pass."""
 
 
 class NoProgress(Exception):
-    """Nothing is wrong any more, and the cluster does not go on."""
+    """The cluster failed to make progress although all faults were cleared."""
 
 
 class Torture:
-    """See the module's docstring."""
+    """One run of the torture test, optionally with the injected bug named by `planted`."""
 
     def __init__(
         self, seed: int, minutes: float, folder: Path, planted: str | None = None, storm_s: float = STORM_S
@@ -72,7 +73,7 @@ class Torture:
         self._seats: list[Seat] = []
 
     def run(self) -> dict[str, Any]:
-        """Run, judge, and report; the evidence is in the folder."""
+        """Run the test, check the results and return the report. The output files stay in the folder."""
         books: dict[str, Any] = {}
         with Ground(MEMBERS, self._folder) as self._ground:
             self._seats = [Seat(n, self._ground, self._folder, self._options) for n in range(MEMBERS)]
@@ -94,7 +95,7 @@ class Torture:
     # --- phases ---
 
     def _open(self) -> None:
-        """One founds the cluster, the others join it."""
+        """Create the cluster on the first seat, and join the other seats to it."""
         founder, *others = self._seats
         self._start(founder, found=True)
         founder.wait_until_open()
@@ -106,7 +107,7 @@ class Torture:
         self._until(self._is_complete, "the members do not vote", DEADLINE_S)
 
     def _storm(self) -> None:
-        """Let strokes fall, and end each when its time is over."""
+        """Run one fault phase: inject each fault on schedule, and undo it when its duration has passed."""
         began = time.monotonic()
         self._counts["storms"] += 1
         for stroke in draw_storm(self._dice, MEMBERS, self._storm_s, self._kinds):
@@ -120,7 +121,7 @@ class Torture:
         self._due.clear()
 
     def _calm_down(self) -> None:
-        """Heal all, demand progress, and leave them in peace for a while; maybe a new member takes a seat."""
+        """Run one recovery phase: clear all faults, require progress, wait, and sometimes replace a member."""
         self._note(what="heal")
         self._ground.heal()
         for seat in self._seats:
@@ -139,7 +140,7 @@ class Torture:
             self._replace(seat)
 
     def _demand_progress(self) -> None:
-        """Have every member's request accepted."""
+        """Require every member to get a request committed. Raises NoProgress on timeout."""
         began = time.monotonic()
         name = f"p{next(self._numbers)}"
         asked = [(seat, seat.child.send("probe", name=name)) for seat in self._seats if seat.child is not None]
@@ -152,7 +153,7 @@ class Torture:
         self._healed_s = max(self._healed_s, time.monotonic() - began)
 
     def _replace(self, seat: Seat) -> None:
-        """Whoever sits there is gone for good, and somebody new joins in its place."""
+        """Remove the seat's member permanently, and join a new member in its place."""
         self._note(what="replace", seat=seat.number)
         seat.kill()
         other = self._dice.choice([each for each in self._seats if each is not seat])
@@ -163,7 +164,7 @@ class Torture:
         self._counts["replacements"] += 1
 
     def _end(self) -> dict[str, Any]:
-        """Let the clients finish, wait until all members have the same, and return their states."""
+        """Stop the clients, wait until all members have applied the same entries, and return their states."""
         asked = [(seat, seat.child.send("rest")) for seat in self._seats if seat.child is not None]
         for seat, number in asked:
             assert seat.child is not None
@@ -171,7 +172,7 @@ class Torture:
         self._until(self._is_complete, "the members do not become equal", DEADLINE_S)
         return {seat.name: json.loads(Path(seat.ask("dump")["path"]).read_text()) for seat in self._seats}
 
-    # --- strokes ---
+    # --- faults ---
 
     def _strike(self, stroke: Stroke) -> None:
         host = host_among(self._seats, true_ns())
@@ -215,7 +216,7 @@ class Torture:
             self._later(ends, lambda: seat.go_on() if seat.name == name else None)
 
     def _hand_over(self, seat: Seat) -> None:
-        """Ask for it; whatever the answer, nobody waits for it."""
+        """Ask a member to request a leadership transfer, without waiting for the result."""
         if seat.child is not None and seat.is_open():
             seat.child.send("hand_over")
             self._counts["hand-overs asked"] += 1
@@ -230,7 +231,7 @@ class Torture:
         self._counts["lives"] += 1
         self._note(what="start", name=seat.name, **clock)
 
-    # --- what the phases need ---
+    # --- helpers ---
 
     def _later(self, at: float, action: Callable[[], None]) -> None:
         heapq.heappush(self._due, (at, next(self._numbers), action))
@@ -243,14 +244,14 @@ class Torture:
             time.sleep(LOOK_S)
 
     def _are_open(self) -> bool:
-        """Whether all are; who is not there (a full disk may have refused it even now) is started again."""
+        """Restart any member that is down, perhaps because of a full disk, and return whether all are open."""
         for seat in self._seats:
             if not seat.is_open() and seat.child is None:
                 self._start(seat)
         return all(seat.is_open() for seat in self._seats)
 
     def _is_complete(self) -> bool:
-        """Whether all vote, and have applied the same."""
+        """Return whether all members are voters and have the same applied index."""
         seen = [seat.ask("status") for seat in self._seats]
         voters = [sum(kind == "voter" for kind, _ in each["members"].values()) for each in seen]
         return set(voters) == {MEMBERS} and len({each["applied"] for each in seen}) == 1
@@ -258,10 +259,10 @@ class Torture:
     def _note(self, **values: Any) -> None:
         self._log.append({"at": true_ns(), **values})
 
-    # --- the end ---
+    # --- results ---
 
     def _keep_evidence(self) -> None:
-        """What a person needs to find the cause: what was done, and the storages as they were left."""
+        """Save the log of injected faults and the members' storage files, for debugging."""
         with (self._folder / "strokes.jsonl").open("w", encoding="utf-8") as file:
             for each in self._log:
                 file.write(json.dumps(each) + "\n")
@@ -283,7 +284,7 @@ class Torture:
         counts = dict(self._counts) | {"tenures": len(tenures), "operations": len(rows), "fills felt": felt}
         crashes = {note["term"] for path in self._folder.glob("*.crashes") for note in read_notes(path)}
         counts["exit notices"] = len(crashes)
-        if self._planted is None:  # a bug may be looked for with strokes of a few kinds
+        if self._planted is None:  # a run with an injected bug may use only a few kinds of fault
             verdict.count("not exercised", [f"no {name}" for name in NEEDED if not counts[name]])
         return {
             "seed": self._seed,

@@ -1,4 +1,4 @@
-"""One member under torture: the worker of the process tests, with clients, a clock of choice, and notes of all."""
+"""The torture test's worker: a member process with its own clients, a drifting clock and record files."""
 
 from __future__ import annotations
 
@@ -28,14 +28,14 @@ from tests.processes.torture.registers import Registers
 CLIENTS = 3
 LOOK_S = 0.004
 NOTE_NS = 20_000_000
-"""So much of a tenure may be unnoted when its process is killed."""
+"""How often a host session is recorded. A kill can lose up to this much of the session's end."""
 TROUBLE_S = 0.1
 FORKED_CHILD_S = 2
 BAD_NEWS = (failover.StateDiverged, failover.Stopped)
 
 
 class Worker(worker.Worker):
-    """See the module's docstring. Its notes are `NAME.history`, `.tenures`, `.news` and `.crashes`."""
+    """A worker that writes its records to `NAME.history`, `.tenures`, `.news` and `.crashes`."""
 
     def __init__(self, options: dict[str, Any]) -> None:
         super().__init__(options)
@@ -56,7 +56,7 @@ class Worker(worker.Worker):
         planted.plant(options.get("planted"), self)
 
     async def live(self) -> None:
-        """Let the clients play, and note what ails the member."""
+        """Run the clients and record storage errors."""
         assert self.member is not None
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self.note_trouble)
@@ -66,12 +66,12 @@ class Worker(worker.Worker):
                 nursery.start_soon(self.play, client, *ways)
 
     def new_client(self, name: str) -> clients.Client:
-        """One whose dice are its own."""
+        """Return a client with its own RNG, seeded from the run's seed and the client's name."""
         full = f"{self.options['name']}.{name}"
         return clients.Client(full, self.history, random.Random(f"{self.options['seed']} {full}"))
 
     async def play(self, client: clients.Client, change: clients.Way, look: clients.Way) -> None:
-        """Until the test has enough."""
+        """Run a client until the test sends `rest`."""
         self._playing += 1
         try:
             await client.play(change, look, self.resting.is_set)
@@ -81,7 +81,7 @@ class Worker(worker.Worker):
                 self.rested.set()
 
     async def note_trouble(self) -> None:
-        """What the member says of its disk, when that changes."""
+        """Record every change in the member's storage error."""
         assert self.member is not None
         said = ""
         while True:
@@ -100,39 +100,39 @@ class Worker(worker.Worker):
                 self.crashes.add(term=event.epoch.term)
 
     async def serve(self, host: failover.Host) -> None:
-        """Propose every request as of this tenure, and ask for things itself."""
+        """Propose every request, tagged with this host's term, and run a client that uses the host directly."""
         self._tenures += 1
         self.host = host
         threading.Thread(target=watch_tenure, args=(host, self.tenures), daemon=True).start()
         async with trio.open_nursery() as nursery:
             client = self.new_client(f"h{self._tenures}")
             nursery.start_soon(self.play, client, clients.commits_of(host), clients.lease_looks_of(host))
-            with suppress(failover.NotHost):  # the cancellation comes a moment later
+            with suppress(failover.NotHost):  # the server function is canceled a moment later
                 async for request in host.requests():
                     asked = json.loads(request.body)
                     await request.propose(json.dumps(asked | {"term": host.epoch.term}).encode())
             await trio.sleep_forever()
 
-    # --- what can be asked ---
+    # --- commands ---
 
     async def do_remove(self, member: str) -> dict[str, Any]:
-        """End a membership."""
+        """Remove a member from the cluster."""
         assert self.member is not None
         await self.member.remove(failover.MemberId(bytes.fromhex(member)))
         return {}
 
     async def do_fork(self) -> dict[str, Any]:
-        """Fork and let the parent exit. The child records for how long it believes that it hosts."""
+        """Fork and let the parent exit. The child records how long it still considers itself the host."""
         try:
             if os.fork() == 0 and self.host is not None:
-                os.closerange(0, 3)  # the torture waits for the end of these pipes
+                os.closerange(0, 3)  # the test waits for these pipes to close
                 signal.alarm(FORKED_CHILD_S)  # the lease of a host without other voters never ends
                 watch_tenure(self.host, self.tenures)
         finally:
             os._exit(0)
 
     async def do_exec(self) -> dict[str, Any]:
-        """Replace this program."""
+        """Replace this process's program with an idle one."""
         departures.exec_idle_program()
 
     async def do_close_descriptors(self) -> dict[str, Any]:
@@ -140,22 +140,22 @@ class Worker(worker.Worker):
         departures.close_descriptors_and_block(keep=self.tenures.fileno())
 
     async def do_probe(self, name: str) -> dict[str, Any]:
-        """Write until it is accepted."""
+        """Retry a write until it is committed."""
         assert self.member is not None
         client = self.new_client(name)
         asked = {"op": "w", "key": "probe", "arg": f"{self.options['name']} {name}"}
         while not await client.ask(asked, "log", clients.changes_of(self.member, client)):
-            pass  # it was patient
+            pass  # each attempt already waits for its timeout
         return {}
 
     async def do_rest(self) -> dict[str, Any]:
-        """Let the clients come to an end; returns when all have."""
+        """Stop the clients, and wait until all of them have finished."""
         self.resting.set()
         await self.rested.wait()
         return {}
 
     async def do_dump(self) -> dict[str, Any]:
-        """Read every register, for the history, and write down the whole state; returns the file's name."""
+        """Read every register into the history, save the final state to a file, and return the file's path."""
         assert self.member is not None
         await self.member.read_barrier()
         reader = self.new_client("last")
@@ -175,22 +175,26 @@ class Worker(worker.Worker):
 
 
 def _feel_full_disks() -> None:
-    """Give the write-ahead log's room back after each checkpoint: one that has its room needs none for seconds."""
+    """Truncate the write-ahead log at each checkpoint. Otherwise it reuses its space and never hits a full
+    disk.
+    """
     last: Any = ("journal_size_limit", "0")
     sqlite_file._PRAGMAS = (*sqlite_file._PRAGMAS, last)  # type: ignore[assignment]
 
 
 def watch_tenure(host: failover.Host, notes: Notes, wait: Callable[[float], None] = time.sleep) -> None:
-    """Note during what time the tenure ran for certain, in a thread that no event loop holds up.
+    """Record the interval in which this member was definitely the host. Runs in a thread, so the loop cannot delay
+    it.
 
-    A moment counts when `is_running()` was true before it *and* after it: a tenure that is over never runs again,
-    so it ran at that moment too, however long the process stood still in between.
+    A timestamp counts only if `is_running()` was true both before and after it was taken. A host session never
+    resumes once it has ended, so it was running at that timestamp, however long the process was suspended in
+    between.
     """
     first = last = noted = 0
     term = host.epoch.term
     while host.is_running():
         moment = true_ns()
-        if not host.is_running():  # looked at again at once: what wakes up may be told of its end at any moment
+        if not host.is_running():  # check again at once: after a pause, the session may end at any moment
             break
         first, last = first or moment, moment
         if last - noted >= NOTE_NS:
