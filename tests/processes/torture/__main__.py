@@ -21,12 +21,14 @@ from tests.processes.torture.torture import Torture
 def main() -> int:
     """Parse the command line, run the test and print the report."""
     parser = argparse.ArgumentParser(prog="python -m tests.processes.torture", description=__doc__)
-    parser.add_argument("--minutes", type=float, default=10.0, help="how long (default 10); one storm at least")
-    parser.add_argument("--seed", type=int, default=None, help="of what is done to them (default: a new one)")
-    parser.add_argument("--json", type=Path, default=None, help="a file for the report")
-    parser.add_argument("--folder", type=Path, default=Path("build/torture"), help="for the evidence")
-    parser.add_argument("--keep", action="store_true", help="keep the evidence though nothing was found")
-    parser.add_argument("--planted", choices=sorted(BUGS), help="put this bug into the members: is it found?")
+    parser.add_argument(
+        "--minutes", type=float, default=10.0, help="duration (default: 10); at least one fault phase always runs"
+    )
+    parser.add_argument("--seed", type=int, default=None, help="seed of the fault schedule (default: random)")
+    parser.add_argument("--json", type=Path, default=None, help="write the report to this file")
+    parser.add_argument("--folder", type=Path, default=Path("build/torture"), help="folder for the output files")
+    parser.add_argument("--keep", action="store_true", help="keep the output files even if all checks pass")
+    parser.add_argument("--planted", choices=sorted(BUGS), help="inject this bug, to check that it is detected")
     given = parser.parse_args()
     seed = secrets.randbelow(1_000_000) if given.seed is None else given.seed
     folder: Path = (given.folder / f"seed-{seed}").absolute()
@@ -48,7 +50,7 @@ def main() -> int:
     if given.json is not None:
         given.json.write_text(json.dumps(report, indent=2) + "\n", encoding="utf-8")
     if report["violations"]:
-        print(f"the evidence is in {folder}; again: --seed {seed} --minutes {given.minutes:g}")
+        print(f"the output files are in {folder}; repeat with --seed {seed} --minutes {given.minutes:g}")
     return 1 if report["violations"] else 0
 
 

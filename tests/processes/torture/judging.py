@@ -71,16 +71,18 @@ def judge_states(rows: list[Row], books: dict[str, Any], verdict: Verdict) -> No
     digests = {book["digest"] for book in books.values()}
     values = {json.dumps(book["values"], sort_keys=True) for book in books.values()}
     if len(digests) != 1 or len(values) != 1:
-        verdict.count("diverged", [f"the last states differ: {sorted(books)}"])
+        verdict.count("diverged", [f"the final states differ: {sorted(books)}"])
     asked = {_name(row) for row in rows}
     for who, book in books.items():
         places = places_in(book)
         for row in rows:
             held = places.get(_name(row))
             if row["ok"] and row["via"] == "log" and held != row["place"]:
-                lost.setdefault(_name(row), f"was acknowledged at {row['place']}, {who} has it at {held}")
-        doubled |= {(client, number): f"once more at {at}" for client, number, at in book["again"]}
-        unasked |= {name: f"{who} has it" for name in places if name not in asked}
+                lost.setdefault(
+                    _name(row), f"was acknowledged at index {row['place']}, but {who} has it at {held}"
+                )
+        doubled |= {(client, number): f"was applied again at index {at}" for client, number, at in book["again"]}
+        unasked |= {name: f"was never requested, but {who} applied it" for name in places if name not in asked}
         back |= dict.fromkeys(book["epochs_back"], f"in the state of {who}")
     for kind, found in (("lost", lost), ("doubled", doubled), ("unasked", unasked), ("epochs back", back)):
         verdict.count(kind, (f"{what} {text}" for what, text in found.items()))
@@ -113,14 +115,14 @@ def judge_tenures(tenures: list[Tenure], verdict: Verdict) -> None:
     for each in sorted(tenures, key=lambda tenure: tenure.since):
         if latest is not None and each.since <= latest.until:
             both_ms = (min(each.until, latest.until) - each.since) / 1e6
-            overlaps.append(f"for {both_ms:.1f} ms {each} and {latest}")
+            overlaps.append(f"{each} and {latest} overlap for {both_ms:.1f} ms")
         if latest is None or each.until > latest.until:
             latest = each
     verdict.count("two hosts", overlaps)
     owners: dict[int, set[str]] = {}
     for each in tenures:
         owners.setdefault(each.term, set()).add(each.who)
-    verdict.count("two hosts", (f"of term {term}: {sorted(who)}" for term, who in owners.items() if len(who) > 1))
+    verdict.count("two hosts", (f"in term {term}: {sorted(who)}" for term, who in owners.items() if len(who) > 1))
 
 
 def judge_news(folder: Path, verdict: Verdict) -> None:

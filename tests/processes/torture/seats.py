@@ -97,10 +97,10 @@ class Seat:
     def ask(self, do: str, seconds: float = OPEN_S, **arguments: Any) -> dict[str, Any]:
         """Send the worker a command and wait for its reply. Raises ChildFailed if the command fails."""
         if self.child is None:
-            raise ChildFailed(f"{self.name} is not there")
+            raise ChildFailed(f"{self.name} is not running")
         answer = self.child.ask(do, seconds, **arguments)
         if "refused" in answer:
-            raise ChildFailed(f"{self.name} was asked to {do}: {answer['refused']}: {answer['text']}")
+            raise ChildFailed(f"{self.name} refused the command {do}: {answer['refused']}: {answer['text']}")
         return answer
 
     def kill(self) -> bool:
@@ -158,7 +158,7 @@ class Seat:
         self.child = None
         was_refused = not self._is_open and self._ground.was_full(self.number, self._began)
         if not (was_refused and any("StorageFailed" in line for line in errors)):
-            self.failures.append(f"{self.name} ended by itself with status {status}: {''.join(errors)}")
+            self.failures.append(f"{self.name} exited unexpectedly with status {status}: {''.join(errors)}")
 
 
 def host_among(seats: list[Seat], now_ns: int) -> int | None:

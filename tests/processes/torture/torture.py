@@ -99,12 +99,12 @@ class Torture:
         founder, *others = self._seats
         self._start(founder, found=True)
         founder.wait_until_open()
-        self._until(lambda: founder.ask("status")["is_host"], "the founder does not host", DEADLINE_S)
+        self._until(lambda: founder.ask("status")["is_host"], "the first member is not the host", DEADLINE_S)
         ticket = founder.ask("invite", uses=len(others))["ticket"]
         for seat in others:
             self._start(seat, ticket=ticket)
             seat.wait_until_open()
-        self._until(self._is_complete, "the members do not vote", DEADLINE_S)
+        self._until(self._is_complete, "not all members are voters", DEADLINE_S)
 
     def _storm(self) -> None:
         """Run one fault phase: inject each fault on schedule, and undo it when its duration has passed."""
@@ -126,7 +126,7 @@ class Torture:
         self._ground.heal()
         for seat in self._seats:
             seat.go_on()
-        self._until(self._are_open, f"not all members open: {[seat.failures for seat in self._seats]}", OPEN_S)
+        self._until(self._are_open, f"not all members are open: {[seat.failures for seat in self._seats]}", OPEN_S)
         self._demand_progress()
         since = true_ns()
         time.sleep(CALM_S)
@@ -149,7 +149,7 @@ class Torture:
             try:
                 seat.child.wait(number, max(0.0, began + DEADLINE_S - time.monotonic()))
             except ChildFailed as error:
-                raise NoProgress(f"all is well, and {seat.name} has nothing accepted: {error}") from None
+                raise NoProgress(f"{seat.name} could not commit a request after recovery: {error}") from None
         self._healed_s = max(self._healed_s, time.monotonic() - began)
 
     def _replace(self, seat: Seat) -> None:
@@ -169,7 +169,7 @@ class Torture:
         for seat, number in asked:
             assert seat.child is not None
             seat.child.wait(number, DEADLINE_S)
-        self._until(self._is_complete, "the members do not become equal", DEADLINE_S)
+        self._until(self._is_complete, "the members have not converged", DEADLINE_S)
         return {seat.name: json.loads(Path(seat.ask("dump")["path"]).read_text()) for seat in self._seats}
 
     # --- faults ---
