@@ -1,1 +1,1 @@
-"""Real windows under Xvfb, worked by xdotool as a person would, looked at by their probe and their pictures."""
+"""UI tests that run real windows under Xvfb, drive them with xdotool, and inspect their probe files and pixels."""

@@ -1,4 +1,4 @@
-"""One X server for all tests here, a screen of windows for each."""
+"""Fixtures for the UI tests: one X server per session, and a separate set of windows per test."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def display(require: Require) -> Iterator[Display]:
 
 @pytest.fixture
 def screen(display: Display, tmp_path: Path, relaxed_timing: None) -> Iterator[Screen]:
-    """Yield what opens windows, and ends them."""
+    """Yield a launcher for game windows, and kill the windows after the test."""
     shown = Screen(display, tmp_path)
     yield shown
     shown.close()

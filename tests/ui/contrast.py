@@ -1,4 +1,4 @@
-"""How well the letters of a page stand out, by the colours that are drawn: WCAG 2.1, section 1.4.3."""
+"""Computes the contrast between a page's text and its background, as defined in WCAG 2.1, section 1.4.3."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from demo_game.window.drawing.shapes import Ink, Mesh, mixed
 
 
 def contrast(one: Colour, other: Colour) -> float:
-    """Return the ratio of two colours: 1 for equal ones, 21 for black and white."""
+    """Return the contrast ratio of two colors, from 1 (identical) to 21 (black and white)."""
     light, dark = sorted((_luminance(one), _luminance(other)), reverse=True)
     return (light + 0.05) / (dark + 0.05)
 
@@ -22,7 +22,7 @@ def _luminance(colour: Colour) -> float:
 
 
 def contrasts(page: Page, above: int = 0) -> Iterator[tuple[Text, float]]:
-    """Yield every text from a layer up, with its least contrast to what lies below it."""
+    """Yield each text item on layer `above` or higher, with its lowest contrast ratio against its background."""
     drawn = sorted((item for item in page.items if isinstance(item, Shape)), key=lambda item: -item.layer)
     boxes = [_box(item.mesh) for item in drawn]
     for text in page.items:
@@ -32,7 +32,7 @@ def contrasts(page: Page, above: int = 0) -> Iterator[tuple[Text, float]]:
 
 
 def _at(text: Text, below: list[tuple[Mesh, tuple[float, ...]]], part: float, page: Page) -> float:
-    """Return the contrast at a part of a text's width."""
+    """Return a text item's contrast ratio at the fraction `part` of its width."""
     width = page.look.measure(text.words, text.size, text.bold)
     left = {"left": text.x, "center": text.x - width / 2, "right": text.x - width}[text.anchor]
     x, y = left + part * width, text.y
@@ -41,7 +41,7 @@ def _at(text: Text, below: list[tuple[Mesh, tuple[float, ...]]], part: float, pa
         if x0 <= x <= x1 and y0 <= y <= y1:
             shades += _over(mesh, x, y)
             if shades and shades[-1][3] == 255:
-                break  # nothing is seen through it
+                break  # opaque, so lower shapes are hidden
     ground = BACKGROUND
     for shade in reversed(shades):
         ground = mixed(ground, shade[:3], round(100 * shade[3] / 255))
@@ -54,7 +54,7 @@ def _box(mesh: Mesh) -> tuple[float, float, float, float]:
 
 
 def _over(mesh: Mesh, x: float, y: float) -> list[Ink]:
-    """Return the colours of the triangles over a point, from above, down to one that hides the rest."""
+    """Return the colors of the triangles that cover a point, from the topmost down to the first opaque one."""
     points, inks = mesh.points, mesh.inks
     found = []
     for start in range(len(points) - 6, -1, -6):

@@ -1,6 +1,6 @@
-"""`python -m tests.ui.gallery DIR`: a screenshot of every screen at 1280x720 and 960x540, to be looked at.
+"""Saves a screenshot of every screen at 1280x720 and 960x540, for visual review.
 
-Starts a screen of its own if there is none.
+Run `python -m tests.ui.gallery DIR`. If `DISPLAY` is not set, the script starts its own X server.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ NOW = 1_000.0
 
 
 def drawn(size: tuple[int, int], only: str = "") -> Iterator[tuple[str, GameWindow]]:
-    """Yield every screen's name and a window that shows it."""
+    """Yield the name of each screen whose name contains `only`, and a window that shows that screen."""
     from demo_game.play.session import SessionConfig
     from demo_game.window.main import GameWindow, WindowOptions
     from demo_game.window.member.saved import Saved
@@ -53,7 +53,7 @@ def drawn(size: tuple[int, int], only: str = "") -> Iterator[tuple[str, GameWind
 
 
 def main(folder: Path, only: str = "") -> int:
-    """Write the gallery."""
+    """Save the screenshots to `folder`, and return the exit status."""
     from tests.ui.screen import Display
 
     display = None

@@ -1,4 +1,7 @@
-"""`python -m tests.ui.measured FILE SIZE...`: what every screen really shows, measured after it was drawn."""
+"""Draws every screen and saves the measured bounds of its text and click targets as JSON.
+
+Run `python -m tests.ui.measured FILE SIZE...`.
+"""
 
 from __future__ import annotations
 
@@ -12,11 +15,11 @@ from demo_game.window.screens.host_banner import LAYER as BANNER_LAYER
 from tests.ui.gallery import drawn
 
 CAP, DESCENT = 0.42, 0.42
-"""How far letters reach above and below the middle of their line, in sizes."""
+"""How far glyphs extend above and below the middle of a line, as fractions of the font size."""
 
 
 def text_facts(text: Text, width: float) -> dict[str, Any]:
-    """Return where a text's letters are."""
+    """Return a text item's content, bounding box and layer."""
     left = {"left": text.x, "center": text.x - width / 2, "right": text.x - width}[text.anchor]
     return {
         "words": text.words,
@@ -32,7 +35,7 @@ def text_facts(text: Text, width: float) -> dict[str, Any]:
 
 
 def main(out: Path, sizes: list[str]) -> None:
-    """Draw and measure."""
+    """Draw every screen at each size, and write the measurements to `out`."""
     found: dict[str, list[dict[str, Any]]] = {}
     for size in sizes:
         width, height = map(int, size.split("x"))

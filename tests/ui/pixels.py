@@ -1,4 +1,4 @@
-"""What an X window shows, as pixels: read by `xwd`, written as PNG."""
+"""Captures an X window's pixels with `xwd` and saves them as PNG."""
 
 from __future__ import annotations
 
@@ -13,20 +13,20 @@ Colour = tuple[int, int, int]
 
 @dataclass(frozen=True)
 class Pixels:
-    """A picture; rows from the top, three bytes a pixel."""
+    """An RGB image, stored top row first with three bytes per pixel."""
 
     width: int
     height: int
     rows: bytes
 
     def at(self, x: float, y: float) -> Colour:
-        """Return the colour of a pixel."""
+        """Return the color of a pixel."""
         start = 3 * (round(y) * self.width + round(x))
         red, green, blue = self.rows[start : start + 3]
         return red, green, blue
 
     def save(self, path: Path) -> Path:
-        """Write a PNG file (ISO 15948: signature, header, one compressed run of rows, end)."""
+        """Save the image as a PNG file (ISO 15948) with a single IDAT chunk, and return the path."""
         path.parent.mkdir(parents=True, exist_ok=True)
         row = 3 * self.width
         raw = b"".join(b"\0" + self.rows[start : start + row] for start in range(0, len(self.rows), row))
@@ -41,7 +41,7 @@ def _chunk(kind: bytes, body: bytes) -> bytes:
 
 
 def read_window(window: str, environment: dict[str, str]) -> Pixels:
-    """Read what a window shows; what other windows cover is not there."""
+    """Capture a window's contents. Areas that other windows cover are not captured."""
     command = ["xwd", "-silent", "-id", window]
     raw = subprocess.run(command, env=environment, capture_output=True, check=True, timeout=20).stdout
     header = struct.unpack(">25I", raw[:100])
@@ -49,7 +49,7 @@ def read_window(window: str, environment: dict[str, str]) -> Pixels:
     start = size + 12 * colours
     rows = bytearray(3 * width * height)
     for y in range(height):
-        line = raw[start + y * row : start + y * row + 4 * width]  # blue, green, red, nothing
+        line = raw[start + y * row : start + y * row + 4 * width]  # blue, green, red, padding
         here = 3 * width * y
         for channel in range(3):
             rows[here + channel : here + 3 * width : 3] = line[2 - channel :: 4]

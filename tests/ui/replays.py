@@ -1,4 +1,4 @@
-"""A short game, played by the machine alone, as a replay."""
+"""Builds the replay of a short game by applying commands directly to the state machine."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class RecordedTable(Hexhold):
 
 @lru_cache(maxsize=16)
 def short_game(rounds: int = 4) -> Replay:
-    """Return a game of two people and two bots on the small map; the host changes once in it."""
+    """Return the replay of a game with two humans, two bots and one host migration on the small map."""
     kept = RecordedTable()
     count = 0
 

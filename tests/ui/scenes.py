@@ -1,6 +1,6 @@
-"""Every screen of the window, with made-up tables: for the gallery and for what is checked on all of them.
+"""Sets up every screen of the game with sample data, for the gallery and the layout and contrast tests.
 
-What is shown comes from tables that the rules made; only the member behind them is made up (`Played`).
+The positions come from the real game rules. Only the connection to the cluster is faked, by `Played`.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ def member_id(number: int) -> failover.MemberId:
 
 @dataclass
 class Played:
-    """Stands where the link to a member stands."""
+    """A fake `Link` that holds a fixed table and ignores requests."""
 
     table: Table
     place: int = 0
@@ -120,7 +120,7 @@ class Played:
 def table_of(
     players: int, moves: int, *, names: tuple[str, ...] = PLAIN, small: bool = False, seed: int = 3, bots: int = 0
 ) -> Table:
-    """Return a table in the middle of a game, as bots would have played it."""
+    """Return the table after bots have played `moves` moves, or the final table if the game ends sooner."""
     position = rules.deal(balance.seed_number(seed), players, SMALL if small else STANDARD)
     history, battle = [bytes(position.owners.count(k) for k in range(players))], None
     thrown = [[0, 0] for _ in range(players)]
@@ -174,13 +174,13 @@ def table_of(
 
 
 def with_turn_of(table: Table, place: int) -> Table:
-    """Return the table with another seat on turn."""
+    """Return a copy of the table in which it is the turn of the seat at index `place`."""
     assert table.position is not None
     return replace(table, position=replace(table.position, seat=place))
 
 
 def status_of(table: Table, gone: tuple[int, ...] = ()) -> failover.Status:
-    """Return what a member would say of itself at this table."""
+    """Return the host's `Status` for this table. The members whose indexes are in `gone` are disconnected."""
     people = [seat for seat in table.seats if seat.is_person]
     members = tuple(
         failover.MemberStatus(
@@ -230,7 +230,7 @@ def status_of(table: Table, gone: tuple[int, ...] = ()) -> failover.Status:
 
 
 def played(table: Table, **what: Any) -> Played:
-    """Return a link to a table at which all is well."""
+    """Return a fake link to `table` with all members connected."""
     link = Played(table, status=status_of(table), opening=TableOpening("Ada", Path("data")), **what)
     for index in (8, 16):
         link.agreement.record(index, bytes.fromhex("9c1e77a0") + bytes(12))
@@ -238,7 +238,7 @@ def played(table: Table, **what: Any) -> Played:
 
 
 def moved(link: Played, now: float, count: int = 1) -> Played:
-    """Let the host have moved, just now."""
+    """Record `count` host migrations at time `now`, and return the link."""
     for number in range(count):
         seal, table = bytes([0x7F, 0x30, number, 0xC2]), link.table
         target, silence_ms = table.seats[0].name, 74.2 + number
@@ -264,7 +264,7 @@ Shot = tuple[str, Callable[[Game], None]]
 
 
 def shots() -> Iterator[Shot]:
-    """Yield the name of each screen, and what makes a game show it."""
+    """Yield the name of each screen and a function that makes a `Game` show it."""
     lobby_table = replace(
         table_of(8, 0, names=NAMES), phase=Phase.LOBBY, position=None, battle=None, history=(), game=0
     )
@@ -374,7 +374,7 @@ def _learned(show: Callable[[Game], None], learned: int) -> Callable[[Game], Non
 
 
 def _few_left(table: Table) -> Table:
-    """Return the table with three territories left to the first seat, late in the game."""
+    """Return a copy of the table in round 9, with only three territories left to the first seat."""
     assert table.position is not None
     owners = bytearray(table.position.owners)
     for place in [place for place, owner in enumerate(owners) if owner == 0][3:]:
@@ -421,7 +421,7 @@ def _with_games(game: Game) -> None:
 
 
 def _with_running(count: int, *, card: bool = False) -> Callable[[Game], None]:
-    """Show the menu after so many games were left."""
+    """Return a function that shows the menu with `count` saved games to rejoin."""
 
     def show(game: Game) -> None:
         folder = game.saved.folder / "left"
@@ -444,7 +444,7 @@ def _with_running(count: int, *, card: bool = False) -> Callable[[Game], None]:
 
 
 def _by_mistake(table: Table) -> Callable[[Game], None]:
-    """Show a lobby of one's own, while a game with others still runs."""
+    """Return a function that shows a new lobby while the player's previous game is still in progress."""
 
     def show(game: Game) -> None:
         _with_running(1)(game)
@@ -531,7 +531,7 @@ def _toast(game: Game) -> None:
 
 
 def _ended(place: int, *, gave_up: bool = False) -> Callable[[Game], None]:
-    """Return what shows the end of a recorded game, as the person at a place sees it."""
+    """Return a function that shows the results of a recorded game to the player in seat `place`."""
 
     def show(game: Game) -> None:
         from demo_game.replay.replay import tables

@@ -1,4 +1,4 @@
-"""A screen with a window manager, and Hexhold's windows on it: started, clicked, typed into, looked at."""
+"""Runs Hexhold windows on a virtual X display, sends them mouse and keyboard input, and inspects them."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ _displays = itertools.count()
 
 
 def missing() -> list[str]:
-    """Return the programs that are not there."""
+    """Return the required programs that are not installed."""
     return [tool for tool in TOOLS if shutil.which(tool) is None]
 
 
 class Display:
-    """One X server, with nothing but a window manager on it."""
+    """An Xvfb server with a window manager."""
 
     def __init__(self) -> None:
         # Xvfb would pick the same free number in each network namespace, and all of them share /tmp/.X11-unix.
@@ -58,7 +58,7 @@ class Display:
         )
         os.close(write)
         with os.fdopen(read) as told:
-            told.readline()  # it accepts connections now
+            told.readline()  # Xvfb writes the display number once it accepts connections
         self._manager = subprocess.Popen(
             ["openbox", "--sm-disable"],
             env=self.environment(),
@@ -68,26 +68,29 @@ class Display:
         until(lambda: "openbox" in self.run("wmctrl", "-m").lower() or None, "no window manager")
 
     def environment(self) -> dict[str, str]:
-        """Return the environment of programs on this screen."""
+        """Return the environment variables for programs that run on this display."""
         path = os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), str(ROOT)]))
         return {**os.environ, "PYTHONPATH": path, "DISPLAY": self.name, "LP_NUM_THREADS": "1", "LC_ALL": "C.UTF-8"}
 
     def run(self, *command: str) -> str:
-        """Run a tool on this screen; return what it printed, also if it failed."""
+        """Run a command on this display and return its standard output, even if the command failed."""
         done = subprocess.run(
             command, env=self.environment(), capture_output=True, text=True, check=False, timeout=DEADLINE_S
         )
         return done.stdout
 
     def close(self) -> None:
-        """End both."""
+        """Stop the window manager and the X server."""
         for process in (self._manager, self._server):
             process.terminate()
             process.wait()
 
 
 def until(seen: Callable[[], T | None], or_else: str | Callable[[], str]) -> T:
-    """Look until there is something to see; it fails with these words if it takes too long."""
+    """Poll `seen` until it returns a value other than None or False, and return that value.
+
+    Raises AssertionError with the message `or_else` after `DEADLINE_S` seconds.
+    """
     deadline = time.monotonic() + DEADLINE_S
     while True:
         value = seen()
@@ -100,7 +103,7 @@ def until(seen: Callable[[], T | None], or_else: str | Callable[[], str]) -> T:
 
 @dataclass
 class Window:
-    """One Hexhold in a window, with its process."""
+    """A Hexhold process and its window."""
 
     display: Display
     process: subprocess.Popen[bytes]
@@ -108,11 +111,11 @@ class Window:
     name: str
     _id: str = field(default="", repr=False)
 
-    # --- looking ---
+    # --- inspection ---
 
     @property
     def facts(self) -> dict[str, Any]:
-        """What the last frame showed; empty before the first."""
+        """The probe file's description of the last frame, or an empty dict before the first frame."""
         try:
             return json.loads((self.folder / "probe").read_text(encoding="utf-8"))
         except (FileNotFoundError, ValueError):
@@ -120,16 +123,18 @@ class Window:
 
     @property
     def table(self) -> dict[str, Any]:
-        """What the window knows of its table."""
+        """The probe file's description of the table, or an empty dict if the window is not at a table."""
         return self.facts.get("table") or {}
 
     @property
     def words(self) -> list[str]:
-        """All texts on the screen."""
+        """All strings in the last frame."""
         return [text[0] for text in self.facts.get("texts", [])]
 
     def see(self, seen: Callable[[dict[str, Any]], T | None], what: str) -> T:
-        """Wait until the window shows something."""
+        """Wait until `seen` returns a value for the current frame, and return it. `what` describes the wait in
+        errors.
+        """
 
         def look() -> T | None:
             if self.process.poll() is not None:
@@ -140,19 +145,19 @@ class Window:
         return until(look, lambda: f"{self.name} never saw {what}; it shows {self.told()}")
 
     def sees_scene(self, scene: str) -> None:
-        """Wait for a screen, without an overlay."""
+        """Wait until the named screen is shown with no overlay."""
         self.see(lambda f: (f["scene"] == scene and not f["overlays"]) or None, f"the {scene}")
 
     def sees_overlay(self, name: str) -> None:
-        """Wait for an overlay."""
+        """Wait until the named overlay is open."""
         self.see(lambda f: name in f["overlays"] or None, f"the card {name}")
 
     def sees_words(self, part: str) -> str:
-        """Wait for a text with these words in it; return it whole."""
+        """Wait for a string on the screen that contains `part`, and return the whole string."""
         return self.see(lambda f: next((t[0] for t in f["texts"] if part in t[0]), None), repr(part))
 
     def told(self) -> str:
-        """Return what it shows, for messages of tests that fail."""
+        """Describe the window's contents for a failure message."""
         facts = self.facts
         moves = (facts.get("table") or {}).get("moves")
         return (
@@ -160,11 +165,11 @@ class Window:
         )
 
     def errors(self) -> str:
-        """Return what the process said on its standard error."""
+        """Return the last 3,000 characters of the process's output."""
         return (self.folder / "errors").read_text(encoding="utf-8", errors="replace")[-3_000:]
 
     def journal(self) -> list[dict[str, Any]]:
-        """Return what it wrote down."""
+        """Return the records in the player's journal."""
         from demo_game.play import journal as records
 
         path = self.folder / "report"
@@ -172,12 +177,12 @@ class Window:
 
     @property
     def title(self) -> str:
-        """What stands above it."""
+        """The window title."""
         return self.display.run("xdotool", "getwindowname", self.id).strip()
 
     @property
     def is_urgent(self) -> bool:
-        """Whether it asks the window manager for its player's attention."""
+        """Whether the window's X11 urgency hint is set."""
         from pyglet.libs.x11 import xlib
 
         server = xlib.XOpenDisplay(self.display.name.encode())
@@ -186,11 +191,11 @@ class Window:
         xlib.XCloseDisplay(server)
         return urgent
 
-    # --- doing ---
+    # --- input ---
 
     @property
     def id(self) -> str:
-        """The X window, found by its title, which ends with the player's name."""
+        """The X window ID. The window is found by its title, which ends with the player's name."""
 
         def find() -> str | None:
             lines = [line.split(None, 3) for line in self.display.run("wmctrl", "-l").splitlines()]
@@ -202,84 +207,84 @@ class Window:
         return self._id
 
     def look_for_it_again(self) -> None:
-        """Going to the full screen and back makes another X window."""
+        """Clear the cached window ID. Entering or leaving full screen creates a new X window."""
         self._id = ""
 
     def activate(self) -> None:
-        """Bring it to the front, and give it the keyboard."""
+        """Raise the window and give it keyboard focus."""
 
         def has_focus() -> bool:
-            # A window that was just opened may take the keyboard a moment later: so it is looked at, too.
+            # A newly opened window may steal the focus a moment later, so check the input focus as well.
             if self.display.run("xdotool", "getactivewindow").strip() == self.id == self.focused():
                 return True
-            self.display.run("xdotool", "windowactivate", self.id)  # `--sync` may wait for what has happened
+            self.display.run("xdotool", "windowactivate", self.id)  # `--sync` can hang if already active
             return False
 
         until(has_focus, f"{self.name} does not get the keyboard")
 
     def focused(self) -> str:
-        """Return the window that has the keyboard."""
+        """Return the ID of the window that has keyboard focus."""
         return self.display.run("xdotool", "getwindowfocus").strip()
 
     def click_at(self, x: float, y: float) -> None:
-        """Click at a point of the window."""
+        """Click at a position in window coordinates."""
         self.activate()
         self.display.run("xdotool", "mousemove", "--window", self.id, str(round(x)), str(round(y)), "click", "1")
 
     def point_at(self, x: float, y: float) -> None:
-        """Move the pointer to a point of the window."""
+        """Move the pointer to a position in window coordinates."""
         self.activate()
         self.display.run("xdotool", "mousemove", "--window", self.id, str(round(x)), str(round(y)))
 
     def click(self, target: str) -> None:
-        """Click on a target, once it is there."""
+        """Wait for the named click target to appear, and click its center."""
         box = self.see(lambda f: f["targets"].get(target), f"something to press called {target}")
         self.click_at(box[0] + box[2] / 2, box[1] + box[3] / 2)
 
     def keys(self, *names: str) -> None:
-        """Press keys, one after the other."""
+        """Press the named keys in order."""
         self.activate()
         self.display.run("xdotool", "key", "--delay", "25", *names)
 
     def type(self, text: str) -> None:
-        """Type a text."""
+        """Type a string."""
         self.activate()
         self.display.run("xdotool", "type", "--delay", "12", text)
 
     def pixels(self) -> Pixels:
-        """Return what it shows; it must not be covered."""
+        """Raise the window and capture its pixels."""
         self.activate()
         return read_window(self.id, self.display.environment())
 
     def screenshot(self, path: Path) -> Path:
-        """Write what it shows to a PNG file."""
+        """Save a screenshot of the window as a PNG file."""
         return self.pixels().save(path)
 
-    # --- ending ---
+    # --- shutdown ---
 
     def close(self) -> int:
-        """Close it as a person does; return the exit status."""
+        """Close the window through the window manager, and return the process's exit status."""
         self.display.run("wmctrl", "-i", "-c", self.id)
         return self.process.wait(timeout=DEADLINE_S)
 
     def kill(self) -> None:
-        """End it as a crash does."""
+        """Kill the process to simulate a crash."""
         self.process.kill()
         self.process.wait()
 
 
 class Screen:
-    """Starts windows, and ends them with itself."""
+    """Launches game windows, and kills any that remain when it is closed."""
 
     def __init__(self, display: Display, folder: Path) -> None:
         self.display, self.folder = display, folder
         self.windows: list[Window] = []
 
     def open(self, name: str, *arguments: str, size: str = "960x540", within: Sequence[str] = ()) -> Window:
-        """Start a window with its own home folder; the arguments are those of `demo-game`.
+        """Launch `demo-game` with `arguments` and a separate home folder for the player `name`.
 
-        A name that was used before opens it on the same home and data. `within` stands before the command, such as
-        one that enters a network namespace.
+        Reusing a name reuses that player's home folder and data. `within` is a command prefix, such as one that
+        enters a network namespace.
         """
         folder = self.folder / name
         folder.mkdir(exist_ok=True)
@@ -302,14 +307,14 @@ class Screen:
         return window
 
     def _place(self, size: str) -> tuple[int, int]:
-        """Return a place where no other window is."""
+        """Return the next position in a grid, so that windows do not overlap."""
         width, height = map(int, size.split("x"))
         taken = len([each for each in self.windows if each.process.poll() is None])
         columns = max(1, WIDTH // (width + 10))
         return taken % columns * (width + 10), taken // columns * (height + 40) % max(1, HEIGHT - height)
 
     def close(self) -> None:
-        """End whatever still runs."""
+        """Kill all processes that are still running."""
         for window in self.windows:
             if window.process.poll() is None:
                 window.process.send_signal(signal.SIGCONT)
@@ -319,7 +324,7 @@ class Screen:
 
 @contextmanager
 def screen(folder: Path) -> Iterator[Screen]:
-    """Yield a screen of its own."""
+    """Yield a `Screen` on a new X server."""
     display = Display()
     shown = Screen(display, folder)
     try:

@@ -1,6 +1,7 @@
-"""`python -m tests.ui.speed`: how soon the window is there, what it costs when idle, how fast it answers.
+"""Measures the window's startup time, idle CPU usage and input latency.
 
-Needs a quiet machine: nothing else should run. Each figure is a median of several, with the spread.
+Run `python -m tests.ui.speed` on an otherwise idle computer. Repeated measurements are reported as a median and a
+range.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ MOVES = 40
 
 
 def first_picture_s(shown: Screen, number: int) -> float:
-    """Return how long it takes from the start of the process to the first picture of the menu."""
+    """Return the time in seconds from process start to the first frame of the menu."""
     began = time.monotonic()
     window = shown.open(f"w{number}", "menu", size="1280x720")
     while not window.facts:
@@ -34,7 +35,7 @@ def first_picture_s(shown: Screen, number: int) -> float:
 
 
 def cpu(window: Window, seconds: float) -> float:
-    """Return what a window's process takes of a core, in per cent."""
+    """Return the CPU usage of a window's process, as a percentage of one core."""
     process = psutil.Process(window.process.pid)
     before, began = sum(process.cpu_times()[:2]), time.monotonic()
     time.sleep(seconds)
@@ -42,7 +43,7 @@ def cpu(window: Window, seconds: float) -> float:
 
 
 def answers_ms(window: Window, moves: int) -> list[float]:
-    """Play; return how long it took from each key or click of a move to the picture that shows what it did."""
+    """Play moves, and return the latency from each move's input to the frame that shows its result."""
     deadline = time.monotonic() + 90
     while len(window.facts["answers_ms"]) < moves and time.monotonic() < deadline:
         table = window.table
@@ -67,13 +68,13 @@ def answers_ms(window: Window, moves: int) -> list[float]:
 
 
 def told(what: str, values: list[float], unit: str, goal: str) -> None:
-    """Print one figure."""
+    """Print the median and range of one measurement."""
     spread = f"{min(values):.3g} to {max(values):.3g}" if len(values) > 1 else "once"
     print(f"{what:44} {statistics.median(values):7.3g} {unit:4} ({spread}; goal {goal})", flush=True)
 
 
 def main() -> int:
-    """Measure and print."""
+    """Run all measurements and print the results."""
     with tempfile.TemporaryDirectory() as folder, screen(Path(folder)) as shown:
         told("first picture of the menu", [first_picture_s(shown, k) for k in range(WINDOWS)], "s", "under 1")
         menu = shown.open("idle", "menu", size="1280x720")

@@ -1,4 +1,4 @@
-"""A first game, alone: the hints come as they are needed, and the end speaks to the player."""
+"""A new player's first solo game: hints, results, statistics and the replay."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.waiting import DEADLINE_S
 
 
 def played_to_the_end(window: Window) -> None:
-    """Let a person play as well as a medium bot."""
+    """Play the human's seat with a medium bot's moves until the game ends."""
     deadline = time.monotonic() + 2 * DEADLINE_S
     while "over" not in window.facts["overlays"]:
         assert time.monotonic() < deadline, window.told()

@@ -1,4 +1,4 @@
-"""All screens, at several sizes, with eight players and long names: nothing overruns, nothing overlaps."""
+"""Layout checks for every screen, at several sizes, with eight players and long names."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.xdist_group("pages")  # one process, so that each size 
 
 SIZES = ("960x540", "1920x800", *long("1280x720", "1920x1080", "1400x1050"))
 SLACK = 1.5
-"""Units of the page by which letters may reach into their neighbours' air."""
+"""Tolerance for overflow and overlap, in page units."""
 
 
 @pytest.fixture(scope="module", params=SIZES)
@@ -27,7 +27,7 @@ def size(request: pytest.FixtureRequest) -> str:
 
 @pytest.fixture(scope="module")
 def screens(size: str, display: Display, tmp_path_factory: pytest.TempPathFactory) -> list[dict]:
-    """Return what every screen shows at this size. pyglet needs a process of its own to draw them."""
+    """Return the measurements of every screen at this size. pyglet needs a separate process to draw them."""
     out = tmp_path_factory.mktemp("pages") / "facts.json"
     command = [sys.executable, "-m", "tests.ui.measured", str(out), size]
     done = subprocess.run(
@@ -66,7 +66,7 @@ MAY_BE_CUT = (
     "vs. ",
     "With Wilhelmina",
 )
-"""What people chose, which may be too long; and what ends with an ellipsis by itself."""
+"""Prefixes of strings that may end with an ellipsis: user input that is too long, and progress messages."""
 
 
 def test_nothing_but_names_and_tickets_is_cut(screens, size: str) -> None:
@@ -85,7 +85,7 @@ def test_no_text_lies_on_another(screens, size: str) -> None:
         for number, one in enumerate(texts):
             for other in texts[:number]:
                 if one["layer"] // 20 != other["layer"] // 20 or one["banner"] != other["banner"]:
-                    continue  # a card covers what is below it
+                    continue  # an overlay hides the text below it
                 across = min(one["right"], other["right"]) - max(one["left"], other["left"])
                 down = min(one["bottom"], other["bottom"]) - max(one["top"], other["top"])
                 assert across <= SLACK or down <= SLACK, (

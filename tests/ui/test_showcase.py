@@ -1,4 +1,4 @@
-"""The showcase in windows: its story in pictures, its figures, its end."""
+"""The showcase with windows: screenshots, measurements and cleanup."""
 
 from __future__ import annotations
 
@@ -34,14 +34,14 @@ def start(display: Display, folder: Path, *arguments: str) -> subprocess.Popen[s
 
 
 def players_in(folder: Path) -> list[int]:
-    """Return the processes that have this folder in their arguments."""
+    """Return the IDs of the processes whose command line contains `folder`."""
     found = []
     for each in Path("/proc").glob("[0-9]*/cmdline"):
         try:
             if str(folder).encode() in each.read_bytes():
                 found.append(int(each.parent.name))
         except OSError:
-            continue  # it ended meanwhile
+            continue  # the process has exited
     return found
 
 
@@ -80,7 +80,7 @@ def test_the_plug_is_pulled_by_whoever_watches(display: Display, tmp_path: Path)
     first = until(lambda: set(each) if len(each := players_in(tmp_path)) >= 3 else None, "three players")
 
     def pressed() -> bool | None:
-        # Only while a game is on does it count: so it is pressed until somebody is gone.
+        # The key works only during a game, so press it until a player exits.
         display.run("wmctrl", "-i", "-a", director[0])
         display.run("xdotool", "key", "p")
         time.sleep(0.7)

@@ -1,4 +1,4 @@
-"""A game against bots, played by keys alone and by the mouse alone."""
+"""Solo games in a real window: mouse and keyboard input, attention requests, resizing and map colors."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.ui.screen import HEIGHT, WIDTH, Screen, Window, until
 
 
 def at_the_board(screen: Screen, *options: str) -> Window:
-    """Return a window on a small solo game, at the player's turn."""
+    """Start a solo game on the small map, and return its window once it is the player's turn."""
     window = screen.open(
         "Ada",
         "solo",
@@ -52,9 +52,9 @@ def move_cursor(window: Window, key: str) -> int:
 
 
 def attack_by_key(window: Window, target: int) -> bool:
-    """Attack where the cursor is, and wait until the window is at rest; tell whether the target is chosen now.
+    """Attack the territory under the cursor, wait for the UI to settle, and return whether `target` is selected.
 
-    The new position and the attack's answer come in either order, and what is chosen changes with both.
+    The new position and the attack's reply can arrive in either order, and both affect the selection.
     """
     from demo_game.rules import rules
 
@@ -68,7 +68,7 @@ def attack_by_key(window: Window, target: int) -> bool:
 
 
 def attackable(window: Window) -> tuple[int, int]:
-    """Return an attack with many dice against few."""
+    """Return the source and target of the attack with the largest dice advantage."""
     from demo_game.rules import rules
 
     table = window.table
@@ -109,7 +109,7 @@ def test_solo_by_keys(screen: Screen) -> None:
         window.keys("Tab")
         window.see(lambda f, before=focus: f["focus"] != before or None, "the focus on the next one")
     assert window.facts["focus"] == "solo"
-    for bots in ("2", "1"):  # one is enough here: the step to fewer is the next thing
+    for bots in ("2", "1"):  # reduce to one bot; the button follows "solo" in tab order
         window.keys("Tab")
         window.see(lambda f: f["focus"] == "bots -" or None, "the choice of bots")
         window.keys("Return")
@@ -129,7 +129,7 @@ def test_solo_by_keys(screen: Screen) -> None:
     for key, chosen in (("Return", cursor), ("Escape", -1), ("Return", cursor)):
         window.keys(key)
         window.see(lambda f, chosen=chosen: f["table"]["chosen"] == chosen or None, f"{chosen} chosen by {key}")
-    if attack_by_key(window, move_cursor(window, "Tab")):  # with nothing chosen, Escape would pause
+    if attack_by_key(window, move_cursor(window, "Tab")):  # with nothing selected, Escape would pause
         window.keys("Escape")
     window.see(lambda f: f["table"]["chosen"] < 0 or None, "nothing chosen")
     for key, card in (("F1", "rules"), ("F2", "network")):

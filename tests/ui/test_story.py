@@ -1,4 +1,4 @@
-"""The story that the game is there to tell: the host goes, in every way there is, and play goes on."""
+"""Host migration with real windows: the game continues when the host quits, crashes, freezes or is cut off."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ QUICK = ("--map", "small", "--turn", "0", "--anim", "off")
 
 
 def hosted(screen: Screen, *options: str, players: int = 3) -> Window:
-    """Return a window in the lobby of its own table, with a short code."""
+    """Host a game, and return its window once the lobby shows a short code and a ticket."""
     window = screen.open("Ada", "host", "--players", str(players), *QUICK, *options)
     window.sees_scene("lobby")
     window.see(lambda f: (f["table"]["code"] and f["table"]["ticket"]) or None, "a code and a ticket")
@@ -34,7 +34,7 @@ def hosted(screen: Screen, *options: str, players: int = 3) -> Window:
 
 
 def joined_by_code(screen: Screen, name: str, windows: list[Window], *options: str) -> Window:
-    """Return a window that joined by the first window's code, typed into the menu; it is good whoever hosts."""
+    """Open a window and join by typing the first window's short code, which works whichever member is the host."""
     window = screen.open(name, "menu", "--anim", "off", *options)
 
     def type_code() -> None:
@@ -49,7 +49,7 @@ def joined_by_code(screen: Screen, name: str, windows: list[Window], *options: s
 
 
 def joined(window: Window, try_it: Callable[[], None]) -> None:
-    """Try to join from the menu; again, if the host changed meanwhile, and its code with it."""
+    """Join from the menu with `try_it`. Retry on failure, since a host migration may have changed the code."""
     for _ in range(4):
         window.sees_scene("menu")
         try_it()
@@ -60,7 +60,7 @@ def joined(window: Window, try_it: Callable[[], None]) -> None:
 
 
 def started(windows: list[Window]) -> None:
-    """Let everybody get ready, and the first start the game."""
+    """Mark all players as ready, and start the game from the first window."""
     for window in windows:
         window.see(lambda f: f["table"]["place"] >= 0 or None, "its seat")
         window.keys("r")
@@ -73,13 +73,13 @@ def started(windows: list[Window]) -> None:
 
 
 def wait_for_votes(windows: list[Window]) -> None:
-    """Wait until every window knows that all of them, up to three, have a vote."""
+    """Wait until every window sees all members as voters, up to a maximum of three."""
     for window in windows:
         window.see(lambda f: f["table"]["votes"] >= min(len(windows), 3), "the votes")
 
 
 def game_of(screen: Screen, *names: str, options: tuple[str, ...] = ()) -> list[Window]:
-    """Return windows in a game, the first one hosting."""
+    """Start a game between Ada, who creates it, and the named players, and return their windows."""
     host = hosted(screen, *options, players=1 + len(names))
     windows = [host]
     for name in names:
@@ -91,7 +91,7 @@ def game_of(screen: Screen, *names: str, options: tuple[str, ...] = ()) -> list[
 
 @contextmanager
 def ended(process: subprocess.Popen[str]) -> Iterator[None]:
-    """End a process with the block."""
+    """Terminate a process when the block exits."""
     with process:
         try:
             yield
@@ -100,7 +100,7 @@ def ended(process: subprocess.Popen[str]) -> Iterator[None]:
 
 
 def host_of(windows: list[Window]) -> Window:
-    """Return the window that hosts, once all have agreed on it for a while: a busy machine may move it about."""
+    """Return the host's window once all windows agree on the term for a while. Load can cause extra migrations."""
 
     def settled() -> Window | None:
         seen = []
@@ -115,7 +115,7 @@ def host_of(windows: list[Window]) -> Window:
 
 
 def turn_of(windows: list[Window]) -> Window:
-    """Return the window whose player is on turn."""
+    """Return the window of the player whose turn it is."""
 
     def on_turn() -> Window | None:
         tables = [(window, window.table) for window in windows]
@@ -126,9 +126,10 @@ def turn_of(windows: list[Window]) -> Window:
 
 
 def moved_from(host: Window, seen_by: Window, since: float) -> tuple[str, float, str]:
-    """Wait until a window knows that the role went from this host to another, and look what the banner says of it.
+    """Wait until `seen_by` reports a migration away from `host`, and check its banner.
 
-    Returns the new host, the ms, and the cause. `since` is a time of `time.monotonic`.
+    Returns the new host's name, the gap in milliseconds and the cause. Only migrations after `since`, a
+    `time.monotonic` value, count.
     """
 
     def look(facts: dict[str, Any]) -> list[list[Any]]:
@@ -136,7 +137,7 @@ def moved_from(host: Window, seen_by: Window, since: float) -> tuple[str, float,
         first = next((number for number, move in enumerate(moves) if move[0] == host.name), len(moves))
         return moves[first:]
 
-    # A machine that is very busy may have moved it again, even before the first new host had said anything.
+    # Under heavy load, the host may migrate again before the first new host has committed a command.
     moves = seen_by.see(
         lambda facts: found if (found := look(facts)) and found[-1][5] else None,
         f"that {host.name} hosts no more",
@@ -158,7 +159,7 @@ def moved_from(host: Window, seen_by: Window, since: float) -> tuple[str, float,
 
 
 def end_turn(window: Window, windows: list[Window]) -> None:
-    """End a turn by the key, and see that everybody saw it."""
+    """End the turn with the space bar, and wait until all windows show the next turn."""
     turn = window.table["turn"]
     window.keys("space")
     for other in windows:
@@ -166,7 +167,7 @@ def end_turn(window: Window, windows: list[Window]) -> None:
 
 
 def play_on(windows: list[Window]) -> None:
-    """Let everybody make a turn, so that it is seen to go on."""
+    """End as many turns as there are windows, to show that the game continues."""
     for _ in windows:
         end_turn(turn_of(windows), windows)
 
@@ -186,7 +187,7 @@ def test_three_windows_the_code_typed_and_the_hosts_process_killed(screen: Scree
         assert gap_ms > 0
         chat = re.compile(rf"{target} is now the host. Same dice. \d+ ms")
         assert chat.search(" ".join(window.words)), "the chat tells it, with the milliseconds"
-    # Who is gone misses his turn: the others end theirs, and a bot plays his after half a minute.
+    # The killed player cannot move. The others end their own turns, and a bot takes over after 30 seconds.
     mover = turn_of(left) if left[0].table["seat"] in {w.table["place"] for w in left} else None
     if mover is not None:
         end_turn(mover, left)

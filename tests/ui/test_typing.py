@@ -1,4 +1,4 @@
-"""Names in any language, typed with real keys: dead keys, the compose key, words in one piece."""
+"""International text input with real key events: dead keys, the compose key and multi-character sequences."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ WORD = "王小明"
 
 @pytest.fixture
 def keyboard(screen: Screen) -> Iterator[Callable[[], str]]:
-    """Yield what puts a keyboard with dead keys and a compose key in place; afterwards there is the usual one."""
+    """Yield a function that selects a layout with dead keys and a compose key. Restore the US layout afterward."""
     yield lambda: screen.display.run("setxkbmap", "us", "-variant", "intl", "-option", "compose:menu")
     screen.display.run("setxkbmap", "us", "-variant", "", "-option", "")
 
 
 @pytest.fixture
 def window(screen: Screen, keyboard: Callable[[], str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Window:
-    """Return a menu at that keyboard, with a rule that makes a word of two letters."""
+    """Return a menu window that uses the international layout, with a compose rule that produces `WORD`."""
     rules = tmp_path / "compose"
     rules.write_text(f'include "%L"\n<Multi_key> <w> <x> : "{WORD}"\n', encoding="utf-8")
     monkeypatch.setenv("XCOMPOSEFILE", str(rules))
@@ -32,7 +32,7 @@ def window(screen: Screen, keyboard: Callable[[], str], tmp_path: Path, monkeypa
 
 
 def typed(window: Window, *keys: str) -> None:
-    """Press keys in the empty line for the name."""
+    """Clear the name field and press `keys` in it."""
     window.click("name")
     window.see(lambda f: f["focus"] == "name", "the name field")
     window.keys("ctrl+u", *keys)

@@ -1,4 +1,4 @@
-"""The way back to a running game, after a crash and a mistyped code, with real windows."""
+"""Rejoining a game in progress after a crash or a mistyped code, with real windows."""
 
 from __future__ import annotations
 
@@ -18,7 +18,9 @@ def type_code(window: Window, code: str) -> None:
 
 
 def has_noted_a_game(window: Window) -> bool:
-    """Whether its menu would offer a running game; a window notes its table once a second."""
+    """Return whether the player's saved games include one in progress. A window saves its table once per
+    second.
+    """
     return any(
         game.is_running for file in window.folder.rglob("games.json") for game in Saved(file.parent).games()
     )
@@ -52,7 +54,7 @@ def test_the_game_that_goes_on_is_on_top_whatever_was_opened_since(screen: Scree
     wait_for_votes([ada, *others])
     until(lambda: has_noted_a_game(ada) or None, "Ada never noted her game")
     ada.kill()
-    ada = screen.open("Ada", "host")  # in a hurry, and another table is open
+    ada = screen.open("Ada", "host")  # opens a new table by mistake
     ada.click("back")
     ada.sees_scene("board")
     ada.kill()

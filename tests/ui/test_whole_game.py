@@ -1,4 +1,4 @@
-"""A game of two people and two bots, from the menu to the end, whose host is killed twice on the way."""
+"""A complete game with two humans and two bots, from the menu to the results, with two host crashes."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.waiting import DEADLINE_S
 
 
 def play_once(window: Window) -> bool:
-    """Make one move as a person would, by the mouse and the keys, if it is this window's turn; tell whether."""
+    """Make one move with the mouse and keyboard if it is this player's turn, and return whether it was."""
     table = window.table
     if table["phase"] != "PLAY" or table["seat"] != table["place"] or window.facts["overlays"]:
         return False
@@ -36,7 +36,7 @@ def play_once(window: Window) -> bool:
 
 
 def table_from_the_menu(screen: Screen) -> Window:
-    """Return a window that hosts a short game with two easy bots, all of it chosen by clicks."""
+    """Set up a short game with two easy bots using only mouse clicks, and return the host's window."""
     window = screen.open("Ada", "menu", "--anim", "off")
     window.sees_scene("menu")
     window.click("host")
@@ -61,7 +61,7 @@ def table_from_the_menu(screen: Screen) -> Window:
 
 
 def play_until(windows: list[Window], done: object, deadline: float) -> None:
-    """Let the people at these windows play until something is so."""
+    """Play moves in these windows until `done()` returns true."""
     while not done():  # type: ignore[operator]
         assert time.monotonic() < deadline, [window.told() for window in windows]
         moved = [play_once(window) for window in windows]
@@ -73,7 +73,7 @@ def play_until(windows: list[Window], done: object, deadline: float) -> None:
 def test_two_people_two_bots_the_host_killed_twice_and_the_game_played_to_its_end(screen: Screen) -> None:
     deadline = time.monotonic() + 4 * DEADLINE_S
     ada = table_from_the_menu(screen)
-    # Two people whose machine dies one after the other need a third vote: a friend who watches.
+    # Two players need a third voter to survive a crash, so add a spectator.
     bjorn = joined_by_code(screen, "Björn", [ada])
     watcher = joined_by_code(screen, "Chloé", [ada, bjorn])
     watcher.sees_words("Spectating. All seats are taken.")

@@ -1,4 +1,4 @@
-"""The window as Windows and macOS would have it: an X server takes their place, and says that it enlarges."""
+"""Window scaling on Windows and macOS, simulated on X11 by faking `sys.platform` and the screen's DPI."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ window.close()
 
 
 def size_on(display: Display, home: Path, *arguments: str) -> tuple[int, ...]:
-    """Return how many pixels wide and high a window is. It is also given a key that pyglet does not know."""
+    """Return a new window's size in pixels. The window also receives a key that pyglet does not recognize."""
     environment = display.environment()
     command = [sys.executable, "-c", PROGRAM, arguments[0], arguments[1], str(home), *arguments[2:]]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=60, check=False)
@@ -50,7 +50,7 @@ def size_on(display: Display, home: Path, *arguments: str) -> tuple[int, ...]:
         (("win32", "144"), (1920, 1080)),  # 150 %
         (("darwin", "192"), (2560, 1440)),  # a Retina screen
         (("linux", "144"), (1280, 720)),
-        (("win32", "144", "placed"), (1280, 720)),  # the showcase counts in pixels
+        (("win32", "144", "placed"), (1280, 720)),  # the showcase gives sizes in pixels
     ],
 )
 def test_a_window_is_as_large_as_those_of_other_programs(
