@@ -15,7 +15,9 @@ from tests.ui.screen import Display, Screen, missing
 def display(require: Require) -> Iterator[Display]:
     """Yield an X server with a window manager."""
     require(
-        not missing(), f"windows need {', '.join(missing())} (Debian's packages have these names; xwd: x11-apps)"
+        not missing(),
+        f"the UI tests need {', '.join(missing())} (install the Debian packages of those names; xwd is in "
+        "x11-apps)",
     )
     shown = Display()
     yield shown

@@ -81,5 +81,5 @@ def main(folder: Path, only: str = "") -> int:
 
 if __name__ == "__main__":
     if len(sys.argv) not in (2, 3):
-        sys.exit("give a folder to write the screenshots to: python -m tests.ui.gallery DIR")
+        sys.exit("expected a folder for the screenshots: python -m tests.ui.gallery DIR")
     sys.exit(main(Path(sys.argv[1]), *sys.argv[2:]))

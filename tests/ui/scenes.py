@@ -527,7 +527,7 @@ def _then(show: Callable[[Game], None], then: Callable[[Game], object]) -> Calla
 
 def _toast(game: Game) -> None:
     game.toast("An attack needs at least two dice.")
-    game.toast("Nobody could say whether your last move happened: look at the map, and try again if it did not.")
+    game.toast("It is not known whether your last move went through. Check the map, and try again if it did not.")
 
 
 def _ended(place: int, *, gave_up: bool = False) -> Callable[[Game], None]:

@@ -65,7 +65,7 @@ class Display:
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
         )
-        until(lambda: "openbox" in self.run("wmctrl", "-m").lower() or None, "no window manager")
+        until(lambda: "openbox" in self.run("wmctrl", "-m").lower() or None, "the window manager did not start")
 
     def environment(self) -> dict[str, str]:
         """Return the environment variables for programs that run on this display."""
@@ -138,11 +138,11 @@ class Window:
 
         def look() -> T | None:
             if self.process.poll() is not None:
-                raise AssertionError(f"{self.name} ended with {self.process.returncode}: {self.errors()}")
+                raise AssertionError(f"{self.name} exited with status {self.process.returncode}: {self.errors()}")
             facts = self.facts
             return seen(facts) if facts else None
 
-        return until(look, lambda: f"{self.name} never saw {what}; it shows {self.told()}")
+        return until(look, lambda: f"{self.name} timed out waiting for {what}; the window shows {self.told()}")
 
     def sees_scene(self, scene: str) -> None:
         """Wait until the named screen is shown with no overlay."""
@@ -150,7 +150,7 @@ class Window:
 
     def sees_overlay(self, name: str) -> None:
         """Wait until the named overlay is open."""
-        self.see(lambda f: name in f["overlays"] or None, f"the card {name}")
+        self.see(lambda f: name in f["overlays"] or None, f"the {name} overlay")
 
     def sees_words(self, part: str) -> str:
         """Wait for a string on the screen that contains `part`, and return the whole string."""
@@ -220,7 +220,7 @@ class Window:
             self.display.run("xdotool", "windowactivate", self.id)  # `--sync` can hang if already active
             return False
 
-        until(has_focus, f"{self.name} does not get the keyboard")
+        until(has_focus, f"{self.name} did not get keyboard focus")
 
     def focused(self) -> str:
         """Return the ID of the window that has keyboard focus."""
@@ -238,7 +238,7 @@ class Window:
 
     def click(self, target: str) -> None:
         """Wait for the named click target to appear, and click its center."""
-        box = self.see(lambda f: f["targets"].get(target), f"something to press called {target}")
+        box = self.see(lambda f: f["targets"].get(target), f"the click target {target!r}")
         self.click_at(box[0] + box[2] / 2, box[1] + box[3] / 2)
 
     def keys(self, *names: str) -> None:

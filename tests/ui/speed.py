@@ -76,11 +76,11 @@ def told(what: str, values: list[float], unit: str, goal: str) -> None:
 def main() -> int:
     """Run all measurements and print the results."""
     with tempfile.TemporaryDirectory() as folder, screen(Path(folder)) as shown:
-        told("first picture of the menu", [first_picture_s(shown, k) for k in range(WINDOWS)], "s", "under 1")
+        told("time to the menu's first frame", [first_picture_s(shown, k) for k in range(WINDOWS)], "s", "under 1")
         menu = shown.open("idle", "menu", size="1280x720")
         menu.sees_scene("menu")
         time.sleep(1.0)
-        told("menu, nothing happens", [cpu(menu, IDLE_S)], "%", "under 2")
+        told("CPU, idle menu", [cpu(menu, IDLE_S)], "%", "under 2")
         menu.kill()
         quiet = ("--turn", "0", "--anim", "slow")
         ada = shown.open(
@@ -98,8 +98,8 @@ def main() -> int:
         host = next(window for window in (ada, bjorn) if window.table["is_host"])
         guest = bjorn if host is ada else ada
         time.sleep(3.0)
-        told("board at somebody's turn, host", [cpu(host, IDLE_S)], "%", "-")
-        told("board at somebody's turn, guest", [cpu(guest, IDLE_S)], "%", "-")
+        told("CPU, idle board, host", [cpu(host, IDLE_S)], "%", "-")
+        told("CPU, idle board, guest", [cpu(guest, IDLE_S)], "%", "-")
         found: dict[str, list[float]] = {"host": [], "guest": []}
         deadline = time.monotonic() + 120
         while time.monotonic() < deadline and min(map(len, found.values())) < MOVES // 2:
@@ -111,7 +111,7 @@ def main() -> int:
             time.sleep(0.02)
         for who, values in found.items():
             if values:
-                told(f"from a move's input to its picture, {who}", values, "ms", "within 50")
+                told(f"latency from input to frame, {who}", values, "ms", "within 50")
     return 0
 
 

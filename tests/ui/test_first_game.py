@@ -35,7 +35,7 @@ def test_a_first_game_from_its_first_hint_to_the_statistics(screen: Screen) -> N
     window.keys("space")
     window.see(lambda f: f["table"]["turn"] > turn or None, "the end of the turn")
     my_turn(window)
-    assert not {advice.CHOOSE, advice.ATTACK, advice.END} & set(window.words), "it has learned that"
+    assert not {advice.CHOOSE, advice.ATTACK, advice.END} & set(window.words), "the hints are shown only once"
     played_to_the_end(window)
     headlines = ("You won!", "You placed ")
     said = window.see(lambda f: next((t[0] for t in f["texts"] if t[0].startswith(headlines)), None), "the result")

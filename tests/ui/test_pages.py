@@ -76,7 +76,7 @@ def test_nothing_but_names_and_tickets_is_cut(screens, size: str) -> None:
             if not words.endswith("…"):
                 continue
             known = any(words.startswith(each) or each.startswith(words[:-1].rstrip()) for each in MAY_BE_CUT)
-            assert known, f"{screen['name']} at {size}: {words!r} is cut"
+            assert known, f"{screen['name']} at {size}: {words!r} is truncated"
 
 
 def test_no_text_lies_on_another(screens, size: str) -> None:

@@ -70,7 +70,7 @@ def test_a_kill_in_windows_its_figures_and_its_pictures(display: Display, tmp_pa
         width, height = size_of(picture)
         assert picture.suffix == ".png" and (width, height) == (1280, 720)
     assert not players_in(tmp_path) and not windows(display)
-    assert not (tmp_path / "home").exists(), "players that are programs leave a person's settings alone"
+    assert not (tmp_path / "home").exists(), "automatic players must not touch the user's settings"
 
 
 @pytest.mark.long
@@ -86,7 +86,7 @@ def test_the_plug_is_pulled_by_whoever_watches(display: Display, tmp_path: Path)
         time.sleep(0.7)
         return not first <= set(players_in(tmp_path)) or None
 
-    until(pressed, "nobody was killed")
+    until(pressed, "no player was killed")
     out, errors = show.communicate(timeout=3 * DEADLINE_S)
     figures = json.loads(out)
     assert show.returncode == 0, errors

@@ -171,10 +171,10 @@ def test_a_window_that_is_not_in_front_calls_its_player(screen: Screen) -> None:
     other.activate()
     window.see(lambda f: f["table"]["turn"] > turn or None, "the end of the turn")
     my_turn(window)
-    until(lambda: window.is_urgent, "nobody was called")
+    until(lambda: window.is_urgent, "the window did not request attention")
     assert window.title.startswith("Your turn")
     window.activate()
-    until(lambda: not window.is_urgent, "it goes on calling")
+    until(lambda: not window.is_urgent, "the window still requests attention")
 
 
 def test_the_window_is_resized_and_fills_the_screen(screen: Screen) -> None:

@@ -53,7 +53,7 @@ def joined(window: Window, try_it: Callable[[], None]) -> None:
     for _ in range(4):
         window.sees_scene("menu")
         try_it()
-        window.see(lambda f: f["scene"] != "menu" or None, "that it looks for the table")
+        window.see(lambda f: f["scene"] != "menu" or None, "the join to start")
         if window.see(lambda f: f["scene"] if f["scene"] != "opening" else None, "an answer") != "menu":
             return
     raise AssertionError(f"{window.name} could not join: {window.told()}")
@@ -111,7 +111,7 @@ def host_of(windows: list[Window]) -> Window:
         (first, terms), agreed = seen[0], all(each == seen[0] for each in seen)
         return first[0] if agreed and len(first) == len(terms) == 1 else None
 
-    return until(settled, lambda: f"nobody hosts: {[window.told() for window in windows]}")
+    return until(settled, lambda: f"no stable host: {[window.told() for window in windows]}")
 
 
 def turn_of(windows: list[Window]) -> Window:
@@ -122,7 +122,7 @@ def turn_of(windows: list[Window]) -> Window:
         newest = max((table for _, table in tables), key=lambda t: (t["turn"], t["step"]))
         return next((w for w, t in tables if t["turn"] == newest["turn"] and t["place"] == t["seat"]), None)
 
-    return until(on_turn, "nobody of these is on turn")
+    return until(on_turn, "it is not the turn of any of these players")
 
 
 def moved_from(host: Window, seen_by: Window, since: float) -> tuple[str, float, str]:
@@ -140,7 +140,7 @@ def moved_from(host: Window, seen_by: Window, since: float) -> tuple[str, float,
     # Under heavy load, the host may migrate again before the first new host has committed a command.
     moves = seen_by.see(
         lambda facts: found if (found := look(facts)) and found[-1][5] else None,
-        f"that {host.name} hosts no more",
+        f"a migration away from {host.name}",
     )
     facts = seen_by.facts
     if look(facts) == moves:
@@ -153,7 +153,7 @@ def moved_from(host: Window, seen_by: Window, since: float) -> tuple[str, float,
             words = f"{'You' if source == seen_by.name else source} {verb}. {words}"
         assert facts["table"]["banner"] == ["moved", words]
         assert words in [text[0] for text in facts["texts"]], "the banner is on the screen"
-    assert all(before == after for *_, before, after, _ in moves if after), f"somebody rerolled: {moves}"
+    assert all(before == after for *_, before, after, _ in moves if after), f"the dice changed: {moves}"
     _, target, gap_ms, cause, *_ = moves[0]
     return target, gap_ms, cause
 
@@ -186,7 +186,7 @@ def test_three_windows_the_code_typed_and_the_hosts_process_killed(screen: Scree
         assert target in {other.name for other in left} and cause == "crashed"
         assert gap_ms > 0
         chat = re.compile(rf"{target} is now the host. Same dice. \d+ ms")
-        assert chat.search(" ".join(window.words)), "the chat tells it, with the milliseconds"
+        assert chat.search(" ".join(window.words)), "the chat shows the migration and its duration"
     # The killed player cannot move. The others end their own turns, and a bot takes over after 30 seconds.
     mover = turn_of(left) if left[0].table["seat"] in {w.table["place"] for w in left} else None
     if mover is not None:

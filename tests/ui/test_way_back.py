@@ -52,7 +52,7 @@ def test_the_game_that_goes_on_is_on_top_whatever_was_opened_since(screen: Scree
     others.append(joined_by_code(screen, "Chloé", [ada]))
     started([ada, *others])
     wait_for_votes([ada, *others])
-    until(lambda: has_noted_a_game(ada) or None, "Ada never noted her game")
+    until(lambda: has_noted_a_game(ada) or None, "Ada's game was never saved")
     ada.kill()
     ada = screen.open("Ada", "host")  # opens a new table by mistake
     ada.click("back")
