@@ -20,7 +20,7 @@ def played_to_the_end(window: Window) -> None:
             time.sleep(0.02)
 
 
-def test_a_first_game_from_its_first_hint_to_the_statistics(screen: Screen) -> None:
+def test_first_game_shows_hints_then_results_statistics_and_a_replay(screen: Screen) -> None:
     options = ("--players", "2", "--map", "small", "--rounds", "3", "--bot-delay", "0.05", "--anim", "off")
     window = screen.open("Ada", "solo", *options, "--bot-skill", "easy")
     window.sees_scene("board")

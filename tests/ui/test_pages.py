@@ -37,7 +37,7 @@ def screens(size: str, display: Display, tmp_path_factory: pytest.TempPathFactor
     return json.loads(out.read_text(encoding="utf-8"))[size]
 
 
-def test_no_text_is_wider_than_its_room_and_none_leaves_the_page(screens, size: str) -> None:
+def test_text_fits_its_allotted_width_and_stays_on_the_page(screens, size: str) -> None:
     assert len(screens) > 25, "the screens were drawn"
     for screen in screens:
         width, height = screen["page"]
@@ -69,7 +69,7 @@ MAY_BE_CUT = (
 """Prefixes of strings that may end with an ellipsis: user input that is too long, and progress messages."""
 
 
-def test_nothing_but_names_and_tickets_is_cut(screens, size: str) -> None:
+def test_only_names_and_tickets_are_truncated(screens, size: str) -> None:
     for screen in screens:
         for text in screen["texts"]:
             words = text["words"]
@@ -79,7 +79,7 @@ def test_nothing_but_names_and_tickets_is_cut(screens, size: str) -> None:
             assert known, f"{screen['name']} at {size}: {words!r} is truncated"
 
 
-def test_no_text_lies_on_another(screens, size: str) -> None:
+def test_no_text_overlaps_other_text(screens, size: str) -> None:
     for screen in screens:
         texts = screen["texts"]
         for number, one in enumerate(texts):
@@ -93,7 +93,7 @@ def test_no_text_lies_on_another(screens, size: str) -> None:
                 )
 
 
-def test_whatever_can_be_pressed_is_on_the_page_and_large_enough(screens, size: str) -> None:
+def test_click_targets_are_on_the_page_and_large_enough(screens, size: str) -> None:
     for screen in screens:
         width, height = screen["page"]
         for name, (x, y, wide, high) in screen["targets"].items():
@@ -102,7 +102,7 @@ def test_whatever_can_be_pressed_is_on_the_page_and_large_enough(screens, size: 
             assert wide >= 24 and high >= 22, f"{where} is hard to hit"
 
 
-def test_the_gallery_writes_a_picture_of_every_screen_at_both_sizes(display: Display, tmp_path: Path) -> None:
+def test_gallery_saves_screenshots_at_both_sizes(display: Display, tmp_path: Path) -> None:
     command = [sys.executable, "-m", "tests.ui.gallery", str(tmp_path), "menu"]
     done = subprocess.run(
         command, cwd=ROOT, env=display.environment(), capture_output=True, text=True, check=False

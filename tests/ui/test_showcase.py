@@ -56,7 +56,7 @@ def windows(display: Display) -> list[str]:
     return [line for line in display.run("wmctrl", "-l").splitlines() if "Hexhold" in line]
 
 
-def test_a_kill_in_windows_its_figures_and_its_pictures(display: Display, tmp_path: Path) -> None:
+def test_showcase_survives_a_kill_and_saves_measurements_and_screenshots(display: Display, tmp_path: Path) -> None:
     pictures = tmp_path / "pictures"
     options = ("--players", "3", "--windows", "2", "--kills", "1", "--rounds", "1")
     show = start(display, tmp_path, *options, "--record", str(pictures))
@@ -74,7 +74,7 @@ def test_a_kill_in_windows_its_figures_and_its_pictures(display: Display, tmp_pa
 
 
 @pytest.mark.long
-def test_the_plug_is_pulled_by_whoever_watches(display: Display, tmp_path: Path) -> None:
+def test_viewer_can_kill_the_host_with_a_key(display: Display, tmp_path: Path) -> None:
     show = start(display, tmp_path, "--players", "3", "--windows", "1", "--kills", "0")
     director = until(lambda: [w.split()[0] for w in windows(display) if "showcase" in w] or None, "no window")
     first = until(lambda: set(each) if len(each := players_in(tmp_path)) >= 3 else None, "three players")
@@ -95,7 +95,7 @@ def test_the_plug_is_pulled_by_whoever_watches(display: Display, tmp_path: Path)
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, None], ids=["interrupted", "closed"])
-def test_ended_in_the_middle_it_leaves_nothing_behind(
+def test_stopping_the_showcase_early_leaves_no_processes_or_windows(
     display: Display, tmp_path: Path, number: signal.Signals | None
 ) -> None:
     show = start(display, tmp_path, "--players", "3", "--windows", "1")
@@ -112,7 +112,7 @@ def test_ended_in_the_middle_it_leaves_nothing_behind(
     assert not players_in(tmp_path) and not windows(display)
 
 
-def test_a_display_that_cannot_be_used_is_named_in_one_line(display: Display, tmp_path: Path) -> None:
+def test_unusable_display_gives_a_one_line_error(display: Display, tmp_path: Path) -> None:
     command = [sys.executable, "-m", "demo_game", "showcase", "--record", str(tmp_path / "pictures")]
     environment = {**display.environment(), "DISPLAY": ":99"}
     done = subprocess.run(

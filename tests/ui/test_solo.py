@@ -77,7 +77,7 @@ def attackable(window: Window) -> tuple[int, int]:
     return best.source, best.target
 
 
-def test_solo_by_the_mouse(screen: Screen) -> None:
+def test_solo_game_can_be_played_with_the_mouse(screen: Screen) -> None:
     window = at_the_board(screen)
     source, target = attackable(window)
     step = window.table["step"]
@@ -100,7 +100,7 @@ def test_solo_by_the_mouse(screen: Screen) -> None:
     assert window.close() == 0
 
 
-def test_solo_by_keys(screen: Screen) -> None:
+def test_solo_game_can_be_played_with_the_keyboard(screen: Screen) -> None:
     window = screen.open("Ada", "menu", "--anim", "off")
     window.sees_scene("menu")
     for _ in range(20):
@@ -159,7 +159,7 @@ def test_solo_by_keys(screen: Screen) -> None:
     assert window.close() == 0
 
 
-def test_a_window_that_is_not_in_front_calls_its_player(screen: Screen) -> None:
+def test_background_window_requests_attention_on_the_players_turn(screen: Screen) -> None:
     window = at_the_board(screen, "--bot-delay", "1.5")
     until(lambda: window.title == "Your turn · Hexhold · Ada", lambda: f"its title is {window.title}")
     assert not window.is_urgent, "it is in front"
@@ -177,7 +177,7 @@ def test_a_window_that_is_not_in_front_calls_its_player(screen: Screen) -> None:
     until(lambda: not window.is_urgent, "the window still requests attention")
 
 
-def test_the_window_is_resized_and_fills_the_screen(screen: Screen) -> None:
+def test_window_can_be_resized_and_switched_to_full_screen(screen: Screen) -> None:
     window = at_the_board(screen)
     for width, height in ((1100, 900), (1500, 560), (960, 540)):
         window.display.run("xdotool", "windowsize", "--sync", window.id, str(width), str(height))
@@ -199,7 +199,7 @@ def test_the_window_is_resized_and_fills_the_screen(screen: Screen) -> None:
 
 
 @pytest.mark.parametrize("size", ["960x540", *long("1280x720", "1600x900")])
-def test_every_territory_has_its_owners_colour(screen: Screen, size: str) -> None:
+def test_every_territory_is_drawn_in_its_owners_color(screen: Screen, size: str) -> None:
     from collections import Counter
 
     from demo_game.rules.palette import BACKGROUND, SEATS

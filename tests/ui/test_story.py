@@ -172,7 +172,7 @@ def play_on(windows: list[Window]) -> None:
         end_turn(turn_of(windows), windows)
 
 
-def test_three_windows_the_code_typed_and_the_hosts_process_killed(screen: Screen) -> None:
+def test_game_continues_after_the_host_is_killed_and_the_host_can_rejoin(screen: Screen) -> None:
     windows = game_of(screen, "Björn", "Chloé")
     play_on(windows)
     host = host_of(windows)
@@ -204,7 +204,7 @@ def test_three_windows_the_code_typed_and_the_hosts_process_killed(screen: Scree
         window.see(lambda f: f["table"]["agreement"][1:] == [3, 3] or None, "that three agree again")
 
 
-def test_the_host_closes_its_window_and_comes_back_to_the_same_seat(screen: Screen) -> None:
+def test_host_that_closes_its_window_hands_over_and_can_rejoin_its_seat(screen: Screen) -> None:
     windows = game_of(screen, "Björn", "Chloé")
     host = host_of(windows)
     left = [window for window in windows if window is not host]
@@ -220,7 +220,7 @@ def test_the_host_closes_its_window_and_comes_back_to_the_same_seat(screen: Scre
 
 @pytest.mark.long
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-def test_a_signal_leaves_in_good_order(screen: Screen, number: signal.Signals) -> None:
+def test_host_hands_over_on_sigint_and_sigterm(screen: Screen, number: signal.Signals) -> None:
     windows = game_of(screen, "Björn", "Chloé")
     host = host_of(windows)
     told_at = time.monotonic()
@@ -231,7 +231,7 @@ def test_a_signal_leaves_in_good_order(screen: Screen, number: signal.Signals) -
 
 
 @pytest.mark.long
-def test_the_lobbys_code_stays_good_when_the_role_moves(screen: Screen) -> None:
+def test_short_code_remains_valid_after_a_host_migration(screen: Screen) -> None:
     windows = [hosted(screen, players=4)]
     windows += [joined_by_code(screen, name, windows) for name in ("Björn", "Chloé")]
     code = windows[0].table["code"]
@@ -248,7 +248,7 @@ def test_the_lobbys_code_stays_good_when_the_role_moves(screen: Screen) -> None:
 
 
 @pytest.mark.long
-def test_the_lid_is_closed_and_opened_again(screen: Screen) -> None:
+def test_suspended_host_is_replaced_and_rejoins_when_resumed(screen: Screen) -> None:
     windows = game_of(screen, "Björn", "Chloé")
     host = host_of(windows)
     left = [window for window in windows if window is not host]
@@ -261,7 +261,7 @@ def test_the_lid_is_closed_and_opened_again(screen: Screen) -> None:
     play_on(windows)
 
 
-def test_a_window_that_is_blocked_keeps_its_role(screen: Screen) -> None:
+def test_host_with_a_blocked_ui_thread_remains_the_host(screen: Screen) -> None:
     windows = game_of(screen, "Björn", "Chloé", options=("--dev",))
     host = host_of(windows)
     other = next(window for window in windows if window is not host)
@@ -278,7 +278,7 @@ def test_a_window_that_is_blocked_keeps_its_role(screen: Screen) -> None:
 
 
 @pytest.mark.long
-def test_the_plug_is_pulled_by_a_button(screen: Screen) -> None:
+def test_dev_button_crashes_the_host(screen: Screen) -> None:
     windows = game_of(screen, "Björn", "Chloé", options=("--dev",))
     host = host_of(windows)
     other = next(window for window in windows if window is not host)
@@ -290,7 +290,7 @@ def test_the_plug_is_pulled_by_a_button(screen: Screen) -> None:
     other.sees_words("Next host: ")
 
 
-def test_the_hosts_cable_is_pulled_and_put_back(screen: Screen, require: Require) -> None:
+def test_host_that_is_cut_off_from_the_network_is_replaced_and_rejoins(screen: Screen, require: Require) -> None:
     try:
         check_machine("ip")
     except NoLab as reason:
@@ -361,7 +361,7 @@ def test_two_players_and_a_witness_survive_a_crash(screen: Screen) -> None:
             end_turn(other, [other])
 
 
-def test_a_player_without_a_window_says_which_state_it_has_too(screen: Screen) -> None:
+def test_headless_player_reports_its_state_digest(screen: Screen) -> None:
     ada = hosted(screen, players=2)
     command = [sys.executable, "-m", "demo_game", "join", ada.table["ticket"], "--headless", "--name", "Bo"]
     player = subprocess.Popen(
@@ -373,7 +373,7 @@ def test_a_player_without_a_window_says_which_state_it_has_too(screen: Screen) -
         ada.see(lambda f: f["table"]["agreement"][1:] == [2, 2] or None, "that both have the same state")
 
 
-def test_two_players_one_crashes_and_the_other_continues_alone(screen: Screen) -> None:
+def test_survivor_of_a_two_player_game_can_continue_alone(screen: Screen) -> None:
     windows = game_of(screen, "Björn")
     host = host_of(windows)
     other = next(window for window in windows if window is not host)
@@ -400,7 +400,7 @@ def test_two_players_one_crashes_and_the_other_continues_alone(screen: Screen) -
     play_on(both)
 
 
-def test_a_game_is_found_in_the_list_and_the_lobby_survives_its_host(screen: Screen) -> None:
+def test_listed_game_can_be_joined_and_its_lobby_survives_a_host_crash(screen: Screen) -> None:
     host = hosted(screen)
     others = []
     for name in ("Björn", "Chloé"):
@@ -424,7 +424,7 @@ def test_a_game_is_found_in_the_list_and_the_lobby_survives_its_host(screen: Scr
     watcher.sees_words("Spectating")
 
 
-def test_joining_a_table_that_is_gone_can_be_cancelled(screen: Screen) -> None:
+def test_joining_an_unreachable_game_can_be_canceled(screen: Screen) -> None:
     host = hosted(screen)
     ticket = host.table["ticket"]
     host.kill()

@@ -55,7 +55,7 @@ def test_names_are_typed_with_dead_keys_and_the_compose_key(window: Window, full
         assert name in window.words
 
 
-def test_on_the_board_dead_keys_keep_no_command_back(screen: Screen, keyboard: Callable[[], str]) -> None:
+def test_dead_keys_do_not_swallow_shortcuts_on_the_board(screen: Screen, keyboard: Callable[[], str]) -> None:
     window = screen.open("Ada", "solo", "--players", "2", "--map", "small", "--anim", "off")
     window.sees_scene("board")
     window.see(lambda f: f["table"]["seat"] == f["table"]["place"] or None, "its turn")

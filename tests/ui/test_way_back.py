@@ -26,7 +26,7 @@ def has_noted_a_game(window: Window) -> bool:
     )
 
 
-def test_the_same_command_leads_back_after_a_mistyped_code_and_a_crash(screen: Screen) -> None:
+def test_same_command_rejoins_the_game_after_a_mistyped_code_and_a_crash(screen: Screen) -> None:
     ada = hosted(screen, players=3)
     bjorn = joined_by_code(screen, "Björn", [ada])
     data = str(screen.folder / "data")
@@ -46,7 +46,7 @@ def test_the_same_command_leads_back_after_a_mistyped_code_and_a_crash(screen: S
 
 
 @pytest.mark.long
-def test_the_game_that_goes_on_is_on_top_whatever_was_opened_since(screen: Screen) -> None:
+def test_game_in_progress_is_offered_first_even_after_another_table_was_opened(screen: Screen) -> None:
     ada = hosted(screen, players=3)
     others = [joined_by_code(screen, "Björn", [ada])]
     others.append(joined_by_code(screen, "Chloé", [ada]))

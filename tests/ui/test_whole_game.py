@@ -70,7 +70,7 @@ def play_until(windows: list[Window], done: object, deadline: float) -> None:
 
 
 @pytest.mark.long
-def test_two_people_two_bots_the_host_killed_twice_and_the_game_played_to_its_end(screen: Screen) -> None:
+def test_full_game_survives_two_host_crashes_and_all_replays_match(screen: Screen) -> None:
     deadline = time.monotonic() + 4 * DEADLINE_S
     ada = table_from_the_menu(screen)
     # Two players need a third voter to survive a crash, so add a spectator.

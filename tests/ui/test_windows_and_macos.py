@@ -53,7 +53,7 @@ def size_on(display: Display, home: Path, *arguments: str) -> tuple[int, ...]:
         (("win32", "144", "placed"), (1280, 720)),  # the showcase gives sizes in pixels
     ],
 )
-def test_a_window_is_as_large_as_those_of_other_programs(
+def test_window_size_follows_the_platforms_display_scaling(
     display: Display, tmp_path: Path, arguments: tuple[str, ...], size: tuple[int, int]
 ) -> None:
     assert size_on(display, tmp_path, *arguments) == size
