@@ -82,7 +82,7 @@ def test_solo_game_can_be_played_with_the_mouse(screen: Screen) -> None:
     source, target = attackable(window)
     step = window.table["step"]
     window.click_at(*window.table["spots"][source])
-    window.see(lambda f: f["table"]["chosen"] == source or None, "the territory chosen")
+    window.see(lambda f: f["table"]["chosen"] == source or None, "the selection")
     window.point_at(*window.table["spots"][target])
     odds = window.sees_words("%")
     assert 1 <= int(odds.strip("<>%")) <= 100
@@ -107,7 +107,7 @@ def test_solo_game_can_be_played_with_the_keyboard(screen: Screen) -> None:
         if (focus := window.facts["focus"]) == "solo":
             break
         window.keys("Tab")
-        window.see(lambda f, before=focus: f["focus"] != before or None, "the focus on the next one")
+        window.see(lambda f, before=focus: f["focus"] != before or None, "the focus to move")
     assert window.facts["focus"] == "solo"
     for bots in ("2", "1"):  # reduce to one bot; the button follows "solo" in tab order
         window.keys("Tab")
@@ -131,14 +131,14 @@ def test_solo_game_can_be_played_with_the_keyboard(screen: Screen) -> None:
         window.see(lambda f, chosen=chosen: f["table"]["chosen"] == chosen or None, f"{chosen} chosen by {key}")
     if attack_by_key(window, move_cursor(window, "Tab")):  # with nothing selected, Escape would pause
         window.keys("Escape")
-    window.see(lambda f: f["table"]["chosen"] < 0 or None, "nothing chosen")
+    window.see(lambda f: f["table"]["chosen"] < 0 or None, "an empty selection")
     for key, card in (("F1", "rules"), ("F2", "network")):
         window.keys(key)
         window.sees_overlay(card)
         window.keys(key)
         window.sees_scene("board")
     window.keys("t")
-    window.see(lambda f: f["focus"] == "chat" or None, "the chat's line")
+    window.see(lambda f: f["focus"] == "chat" or None, "the chat field")
     window.type("well met")
     window.keys("Return")
     window.sees_words("Ada: well met")
@@ -191,7 +191,7 @@ def test_window_can_be_resized_and_switched_to_full_screen(screen: Screen) -> No
     window.see(lambda f: f["size"] == [WIDTH, HEIGHT] or None, "the full screen")
     source, _ = attackable(window)
     window.click_at(*window.table["spots"][source])
-    window.see(lambda f: f["table"]["chosen"] == source or None, "the territory chosen")
+    window.see(lambda f: f["table"]["chosen"] == source or None, "the selection")
     window.keys("F11")
     window.look_for_it_again()
     window.see(lambda f: f["size"] == [960, 540] or None, "its size as before")

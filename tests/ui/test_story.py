@@ -54,7 +54,10 @@ def joined(window: Window, try_it: Callable[[], None]) -> None:
         window.sees_scene("menu")
         try_it()
         window.see(lambda f: f["scene"] != "menu" or None, "the join to start")
-        if window.see(lambda f: f["scene"] if f["scene"] != "opening" else None, "an answer") != "menu":
+        if (
+            window.see(lambda f: f["scene"] if f["scene"] != "opening" else None, "the result of the join")
+            != "menu"
+        ):
             return
     raise AssertionError(f"{window.name} could not join: {window.told()}")
 
@@ -66,7 +69,7 @@ def started(windows: list[Window]) -> None:
         window.keys("r")
         window.sees_words("You are ready")
     first = windows[0]
-    first.see(lambda f: "start" in f["targets"] or None, "that all are ready")
+    first.see(lambda f: "start" in f["targets"] or None, "all players to be ready")
     first.click("start")
     for window in windows:
         window.sees_scene("board")
@@ -75,7 +78,7 @@ def started(windows: list[Window]) -> None:
 def wait_for_votes(windows: list[Window]) -> None:
     """Wait until every window sees all members as voters, up to a maximum of three."""
     for window in windows:
-        window.see(lambda f: f["table"]["votes"] >= min(len(windows), 3), "the votes")
+        window.see(lambda f: f["table"]["votes"] >= min(len(windows), 3), "all voters")
 
 
 def game_of(screen: Screen, *names: str, options: tuple[str, ...] = ()) -> list[Window]:
@@ -178,7 +181,7 @@ def test_game_continues_after_the_host_is_killed_and_the_host_can_rejoin(screen:
     host = host_of(windows)
     left = [window for window in windows if window is not host]
     for window in left:
-        window.see(lambda f: f["table"]["agreement"][2] == 3 or None, "that three agree")
+        window.see(lambda f: f["table"]["agreement"][2] == 3 or None, "matching digests")
     killed_at = time.monotonic()
     host.kill()
     for window in left:
@@ -201,7 +204,7 @@ def test_game_continues_after_the_host_is_killed_and_the_host_can_rejoin(screen:
     )
     play_on(everybody)
     for window in everybody:
-        window.see(lambda f: f["table"]["agreement"][1:] == [3, 3] or None, "that three agree again")
+        window.see(lambda f: f["table"]["agreement"][1:] == [3, 3] or None, "matching digests")
 
 
 def test_host_that_closes_its_window_hands_over_and_can_rejoin_its_seat(screen: Screen) -> None:
@@ -319,9 +322,9 @@ def test_host_that_is_cut_off_from_the_network_is_replaced_and_rejoins(screen: S
         host.sees_words(" to reconnect")
         assert host.table["banner"][0] == "alone" and not host.table["is_host"]
         lan.mend(names.index(host.name))
-        host.see(lambda f: f["table"]["banner"][:1] != ["alone"] or None, "the others again")
+        host.see(lambda f: f["table"]["banner"][:1] != ["alone"] or None, "a quorum")
         for window in windows:
-            window.see(lambda f: f["table"]["agreement"][1:] == [3, 3] or None, "that three agree")
+            window.see(lambda f: f["table"]["agreement"][1:] == [3, 3] or None, "matching digests")
         play_on(windows)
     finally:
         screen.close()
@@ -370,7 +373,7 @@ def test_headless_player_reports_its_state_digest(screen: Screen) -> None:
     with ended(player):
         ada.sees_words("2 of 2 seats taken")
         started([ada])
-        ada.see(lambda f: f["table"]["agreement"][1:] == [2, 2] or None, "that both have the same state")
+        ada.see(lambda f: f["table"]["agreement"][1:] == [2, 2] or None, "matching digests")
 
 
 def test_survivor_of_a_two_player_game_can_continue_alone(screen: Screen) -> None:
@@ -390,13 +393,13 @@ def test_survivor_of_a_two_player_game_can_continue_alone(screen: Screen) -> Non
     verdicts = ("No missing moves detected.", "This computer is missing ")
     other.see(lambda f: any(t[0].startswith(verdicts) for t in f["texts"]), "whether moves would be lost")
     other.click("go on")
-    other.see(lambda f: f["table"]["is_host"] or None, "that it hosts")
+    other.see(lambda f: f["table"]["is_host"] or None, "the host role")
     back = screen.open(host.name, "menu", "--anim", "off")
     back.click("rejoin")
     back.sees_scene("board")
     both = [other, back]
     for window in both:
-        window.see(lambda f: f["table"]["agreement"][1:] == [2, 2] or None, "that both agree")
+        window.see(lambda f: f["table"]["agreement"][1:] == [2, 2] or None, "matching digests")
     play_on(both)
 
 

@@ -244,9 +244,9 @@ async def test_game_keeps_running_without_usable_standard_input(
 ) -> None:
     monkeypatch.setattr("sys.stdin", given)
     seat: Any = SimpleNamespace(notify=lambda text: None)
-    with trio.move_on_after(0.5) as patience:
+    with trio.move_on_after(0.5) as scope:
         await console._TerminalPlayer.read_commands(seat)
-    assert patience.cancelled_caught is goes_on
+    assert scope.cancelled_caught is goes_on
 
 
 @pytest.mark.parametrize("command", [main, witness])
