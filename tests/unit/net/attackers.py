@@ -1,4 +1,6 @@
-"""What an attacker sends, made with the library's own parts: a ticket was leaked, or a key stolen."""
+"""Datagrams that an attacker with a leaked ticket or a stolen key could send, built with the library's own
+code.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +23,7 @@ def initiation_to(
     secrets: Secrets = SECRETS, index: int = 77, ephemeral: bytes = b"\x42" * 32,
     invite_id: bytes = handshake.NO_INVITE, version: int = 1, addresses: tuple[Address, ...] = (),
 ) -> tuple[noise.Initiator, bytes]:  # fmt: skip
-    """An initiation as its author would make it, with any field as a test wants it."""
+    """Build a handshake initiation for `bob`, and return the Noise initiator and the datagram."""
     payload = handshake.InitiationPayload(
         incarnation, previous, attempt, version, version, secrets.version, invite_id, "mallory", addresses
     )
@@ -37,7 +39,7 @@ def initiation_to(
 
 
 def initiation_by_thief_of(bob: Player, victim: MemberId, *, incarnation: int, attempt: int = 1) -> bytes:
-    """Key compromise impersonation: a first message in the name of `victim`, made with Bob's stolen static key."""
+    """Forge an initiation from `victim` using Bob's stolen static key (key compromise impersonation)."""
     payload = handshake.InitiationPayload(
         incarnation, incarnation - 1, attempt, 1, 1, SECRETS.version, handshake.NO_INVITE, "not the victim",
         (Address("198.51.100.99", 53),),
@@ -47,7 +49,8 @@ def initiation_by_thief_of(bob: Player, victim: MemberId, *, incarnation: int, a
     state = state.mix_ephemeral(noise.public_key(ephemeral))
     state = state.mix_key(noise._exchange(ephemeral, bob.member))
     state, sealed_static = state.seal(victim)
-    state = state.mix_key(noise._exchange(bob.private_key, victim))  # the thief's: Bob's key does as well as hers
+    # Diffie-Hellman is symmetric, so Bob's private key yields the same secret as the victim's.
+    state = state.mix_key(noise._exchange(bob.private_key, victim))
     _, sealed_payload = state.seal(payload.pack())
     message = noise.public_key(ephemeral) + sealed_static + sealed_payload
     key = handshake.mac1_key(bob.member, SECRETS.entry_key)
@@ -55,7 +58,10 @@ def initiation_by_thief_of(bob: Player, victim: MemberId, *, incarnation: int, a
 
 
 def with_right_mac1(bob: Player, count: int, start: int = 0) -> Iterator[bytes]:
-    """Initiations of a holder of the gate that are garbage behind their mac1; each is another one."""
+    """Yield `count` distinct initiations that have a valid mac1 but garbage content.
+
+    Computing mac1 takes only the entry key, which every ticket contains.
+    """
     key = handshake.mac1_key(bob.member, SECRETS.entry_key)
     for number in range(start, start + count):
         message = hmac.digest(b"garbage", number.to_bytes(8, "little"), "blake2s").ljust(1112, b"x")
@@ -63,18 +69,18 @@ def with_right_mac1(bob: Player, count: int, start: int = 0) -> Iterator[bytes]:
 
 
 def answered_with_mac2(bob: Player, initiation: bytes, cookie_datagram: bytes) -> bytes:
-    """What a holder of the gate, at an address that is really his, makes of a COOKIE."""
+    """Return `initiation` with a valid mac2, computed from the COOKIE that Bob sent in reply."""
     key = cookies.cookie_key(bob.member, SECRETS.entry_key)
     cookie = cookies.open_cookie_untrusted(key, cookie_datagram, initiation[1120:1136])
     return handshake.with_cookie(initiation, cookie)
 
 
 def address_number(number: int) -> Address:
-    """One of very many."""
+    """Return a pseudorandom source address derived from `number`."""
     digest = blake2s(number.to_bytes(8, "little"), digest_size=3).digest()
     return Address(f"100.{digest[0]}.{digest[1]}.{digest[2]}", 1024 + number % 60_000)
 
 
 def sent_to(network: Network, target: Address) -> list[bytes]:
-    """Every datagram that went there."""
+    """Return every datagram that was sent to `target`."""
     return [data for data, _, to in network.log if to == target]

@@ -1,5 +1,4 @@
-"""Givers and seekers of short codes, and who asks for listed games, on a LAN in memory, in virtual time; whoever
-likes listens and meddles."""
+"""An in-memory LAN with virtual time for testing short codes. Tests can observe and tamper with every datagram."""
 
 from __future__ import annotations
 
@@ -18,7 +17,11 @@ TICKET = "failover1-" + "abcdefgh" * 90
 
 
 class CodeLan:
-    """Carries datagrams between ends; `meddle` sees each and says what arrives in its place."""
+    """Delivers datagrams between short code servers, clients and listers.
+
+    Replace `meddle` to tamper with the traffic: it receives each datagram and returns the datagrams to deliver
+    instead.
+    """
 
     def __init__(self, seed: int = 0, loss: float = 0.0) -> None:
         self.random = random.Random(seed)
@@ -40,6 +43,7 @@ class CodeLan:
     def giver(
         self, number: int = 1, *, code: str = CODE, uses: int = 1, valid_s: float = 600.0, title: str = ""
     ) -> CodeServer:
+        """Add a server that gives a ticket to clients with the right code. A `title` makes the game listed."""
         address = Address(f"192.168.1.{number}", 4000)
         giver = CodeServer(
             code=code, ticket=f"{TICKET}{number}", uses=uses, valid_until=self.now + valid_s,
@@ -50,6 +54,7 @@ class CodeLan:
         return giver
 
     def seeker(self, number: int = 9, *, code: str = CODE, port: int = 5000) -> CodeClient:
+        """Add a client that tries to exchange `code` for a ticket."""
         address = Address(f"192.168.1.{number}", port)
         seeker = CodeClient(
             code=code, now=self.now, call=lambda data: self.call(data, address),
@@ -60,6 +65,7 @@ class CodeLan:
         return seeker
 
     def lister(self, number: int = 30, *, within_s: float = 1.0) -> CodeLister:
+        """Add a client that searches for listed games."""
         address = Address(f"192.168.1.{number}", 6000)
         lister = CodeLister(
             within_s=within_s, now=self.now, call=lambda data: self.call(data, address),
@@ -69,6 +75,7 @@ class CodeLan:
         return lister
 
     def call(self, data: bytes, source: Address) -> None:
+        """Broadcast a discovery query to every server."""
         for target, end in self.ends.items():
             if isinstance(end, CodeServer):
                 self.send(data, source, target)

@@ -1,4 +1,4 @@
-"""Makes the helpers beside the tests importable: pytest's importlib mode leaves `sys.path` alone."""
+"""Makes the helpers in this directory importable. pytest's importlib mode does not extend `sys.path`."""
 
 import sys
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""The network in memory, with routers of homes in it that translate addresses."""
+"""The in-memory network, extended with NATs."""
 
 from __future__ import annotations
 
@@ -12,9 +12,10 @@ from failover.net.addresses import Address
 
 
 class Router:
-    """Translates like most home routers: whom it sent something to, from that port, may answer; nobody else.
+    """A typical consumer NAT: it admits a datagram only from an address to which the mapped port has already sent.
 
-    A `fickle` one takes another port for each target (RFC 4787: address-and-port-dependent mapping).
+    With `fickle` it is a symmetric NAT, which maps each target to a different port (RFC 4787:
+    address-and-port-dependent mapping).
     """
 
     def __init__(self, number: int, *, fickle: bool = False) -> None:
@@ -25,7 +26,7 @@ class Router:
         self._next_port = 20_000
 
     def out(self, source: Address, target: Address) -> Address:
-        """As whom the datagram goes on."""
+        """Record an outgoing datagram and return its translated source address."""
         key = (source, target if self.fickle else None)
         if key not in self._ports:
             self._next_port += 7
@@ -35,33 +36,33 @@ class Router:
         return Address(self.ip, port)
 
     def into(self, source: Address, port: int) -> Address | None:
-        """Whose it is, if anybody's."""
+        """Return the internal address for an incoming datagram, or None if the NAT drops it."""
         return self._holes.get((port, source))
 
     def forget(self) -> None:
-        """All mappings are gone; new ones get other ports."""
+        """Drop all mappings. New mappings get different ports."""
         self._ports.clear()
         self._holes.clear()
 
 
 class HomeNetwork(Network):
-    """Players may live behind routers: `at_home(number, router)`."""
+    """A network whose players can be placed behind NATs with `at_home`."""
 
     def __init__(self, seed: int = 0, **options: Any) -> None:
         super().__init__(seed, **options)
         self.routers: dict[str, Router] = {}
         self.homes: dict[Address, Router] = {}
         self.blocked: set[tuple[Address, Address]] = set()
-        """Pairs (sender's own address, target as it names it) whose datagrams get lost."""
+        """Datagrams for these (source, target) pairs are dropped. Both addresses are taken before translation."""
 
     def at_home(self, number: int, router: Router, **options: Any) -> Player:
-        """A player behind that router."""
+        """Add a player behind `router`."""
         player = self.player(number, **options)
         self.move(player, router)
         return player
 
     def move(self, player: Player, router: Router) -> None:
-        """From now on the player is behind that router."""
+        """Place an existing player behind `router`."""
         self.routers[router.ip] = router
         self.homes[player.address] = router
 
@@ -72,13 +73,14 @@ class HomeNetwork(Network):
         if router is None:
             super().send(data, source, target)
         elif self.homes.get(target) is router:
-            super().send(data, source, target)  # in the same home
+            super().send(data, source, target)  # both are behind the same NAT
         elif target.ip == router.ip:
-            pass  # many routers do not turn round what is for themselves
+            pass  # no hairpinning, as with many NATs
         elif not target.ip.startswith("10."):
             super().send(data, router.out(source, target), target)
         elif target not in self.homes:
-            super().send(data, router.out(source, target), target)  # 10.x without a router stands for a public one
+            # A 10.x address that is not behind a NAT counts as public.
+            super().send(data, router.out(source, target), target)
 
     def receiver(self, source: Address, target: Address) -> Address:
         router = self.routers.get(target.ip)
@@ -88,12 +90,12 @@ class HomeNetwork(Network):
 
 
 def way(player: Player, other: Player) -> object:
-    """The place to which the first sends what is for the second."""
+    """Return the active path from `player` to `other`."""
     return player.peers._members[other.member].paths.active
 
 
 def two_homes(*, fickle: bool, **options: Any) -> tuple[HomeNetwork, Player, Player, Player]:
-    """Alice and Bob in two homes; Carol is reached by both."""
+    """Create Alice and Bob behind separate NATs, and Carol at a public address."""
     network = HomeNetwork(delay_s=0.02, **options)
     alice = network.at_home(1, Router(1, fickle=fickle))
     bob = network.at_home(2, Router(2, fickle=fickle))
@@ -103,7 +105,9 @@ def two_homes(*, fickle: bool, **options: Any) -> tuple[HomeNetwork, Player, Pla
 
 
 def relayed_in_one_home() -> tuple[HomeNetwork, Player, Player, Player]:
-    """Alice and Bob share a router, and have begun to speak by way of Carol, since nothing else got through."""
+    """Create Alice and Bob behind one NAT, relaying through Carol because their direct path was blocked at
+    first.
+    """
     network = HomeNetwork(delay_s=0.01)
     router = Router(1)
     alice, bob = network.at_home(1, router), network.at_home(2, router)
@@ -116,7 +120,7 @@ def relayed_in_one_home() -> tuple[HomeNetwork, Player, Player, Player]:
 
 
 def relayed_by(network: HomeNetwork, carol: Player) -> list[bytes]:
-    """Datagrams that left Carol and are too long to be hers."""
+    """Return the datagrams that Carol relayed, recognized by being larger than any that she originates."""
     return [data for data, source, _ in network.log if source == carol.address and len(data) > 1152]
 
 
@@ -124,7 +128,10 @@ Heard = list[tuple[float, MemberId]]
 
 
 def talk(network: Network, *players: Player, seconds: float, every: float = 0.03) -> dict[MemberId, Heard]:
-    """Everybody says something to everybody, so often, for so long; what arrived, by player."""
+    """Have each player message all the others every `every` seconds, for `seconds` seconds.
+
+    Returns the arrival time and sender of each message, keyed by recipient.
+    """
     end, number = network.now + seconds, 0
     heard: dict[MemberId, Heard] = {player.member: [] for player in players}
     while network.now < end:
@@ -141,6 +148,6 @@ def talk(network: Network, *players: Player, seconds: float, every: float = 0.03
 
 
 def longest_gap(heard: Heard, *, since: float) -> float:
-    """Between two things heard, in seconds."""
+    """Return the longest time without an arrival after `since`, in seconds."""
     times = [since, *(at for at, _ in heard)]
     return max(b - a for a, b in pairwise(times))

@@ -1,8 +1,10 @@
-"""Writes data/golden.json: `python -m tests.unit.net.make_golden`, then read the diff.
+"""Generates data/golden.json. Run `python -m tests.unit.net.make_golden`, then review the diff.
 
-A handshake with fixed keys, then one datagram for each frame and each kind of message, and a ticket; beside each,
-what it was made to say. A changed line is a changed format: members of before do not understand it.
-A new kind of message gets its sample by itself; a new frame wants a line in `frame_samples`.
+The file holds a handshake with fixed keys, a datagram for each frame type and message kind, and a ticket. Each
+datagram is stored with its expected decoded fields. A changed line means that the wire format has changed and that
+older members cannot read it.
+
+A new message kind gets a sample automatically. A new frame type needs a line in `frame_samples`.
 """
 
 from __future__ import annotations
@@ -41,7 +43,7 @@ V6_SAYS = {"family": 6, "port": 7777, "ip": "20010db8000000000000000000000007"}
 
 
 def readable(value: Any) -> Any:
-    """As JSON has it: bytes in hex, tuples as lists."""
+    """Convert `value` to JSON types: bytes become hex strings and tuples become lists."""
     if isinstance(value, bytes):
         return value.hex()
     if isinstance(value, dict):
@@ -51,7 +53,7 @@ def readable(value: Any) -> Any:
     return value
 
 
-# Messages, from their classes.
+# Sample messages, generated from their classes.
 
 
 def _member(number: int) -> MemberId:
@@ -67,11 +69,11 @@ JOINT = Membership(
 )
 SMALLEST = {Membership: Membership(frozenset((_member(1),)))}
 FULLEST = {Membership: JOINT}
-"""Classes that refuse most values."""
+"""Fixed samples for classes whose validation rejects most generated values."""
 
 
 class _Samples:
-    """Values of every type that a message may hold, each another."""
+    """Generates field values for sample messages: varied ones if `is_full`, otherwise the smallest allowed."""
 
     def __init__(self, *, is_full: bool) -> None:
         self._is_full = is_full
@@ -113,7 +115,7 @@ class _Samples:
 
 
 def says(value: Any) -> Any:
-    """A message's fields by name, as the class itself has them: the encoder takes no part."""
+    """Return a message's fields by name. They are read from the dataclass, independently of the encoder."""
     if hasattr(value, "__dataclass_fields__"):
         return {name: says(getattr(value, name)) for name in value.__dataclass_fields__}
     if isinstance(value, frozenset):
@@ -122,7 +124,7 @@ def says(value: Any) -> Any:
 
 
 def message_samples() -> list[tuple[str, dict[str, Any], bytes]]:
-    """Every kind, once full and once with as little as it can hold."""
+    """Return a fully populated and a minimal sample of each message kind, as (name, fields, encoding)."""
     found = []
     for _, cls in sorted(WIRE.kinds.items()):
         for is_full in (True, False):
@@ -137,7 +139,7 @@ def message_samples() -> list[tuple[str, dict[str, Any], bytes]]:
 
 
 def frame_samples() -> list[tuple[str, dict[str, Any], bytes]]:
-    """Every frame: its name, its fields as the page calls them, its bytes."""
+    """Return samples of each frame type as (name, fields, encoding), with the field names of wire-format.md."""
     announced = WIRE.encode(_Samples(is_full=True).message(WIRE.kinds[10]))
     install = ("InstallSnapshot", says(_Samples(is_full=True).message(WIRE.kinds[10])))
     joins = _Samples(is_full=True).message(WIRE.kinds[71])
@@ -212,7 +214,11 @@ def frame_samples() -> list[tuple[str, dict[str, Any], bytes]]:
 
 
 def _handshake() -> tuple[list[dict[str, Any]], Channel, Channel]:
-    """INITIATION, COOKIE, the same again with mac2, a RESPONSE that refuses, one that does not; the channels."""
+    """Return the datagrams of a handshake, and Alice's and Bob's resulting channels.
+
+    The datagrams are an INITIATION, a COOKIE, the INITIATION with mac2, a rejecting RESPONSE and an accepting
+    RESPONSE.
+    """
     asked = handshake.InitiationPayload(
         incarnation=10,
         previous_incarnation=9,
@@ -316,7 +322,7 @@ def _handshake() -> tuple[list[dict[str, Any]], Channel, Channel]:
 
 
 def _place(contents: dict[int, tuple[list[Any], bytes]], kind: int, said: list[Any], content: bytes) -> None:
-    """Under a counter that follows from the kind: what is added later changes no bytes of the others."""
+    """Store a sample under a counter derived from its kind, so that new samples do not change existing bytes."""
     number = 10 * kind
     while number in contents:
         number += 1
@@ -324,7 +330,7 @@ def _place(contents: dict[int, tuple[list[Any], bytes]], kind: int, said: list[A
 
 
 def golden() -> dict[str, Any]:
-    """The content of the file."""
+    """Return the contents of golden.json."""
     datagrams, alice, bob = _handshake()
     contents: dict[int, tuple[list[Any], bytes]] = {}
     for name, fields, content in frame_samples():
@@ -356,7 +362,7 @@ def golden() -> dict[str, Any]:
 
 
 def text_of(found: dict[str, Any]) -> str:
-    """As JSON whose lines a person can compare: what a datagram says on one, its bytes on the next."""
+    """Format as JSON that diffs well, with each datagram's fields on one line and its bytes on the next."""
 
     def one(value: Any) -> str:
         return json.dumps(value, ensure_ascii=False)

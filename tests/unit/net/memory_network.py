@@ -1,4 +1,4 @@
-"""A network in memory with virtual time: loss, duplicates and reordering by seed."""
+"""An in-memory network with virtual time. Loss, duplication and reordering are determined by a seed."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def announcement(player: Player, size: int) -> InstallSnapshot:
 
 
 class Network:
-    """Carries datagrams between addresses; everything random follows from the seed."""
+    """Delivers datagrams between players. All randomness derives from the seed."""
 
     def __init__(
         self,
@@ -69,12 +69,14 @@ class Network:
         self.bytes_per_s, self.buffer_s = bytes_per_s, buffer_s
         self._free_at: dict[Address, float] = {}
         self.line: dict[Address, Address] = {}
-        """Who sends through the line of another; everybody else has one of their own, of `bytes_per_s`."""
+        """Maps a sender to the address whose uplink it shares. Other senders each have their own, of
+        `bytes_per_s`.
+        """
         self._queue: list[tuple[float, int, bytes, Address, Address]] = []
         self._sent = 0
         self.players: dict[Address, Player] = {}
         self.log: list[tuple[bytes, Address, Address]] = []
-        """Every datagram ever sent: (data, source, target)."""
+        """Every datagram sent, including lost ones, as (data, source, target)."""
         self.cut: set[Address] = set()
 
     def send(self, data: bytes, source: Address, target: Address) -> None:
@@ -92,11 +94,11 @@ class Network:
             heapq.heappush(self._queue, (at, self._sent, data, source, target))
 
     def queue_s(self, line: Address) -> float:
-        """How long a datagram waits that is sent there now."""
+        """Return the current queueing delay on the uplink of `line`, in seconds."""
         return max(0.0, self._free_at.get(line, 0.0) - self.now)
 
     def receiver(self, source: Address, target: Address) -> Address:
-        """Whose datagrams those to `target` are."""
+        """Return the address of the player that receives a datagram for `target`. Subclasses translate it."""
         return target
 
     def player(self, number: int, **options: Any) -> Player:
@@ -105,7 +107,7 @@ class Network:
         return player
 
     def run(self, seconds: float) -> None:
-        """Until so much virtual time has passed."""
+        """Advance virtual time by `seconds`, delivering datagrams and firing timers."""
         end = self.now + seconds
         steps, at_before = 0, self.now
         while True:
@@ -131,7 +133,7 @@ class Network:
 
 
 class Player:
-    """A member on the network. `restart` makes its next process, with the same storage."""
+    """A member on the network. `restart` simulates a new process that uses the same storage file."""
 
     def __init__(
         self, network: Network, number: int, *, secrets: Secrets = SECRETS, name: str = "", **options: Any
@@ -166,25 +168,25 @@ class Player:
         return self.peers.member
 
     def link(self) -> LinkStatus:
-        """The network to the first of the others."""
+        """Return the status of the link to the first peer."""
         return next(iter(self.peers.links(self.network.now).values()))
 
     def received(self) -> list[object]:
-        """Messages taken from the inbox."""
+        """Empty the inbox and return its messages."""
         taken = [message for _, message in self.peers.inbox]
         self.peers.inbox.clear()
         return taken
 
 
 def meet(*players: Player) -> None:
-    """All of them are members."""
+    """Make the players members of one cluster, with known addresses."""
     everybody = {player.member: (player.address,) for player in players}
     for player in players:
         player.peers.set_members(everybody)
 
 
 def pair(network: Network, **options: Any) -> tuple[Player, Player]:
-    """Two members with a channel."""
+    """Create two members with an established channel."""
     alice, bob = network.player(1, **options), network.player(2, **options)
     meet(alice, bob)
     alice.peers.connect(bob.member, network.now)

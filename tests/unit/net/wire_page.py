@@ -1,6 +1,7 @@
-"""docs/reference/wire-format.md as a program: its tables are parsed, and bytes are read by them alone.
+"""Parses the tables in docs/reference/wire-format.md and decodes bytes using only those tables.
 
-Nothing of the library is imported here (a test looks), so what this reads, anybody can who has the page.
+This module imports nothing from the library (a test checks that), which shows that the page is a sufficient
+specification.
 """
 
 from __future__ import annotations
@@ -22,16 +23,16 @@ _LAYOUT_FIELD = re.compile(r"(?P<offset>\d+): (?P<name>[a-z0-9 ]*?[a-z]\d?)(?: (
 
 
 class Wrong(Exception):
-    """Bytes that the page does not allow."""
+    """The bytes violate the specification."""
 
 
 class BadPage(Exception):
-    """A table that does not follow the page's own rules; the text says which row."""
+    """A table does not follow the page's notation. The message identifies the row."""
 
 
 @dataclass(frozen=True)
 class Bound:
-    """The numbers between `low` and `high`, or those of `listed`."""
+    """The values allowed in a field: `low` to `high` inclusive, and only those in `listed` if it is not empty."""
 
     low: int = 0
     high: float = math.inf
@@ -44,23 +45,25 @@ class Bound:
 
 @dataclass(frozen=True)
 class Field:
-    """One field, as its row says."""
+    """A field as described in a table row."""
 
     name: str
     type: str
     bound: Bound | None = None
     on: str = ""
-    """There is it only if this field is `value`, or not 0 where `value` is None."""
+    """If set, this field is present only when the field named here equals `value`, or is nonzero if `value` is
+    None.
+    """
     value: int | None = None
 
 
 @dataclass(frozen=True)
 class Layout:
-    """One datagram."""
+    """The layout of one datagram type."""
 
     name: str
     fields: tuple[tuple[int, str, int | None], ...]
-    """Offset, name, and size; None = to the end."""
+    """The offset, name and size of each field. A size of None extends to the end of the datagram."""
     size_min: int
     size_max: int
 
@@ -74,26 +77,26 @@ class Layout:
 
 @dataclass
 class Page:
-    """What the tables say."""
+    """The parsed tables, and decoders driven by them."""
 
     text: str
     datagrams: dict[int, Layout] = field(default_factory=dict)
     reserved_datagrams: dict[int, str] = field(default_factory=dict)
     parts: dict[str, tuple[Field, ...]] = field(default_factory=dict)
     payloads: dict[str, tuple[int, tuple[Field, ...]]] = field(default_factory=dict)
-    """Of the handshake: size and fields by the name of the datagram."""
+    """The size and fields of each handshake payload, keyed by datagram name."""
     ticket: tuple[Field, ...] = ()
     announcement: tuple[Field, ...] = ()
     frames: dict[int, tuple[str, tuple[Field, ...]]] = field(default_factory=dict)
     kinds: dict[int, tuple[str, tuple[Field, ...]]] = field(default_factory=dict)
     nested: dict[str, tuple[Field, ...]] = field(default_factory=dict)
     codes: dict[int, tuple[str, tuple[Field, ...], int]] = field(default_factory=dict)
-    """Datagrams of the exchange behind a short code: name, fields, size."""
+    """The name, fields and size of each datagram of the short code exchange, keyed by type."""
 
-    # Bytes.
+    # Binary fields.
 
     def read_fields(self, fields: tuple[Field, ...], data: bytes, at: int = 0) -> tuple[dict[str, Any], int]:
-        """The values by name, and the offset behind them."""
+        """Decode `fields` starting at offset `at`, and return the values by name and the end offset."""
         found: dict[str, Any] = {}
         for each in fields:
             there = found.get(each.on, 0)
@@ -126,21 +129,21 @@ class Page:
         return listed, at
 
     def read_all(self, fields: tuple[Field, ...], data: bytes) -> dict[str, Any]:
-        """The values in bytes that hold these fields and nothing else."""
+        """Decode `fields` from `data`. Raises Wrong if any bytes are left over."""
         found, at = self.read_fields(fields, data)
         if at != len(data):
             raise Wrong(f"{len(data) - at} bytes too many")
         return found
 
     def read_payload(self, name: str, data: bytes) -> dict[str, Any]:
-        """The payload of a handshake's datagram."""
+        """Decode the payload of the handshake datagram called `name`."""
         size, fields = self.payloads[name]
         if len(data) != size:
             raise Wrong(f"payload of {len(data)} bytes")
         return self.read_all(fields, data)
 
     def read_frames(self, data: bytes) -> list[tuple[str, dict[str, Any]]]:
-        """All frames of a plaintext but PAD: name and fields."""
+        """Return the name and fields of each frame in a plaintext, skipping PAD frames."""
         found, at = [], 0
         while at < len(data):
             if data[at] not in self.frames:
@@ -154,7 +157,7 @@ class Page:
     # Messages.
 
     def read_message(self, data: bytes) -> tuple[str, dict[str, Any]]:
-        """Name and fields of one message."""
+        """Decode a CBOR message and return its name and fields."""
         array = cbor2.loads(data)
         if cbor2.dumps(array) != data:
             raise Wrong("not the one way to write this message")
@@ -205,11 +208,11 @@ def _take(data: bytes, at: int, size: int) -> bytes:
     return data[at : at + size]
 
 
-# From the text to the tables.
+# Parsing the Markdown.
 
 
 def parse(text: str) -> Page:
-    """The page in `text`. Raises BadPage where a table breaks the page's own rules."""
+    """Parse the page's Markdown. Raises BadPage if a table does not follow the notation."""
     page = Page(text)
     for heading, header, rows in _tables(text):
         match header:
@@ -232,7 +235,7 @@ def parse(text: str) -> Page:
             case ["nested", "fields"]:
                 page.nested = {name: _fields(cell, _MESSAGE_FIELD) for name, cell in rows}
             case ["type", "on the wire"]:
-                pass  # in prose; `Page._value` is its other form
+                pass  # this table is prose, implemented by hand in `Page._value`
             case _:
                 raise BadPage(f"a table of a form that nobody reads: {header}")
     return page
@@ -249,7 +252,7 @@ def _keep_fields(page: Page, what: str, heading: str, fields: tuple[Field, ...])
 
 
 def _tables(text: str) -> list[tuple[str, list[str], list[list[str]]]]:
-    """Each table: the line of text before it, its header, its rows."""
+    """Return each table as (preceding line of text, header cells, rows)."""
     found: list[tuple[str, list[str], list[list[str]]]] = []
     heading, is_inside = "", False
     for line in text.splitlines():

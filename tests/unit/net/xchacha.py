@@ -1,4 +1,4 @@
-"""HChaCha20 and XChaCha20-Poly1305 as their draft tells them, slow and obvious: an oracle with nothing of ours."""
+"""Reference implementations of HChaCha20 and XChaCha20-Poly1305 that share no code with the library."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ COLUMNS_AND_DIAGONALS = [
 
 
 def hchacha20(key: bytes, nonce: bytes) -> bytes:
-    """draft-irtf-cfrg-xchacha-03, 2.2."""
+    """Compute HChaCha20 as specified in draft-irtf-cfrg-xchacha-03, section 2.2."""
     state = [*struct.unpack("<4I", b"expand 32-byte k"), *struct.unpack("<12I", key + nonce)]
 
     def turn(target: int, other: int, mixed: int, left: int) -> None:
@@ -31,5 +31,5 @@ def hchacha20(key: bytes, nonce: bytes) -> bytes:
 
 
 def open_sealed(key: bytes, nonce: bytes, sealed: bytes, bound: bytes) -> bytes:
-    """Decrypt with XChaCha20-Poly1305 (2.3)."""
+    """Decrypt with XChaCha20-Poly1305 (section 2.3 of the draft). `bound` is the associated data."""
     return ChaCha20Poly1305(hchacha20(key, nonce[:16])).decrypt(bytes(4) + nonce[16:], sealed, bound)

@@ -1,4 +1,4 @@
-"""A storage of each kind that can be opened again, and short names for what is stored in it."""
+"""Fixtures for the storage tests: a reopenable instance of each implementation, and sample values."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parent))  # pytest's importlib mode leaves `sys.path` alone
+sys.path.insert(0, str(Path(__file__).parent))  # pytest's importlib mode does not extend `sys.path`
 
 from failover.ids import ClusterId, LogIndex, MemberId, Term
 from failover.raft.effects import HardState, SnapshotMeta, Write
@@ -20,7 +20,7 @@ from failover.storage.sqlite import SqliteStorage
 
 
 class ReopenedStorage:
-    """One storage, closed and opened again."""
+    """Holds a `Storage` that a test can close and reopen: SQLite if `path` is given, otherwise in memory."""
 
     def __init__(self, path: Path | None) -> None:
         self._path = path
@@ -30,7 +30,7 @@ class ReopenedStorage:
         return SqliteStorage(self._path) if self._path else MemoryStorage()
 
     def reopen(self) -> Storage:
-        """Close it, and return it as the next process would find it."""
+        """Close the storage and reopen it, as a restarted process would."""
         self.storage.close()
         if self._path:
             self.storage = self._open()
@@ -38,7 +38,7 @@ class ReopenedStorage:
 
 
 class Samples:
-    """Values to store, by short names."""
+    """Sample values to store, and shorthands for building them."""
 
     identity = Identity(MemberId(b"m" * 32), b"k" * 32, ClusterId(b"c" * 16))
     membership = Membership(

@@ -1,4 +1,4 @@
-"""One storage's whole life, step by step, and what it holds after each: for tests that end it in between."""
+"""A scripted sequence of storage operations, which the crash tests interrupt at every step."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def _meta(index: int, term: int) -> SnapshotMeta:
 
 
 class _Piece:
-    """A step that adds a piece to the snapshot under way."""
+    """A step that adds a chunk to the snapshot being written."""
 
     def __init__(self, held: list[Any], content: bytes) -> None:
         self._held, self._content = held, content
@@ -41,12 +41,12 @@ class _Piece:
 
 
 def pieces(life: list[Step]) -> list[Step]:
-    """The steps that are not durable when they return: all others are."""
+    """Return the steps that add snapshot chunks. Every other step is durable when it returns."""
     return [step for step in life if isinstance(step, _Piece)]
 
 
 def _snapshot_in_pieces(index: int, term: int, *, replaces_log: bool) -> list[Step]:
-    """The pieces as a member adds them, with a write of the log in between."""
+    """Return steps that write a snapshot in chunks, with an unrelated write in between."""
     held: list[Any] = []
     return [
         lambda storage: held.append(storage.snapshot_writer()),
@@ -58,7 +58,7 @@ def _snapshot_in_pieces(index: int, term: int, *, replaces_log: bool) -> list[St
 
 
 def steps() -> list[Step]:
-    """Founding, joining, appending, truncating, snapshots in pieces, compaction, notes, new runs."""
+    """Return steps that cover creation, appends, truncation, snapshots, compaction, metadata and incarnations."""
     return [
         lambda storage: storage.begin_incarnation(1000),
         lambda storage: storage.found(IDENTITY, HardState(Term(0), None, 0.1)),
@@ -71,7 +71,8 @@ def steps() -> list[Step]:
         lambda storage: storage.write((Write(3, compact_to=LogIndex(45)),)),
         lambda storage: storage.write(_append(76, 120, term=3)),
         lambda storage: storage.begin_incarnation(0),
-        *_snapshot_in_pieces(90, 4, replaces_log=True),  # of another history: all of the log goes
+        # This snapshot conflicts with the log, so the whole log is discarded.
+        *_snapshot_in_pieces(90, 4, replaces_log=True),
         lambda storage: storage.write(_append(91, 100, term=4)),
         *_snapshot_in_pieces(95, 4, replaces_log=True),
         lambda storage: storage.write((Write(4, HardState(Term(5)), None, _entries(101, 140, 5)),)),
@@ -81,7 +82,7 @@ def steps() -> list[Step]:
 
 
 def held_by(storage: SqliteStorage) -> tuple[object, ...]:
-    """All that anybody can read in it."""
+    """Return everything that can be read from `storage`, for comparison."""
     stored = storage.load()
     snapshot = b"".join(storage.read_snapshot())
     notes = tuple(storage.get_note(name) for name in ("cluster", "meanwhile", "met"))

@@ -1,9 +1,11 @@
-"""Writes data/golden.db and data/golden.json: `python -m tests.unit.storage.make_golden`, then read the diff.
+"""Generates data/golden.db and data/golden.json. Run `python -m tests.unit.storage.make_golden`, then review the
+diff.
 
-A storage with something of everything: all kinds of records, joint memberships, a snapshot with a log around it,
-all notes; and beside it what a member finds in it, in words. Both stay as they are: every later version must find
-the same in the same file. Write them anew only when the format itself changes, before the first release; after it,
-a new format gets a new file beside the old one.
+golden.db is a storage file that holds every record kind, joint memberships, a snapshot with log entries before and
+after its index, and the metadata records. golden.json lists what a member must read from it.
+
+Every later version must read the same values from the same file. Regenerate the files only if the format changes
+before the first release. After that release, add a new file for each new format and keep the old ones.
 """
 
 from __future__ import annotations
@@ -64,37 +66,36 @@ PLACE = FileLocation(b"s" * 16, b"m" * 16, 64_768, 2**63 + 1, 262_145)
 
 
 class Sayings:
-    """A state machine that remembers what was said, when and by whom."""
+    """A state machine that records each command with its sender and time."""
 
     def __init__(self) -> None:
         self.said: list[list[str]] = []
 
     def apply(self, command: bytes, context: Context) -> bytes:
-        """The reply is how much was said before."""
+        """Record the command and reply with the number of earlier commands."""
         sender = context.sender.hex()[:8] if context.sender else "host"
         self.said.append([command.decode(), sender, f"{context.time:.6f}"])
         return b"%d" % (len(self.said) - 1)
 
     def view(self) -> int:
-        """How much."""
+        """Return the number of commands recorded."""
         return len(self.said)
 
     def snapshot(self) -> Iterator[bytes]:
-        """As JSON, cut into small pieces."""
+        """Serialize the state as JSON, in chunks of 50 bytes."""
         packed = json.dumps(self.said).encode()
         return iter([packed[start : start + 50] for start in range(0, len(packed), 50)])
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """See `snapshot`."""
         self.said = json.loads(b"".join(chunks))
 
     def digest(self) -> bytes:
-        """Of no use here."""
+        """Return an empty digest, because these tests do not compare replicas."""
         return b""
 
 
 def story() -> Iterator[Entry]:
-    """The whole log: each kind of record and of membership at least once."""
+    """Yield the golden log, which contains every kind of record and membership at least once."""
     caller = (Caller(BOB, 1_700_000_000_000, number, 1) for number in range(1, 100))
     voters = Membership(frozenset({ME}))
     warm = Membership(frozenset({ME}), learners=frozenset({BOB}))
@@ -153,7 +154,7 @@ def story() -> Iterator[Entry]:
 
 
 def write(path: Path) -> None:
-    """Make the storage as a member would."""
+    """Write the golden storage file to `path`, as a member would."""
     entries, replica = tuple(story()), Replica(Sayings())
     storage = SqliteStorage(path, machine=lambda: None)
     storage.found(Identity(ME, KEY, ClusterId(b"c" * 16)), HardState(Term(0), None, 0.1))
@@ -174,7 +175,7 @@ def write(path: Path) -> None:
 
 
 def says(value: Any) -> Any:
-    """A value as JSON has it, its fields by name; bytes in hex."""
+    """Convert `value` to JSON types: dataclasses become objects and bytes become hex strings."""
     if hasattr(value, "__dataclass_fields__"):
         return {name: says(getattr(value, name)) for name in value.__dataclass_fields__}
     if isinstance(value, bytes):
@@ -187,7 +188,7 @@ def says(value: Any) -> Any:
 
 
 def record_says(command: bytes) -> Any:
-    """What stands in an entry."""
+    """Decode a log entry's command to JSON types, or return None if it is empty."""
     if not command:
         return None
     record = RECORDS.decode_untrusted(command)
@@ -199,7 +200,7 @@ def record_says(command: bytes) -> Any:
 
 
 def picture(storage: SqliteStorage) -> dict[str, Any]:
-    """Everything that a member finds in it, and the state that it comes to."""
+    """Return everything that a member reads from `storage`, and the state that results from applying the log."""
     stored, replica = storage.load(), Replica(Sayings())
     assert stored.snapshot is not None
     replica.restore(stored.snapshot.last_index, storage.read_snapshot())
@@ -227,7 +228,7 @@ def picture(storage: SqliteStorage) -> dict[str, Any]:
 
 
 def text_of(found: dict[str, Any]) -> str:
-    """As JSON whose lines a person can compare."""
+    """Format as indented JSON, which diffs well."""
     return json.dumps(found, indent=1, ensure_ascii=False) + "\n"
 
 
@@ -239,4 +240,4 @@ if __name__ == "__main__":
     SAYS.write_text(text_of(picture(storage)), encoding="utf-8")
     storage.close()
     FILE.unlink()
-    write(FILE)  # as it was before anybody looked
+    write(FILE)  # write a fresh copy, because opening the file may have modified it

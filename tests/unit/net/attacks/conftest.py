@@ -1,4 +1,4 @@
-"""Makes the helpers of the room above importable: pytest's importlib mode leaves `sys.path` alone."""
+"""Makes the helpers in the parent directory importable. pytest's importlib mode does not extend `sys.path`."""
 
 import sys
 from pathlib import Path
