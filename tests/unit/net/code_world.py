@@ -111,5 +111,5 @@ class CodeLan:
                     if over:
                         del self.ends[self.address_of(each)]
                     else:
-                        assert each.deadline > self.now, "a deadline in the past that no tick removes"
-        raise AssertionError("time does not pass")
+                        assert each.deadline > self.now, "tick() left a deadline in the past"
+        raise AssertionError("virtual time stopped advancing")

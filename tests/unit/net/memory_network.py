@@ -113,7 +113,7 @@ class Network:
         while True:
             steps = steps + 1 if self.now == at_before else 0
             at_before = self.now
-            assert steps < 20_000, "a deadline in the past that no tick removes"
+            assert steps < 20_000, "tick() left a deadline in the past"
             arrival = self._queue[0][0] if self._queue else float("inf")
             due = min((player.peers.deadline for player in self.players.values()), default=float("inf"))
             at = max(self.now, min(arrival, due))

@@ -40,7 +40,7 @@ class Bound:
 
     def check(self, value: float, what: str) -> None:
         if not self.low <= value <= self.high or (self.listed and value not in self.listed):
-            raise Wrong(f"{what} = {value}")
+            raise Wrong(f"{what} is out of bounds: {value}")
 
 
 @dataclass(frozen=True)
@@ -69,7 +69,7 @@ class Layout:
 
     def split(self, datagram: bytes) -> dict[str, bytes]:
         if not self.size_min <= len(datagram) <= self.size_max:
-            raise Wrong(f"{self.name} of {len(datagram)} bytes")
+            raise Wrong(f"{self.name} has an invalid size of {len(datagram)} bytes")
         return {
             name: datagram[at:] if size is None else datagram[at : at + size] for at, name, size in self.fields
         }
@@ -132,14 +132,14 @@ class Page:
         """Decode `fields` from `data`. Raises Wrong if any bytes are left over."""
         found, at = self.read_fields(fields, data)
         if at != len(data):
-            raise Wrong(f"{len(data) - at} bytes too many")
+            raise Wrong(f"{len(data) - at} trailing bytes")
         return found
 
     def read_payload(self, name: str, data: bytes) -> dict[str, Any]:
         """Decode the payload of the handshake datagram called `name`."""
         size, fields = self.payloads[name]
         if len(data) != size:
-            raise Wrong(f"payload of {len(data)} bytes")
+            raise Wrong(f"payload has an invalid size of {len(data)} bytes")
         return self.read_all(fields, data)
 
     def read_frames(self, data: bytes) -> list[tuple[str, dict[str, Any]]]:
@@ -147,7 +147,7 @@ class Page:
         found, at = [], 0
         while at < len(data):
             if data[at] not in self.frames:
-                raise Wrong(f"frame {data[at]}")
+                raise Wrong(f"unknown frame type {data[at]}")
             name, fields = self.frames[data[at]]
             values, at = self.read_fields(fields, data, at + 1)
             if name != "PAD":
@@ -160,13 +160,13 @@ class Page:
         """Decode a CBOR message and return its name and fields."""
         array = cbor2.loads(data)
         if cbor2.dumps(array) != data:
-            raise Wrong("not the one way to write this message")
+            raise Wrong("message is not canonically encoded")
         name, fields = self.kinds[array[0]]
         return name, self._values(name, fields, array[1:])
 
     def _values(self, name: str, fields: tuple[Field, ...], array: Any) -> dict[str, Any]:
         if type(array) is not list or len(array) != len(fields):
-            raise Wrong(f"{name} has {len(fields)} fields")
+            raise Wrong(f"{name} must have {len(fields)} fields")
         pairs = zip(fields, array, strict=True)
         return {each.name: self._value(each.type, each.bound, value, each.name) for each, value in pairs}
 
@@ -176,7 +176,7 @@ class Page:
         if kind[0] in "[{":
             (bound or Bound(high=65_536 if kind[0] == "[" else 64)).check(len(_of(list, value, what)), what)
             if kind[0] == "{" and (sorted(value) != value or len(set(value)) != len(value)):
-                raise Wrong(f"{what} is not in order")
+                raise Wrong(f"{what} must be sorted and free of duplicates")
             return [self._value(kind[1:-1], None, each, what) for each in value]
         if kind in self.nested:
             return self._values(kind, self.nested[kind], value)
@@ -192,19 +192,19 @@ class Page:
         elif kind in ("bytes", "text"):
             (bound or Bound(high=1_048_576)).check(len(_of(bytes if kind == "bytes" else str, value, what)), what)
         else:
-            raise BadPage(f"{what}: the page says nothing of a type {kind}")
+            raise BadPage(f"{what}: the page does not define the type {kind}")
         return value
 
 
 def _of(cls: type, value: Any, what: str) -> Any:
     if type(value) is not cls:
-        raise Wrong(f"{what} is no {cls.__name__}")
+        raise Wrong(f"{what} must be of type {cls.__name__}")
     return value
 
 
 def _take(data: bytes, at: int, size: int) -> bytes:
     if at + size > len(data):
-        raise Wrong("cut off")
+        raise Wrong("data is truncated")
     return data[at : at + size]
 
 
@@ -237,7 +237,7 @@ def parse(text: str) -> Page:
             case ["type", "on the wire"]:
                 pass  # this table is prose, implemented by hand in `Page._value`
             case _:
-                raise BadPage(f"a table of a form that nobody reads: {header}")
+                raise BadPage(f"unrecognized table header: {header}")
     return page
 
 
@@ -278,7 +278,7 @@ def _fields(cell: str, form: re.Pattern[str] = _FIELD) -> tuple[Field, ...]:
     for text in re.split(r", (?![^(]*\))", cell) if cell else ():
         match = form.fullmatch(text)
         if match is None:
-            raise BadPage(f"no field: {text!r} in {cell!r}")
+            raise BadPage(f"cannot parse the field {text!r} in {cell!r}")
         parts = match.groupdict()
         value = int(parts["value"]) if parts.get("value") else None
         bound = _bound(parts["bound"]) if parts["bound"] else None
@@ -293,7 +293,7 @@ def _bound(text: str) -> Bound:
         return Bound(int(span[1] or 0), int(span[2]))
     listed = [re.match(r"\d+\b", each) for each in plain.split(", ")]
     if not all(listed):
-        raise BadPage(f"no bound: ({text})")
+        raise BadPage(f"cannot parse the bound ({text})")
     numbers = tuple(int(each[0]) for each in listed if each)
     return Bound(min(numbers), max(numbers), numbers)
 
@@ -309,10 +309,10 @@ def _read_datagrams(page: Page, rows: list[list[str]]) -> None:
         fields, at = [], 4
         for match in matches:
             if match is None or int(match["offset"]) != at:
-                raise BadPage(f"{name}: fields must follow each other: {cell}")
+                raise BadPage(f"{name}: fields must be contiguous: {cell}")
             size = int(match["size"]) if match["size"] else None
             fields.append((at, match["name"], size))
             at += size or sizes[-1] - at
         if at != sizes[-1]:
-            raise BadPage(f"{name}: its fields make {at} bytes, its total is {sizes[-1]}")
+            raise BadPage(f"{name}: the fields add up to {at} bytes, but the total is {sizes[-1]}")
         page.datagrams[int(number)] = Layout(name, tuple(fields), sizes[0], sizes[-1])
