@@ -1,4 +1,4 @@
-"""Addresses as text and on the wire."""
+"""Parsing, formatting and the wire encoding of addresses."""
 
 import pytest
 from hypothesis import given

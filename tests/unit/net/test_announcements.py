@@ -1,4 +1,4 @@
-"""Announcements: recognised by holders of a gate, random to everybody else, and of no use to attackers."""
+"""LAN announcements identify a member only to holders of the entry key, and are of no use to attackers."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ def test_a_flood_costs_a_bounded_number_of_macs(monkeypatch):
 
 
 def test_lists_of_addresses_hammer_no_victim():
-    """A holder of a leaked ticket may say that a member is anywhere: only what is near is a candidate."""
+    """A holder of a leaked ticket can announce any address for a member, so only LAN addresses are accepted."""
     ears = Ears()
     victims = (
         "203.0.114.9",
@@ -137,7 +137,7 @@ def test_loopback_counts_where_a_member_has_nothing_else():
 
 
 def test_macs_are_compared_in_constant_time(monkeypatch):
-    """Tailscale TS-2025-003."""
+    """Guards against the timing leak in Tailscale TS-2025-003."""
     compared = []
     real = discovery.hmac.compare_digest
     monkeypatch.setattr(discovery.hmac, "compare_digest", lambda a, b: compared.append(b) or real(a, b))

@@ -1,4 +1,4 @@
-"""The page of attacks leaves none out, and names tests that exist; every attack that is tried is on it."""
+"""docs/internals/attacks.md lists every attack and every attack test, and names only tests that exist."""
 
 import re
 from pathlib import Path
@@ -11,13 +11,16 @@ ATTACKS = 28
 
 
 def rows() -> list[list[str]]:
-    """Number, what happened, what holds it."""
+    """Return the page's table rows as (number, attack, tests)."""
     lines = PAGE.read_text(encoding="utf-8").splitlines()
     return [[cell.strip() for cell in line.strip("| ").split(" | ")] for line in lines if re.match(r"\| \d", line)]
 
 
 def names_in(file: str) -> set[str]:
-    """`attacks/channels` is below this folder; `lab/wireguard` and `api/start_and_end` elsewhere."""
+    """Return the test names in a file that the page abbreviates, such as `attacks/channels`.
+
+    The file may be under this directory, `tests/unit` or `tests`.
+    """
     folder, _, name = file.rpartition("/")
     found = [base / folder / f"test_{name}.py" for base in (NET, UNIT, TESTS)]
     path = next((each for each in found if each.exists()), None)

@@ -1,4 +1,4 @@
-"""The thread that writes captures and key logs: never in the way of the loop, whatever the disk does."""
+"""The thread that writes packet captures and key logs never blocks the event loop, even if the disk fails."""
 
 import errno
 import os

@@ -1,4 +1,4 @@
-"""Sealing and opening DATA, and which of two channels both sides choose."""
+"""Encrypting and decrypting DATA datagrams, and choosing between two channels to the same peer."""
 
 import pytest
 
@@ -72,11 +72,11 @@ def test_an_unconfirmed_channel_and_an_oversized_content_are_our_own_mistakes():
 @pytest.mark.parametrize(
     ("first", "second", "chosen"),
     [
-        ((True, 0.0), (False, 1.0), 0),  # at once, by both: the smaller key's, which is ours
+        ((True, 0.0), (False, 1.0), 0),  # simultaneous, by both sides: the smaller key (ours) wins
         ((False, 1.0), (True, 0.0), 1),
-        ((True, 0.0), (False, 9.0), 1),  # far apart: the newer
+        ((True, 0.0), (False, 9.0), 1),  # far apart in time: the newer channel wins
         ((False, 0.0), (True, 9.0), 1),
-        ((True, 0.0), (True, 1.0), 1),  # by the same side: the newer
+        ((True, 0.0), (True, 1.0), 1),  # initiated by the same side: the newer channel wins
         ((False, 3.0), (False, 1.0), 0),
     ],
 )

@@ -1,4 +1,4 @@
-"""The codec: everything of the core comes back; everything else raises MalformedBytes."""
+"""The codec round-trips every Raft message and raises MalformedBytes for any invalid input."""
 
 import contextlib
 from dataclasses import dataclass
@@ -168,7 +168,7 @@ def heartbeat(*fields) -> bytes:
         heartbeat(1, 2, 0.5, 3, 64),
         heartbeat(1, 2, 0.5, 3, -1),
         heartbeat(1, 2, 0.5, 3, b""),
-        cbor2.dumps([6, 1, 2, 0.5, 3, False, 256, False]),  # a hint that nobody can have
+        cbor2.dumps([6, 1, 2, 0.5, 3, False, 256, False]),  # fitness score out of range
         cbor2.dumps([12, 1, [[b"m" * 32, 256]]]),
         cbor2.dumps([12, 1, [[b"m" * 32, 1]] * 129]),
         cbor2.dumps([12345, 1]),

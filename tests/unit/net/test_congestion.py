@@ -1,5 +1,6 @@
-"""Transfers over a bottleneck, in virtual time: how much of it they use, how long a queue they leave in it, how
-they share it, and what they make of loss, jitter and change. With the real `Sender` and `Receiver` at both ends.
+"""Congestion control over a bottleneck link, in virtual time, with the real `Sender` and `Receiver`.
+
+The tests cover utilization, queueing delay, fairness, and the response to loss, jitter and bandwidth changes.
 """
 
 from __future__ import annotations
@@ -47,7 +48,7 @@ class Tray:
 
 @dataclass
 class Line:
-    """One sender behind a line of so many Mbit/s, `others` behind no line at all; a snapshot goes to each."""
+    """A sender with an uplink of `mbit` Mbit/s, and `others` receivers to which it can send snapshots."""
 
     mbit: float
     round_trip_s: float
@@ -82,7 +83,7 @@ class Line:
         self.alice.peers.send_snapshot(member, announcement(self.alice, size), Zeros(size), self.network.now)
 
     def run(self, seconds):
-        """Until so much time has passed, or all arrived; returns how much of the line was used."""
+        """Run for `seconds` or until a snapshot completes, and return the link utilization as a fraction."""
         before, began = sum(tray.size for tray in self.trays), self.network.now
         while self.network.now < began + seconds and not self.alice.peers.snapshots_done:
             self.network.run(0.01)
@@ -91,7 +92,7 @@ class Line:
         return used / (self.network.now - began) / (self.mbit * MBIT)
 
     def queue_s(self, part):
-        """This part of the time a small message of play waits no longer than that."""
+        """Return the `part` quantile of the queueing delay that a small game message would see."""
         return sorted(self.queues)[int(len(self.queues) * part)]
 
     @property
@@ -104,7 +105,7 @@ class Line:
 def test_a_home_line_is_used_to_four_fifths_and_play_waits_little(loss, buffer_s):
     line = Line(10, 0.040, loss, buffer_s=buffer_s)
     line.send(4_000_000)
-    assert line.run(20) > 0.84  # 0.94 is all there is: the rest are headers
+    assert line.run(20) > 0.84  # headers limit the utilization to 0.94
     assert line.alice.peers.snapshots_done
     assert line.queue_s(0.5) < 0.020 and line.queue_s(1 - 1e-9) < 0.050
 
@@ -124,7 +125,7 @@ def test_fifty_megabytes_over_a_home_line_that_loses_one_in_a_hundred():
 def test_lines_of_all_kinds(mbit, round_trip_s, least):
     line = Line(mbit, round_trip_s, 0.01)
     line.send(200_000_000)
-    line.run(30 * round_trip_s + 0.2)  # the start
+    line.run(30 * round_trip_s + 0.2)  # slow start
     assert line.run(1 + 15 * round_trip_s) > least
 
 
@@ -155,10 +156,10 @@ def test_a_line_that_becomes_ten_times_slower_and_fast_again():
     line.send(100_000_000)
     line.run(3)
     line.network.bytes_per_s = 1 * MBIT
-    line.run(2)  # what was under way drains
+    line.run(2)  # let the chunks in flight drain
     line.queues.clear()
     slow = line.run(2)
-    assert slow * 10 > 0.8 and line.queue_s(0.99) < 0.060  # a chunk alone takes 9 ms now
+    assert slow * 10 > 0.8 and line.queue_s(0.99) < 0.060  # a single chunk takes 9 ms at this rate
     line.network.bytes_per_s = 10 * MBIT
     line.run(1)
     assert line.run(2) > 0.88
@@ -170,14 +171,15 @@ def test_a_second_in_which_two_of_five_datagrams_are_lost():
     line.run(1.5)
     line.network.loss = 0.4
     line.run(1)
-    assert line.alice.peers._members[line.receivers[0].member].sender.controller.window < 20  # heavy loss counts
+    # Heavy loss shrinks the window.
+    assert line.alice.peers._members[line.receivers[0].member].sender.controller.window < 20
     line.network.loss = 0.0
     line.run(2)
     assert line.run(2) > 0.88
 
 
 def test_a_transfer_leaves_in_no_bursts():
-    """Of 64 datagrams a home router's small buffer would keep a part."""
+    """A burst of 64 datagrams would overflow the small buffer of a consumer router."""
     line = Line(10, 0.040)
     line.send(2_000_000)
     network, moments = line.network, []
@@ -188,13 +190,13 @@ def test_a_transfer_leaves_in_no_bursts():
     assert max(moments) <= 10
 
 
-# The controller alone.
+# The congestion controller in isolation.
 
 
 def round_trips(
     controller: CongestionController, seconds: Callable[[int], float], rounds: int, now: float = 0.0
 ) -> float:
-    """So many round trips, each acknowledged whole; returns when they are over."""
+    """Simulate `rounds` round trips with every chunk acknowledged, and return the end time."""
     for number in range(rounds):
         took, count = seconds(number), int(controller.window)
         now += took
@@ -254,7 +256,9 @@ def test_pace_spreads_the_window_over_the_round_trip():
 
 @pytest.mark.parametrize(("mbit", "round_trip_s", "buffer_s"), [(100, 0.001, 0.001), (300, 0.001, 0.0003)])
 def test_a_small_buffer_on_a_short_way_does_not_make_the_receiver_wait_with_its_word(mbit, round_trip_s, buffer_s):
-    """The window is small there: who waits for 32 chunks before an acknowledgement waits for the timer."""
+    """The window is small on such a path, so a receiver that acknowledged only every 32nd chunk would always wait
+    for its timer.
+    """
     network = Network(3, bytes_per_s=mbit * MBIT, delay_s=round_trip_s / 2, buffer_s=buffer_s)
     alice, bob = pair(network, open_sink=lambda member, header, size: Tray())
     size = 8_000_000

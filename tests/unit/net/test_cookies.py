@@ -1,4 +1,4 @@
-"""Cookies: the published vectors, what a COOKIE is bound to, and what each side makes of one."""
+"""Handshake cookies: published test vectors, what a COOKIE is bound to, and how each side handles one."""
 
 import pytest
 import xchacha
@@ -60,7 +60,7 @@ def test_a_cookie_datagram_comes_back_and_no_sealed_byte_may_change(cookie, plac
     assert cookies.open_cookie_untrusted(key, datagram, mac1) == cookie
     forged = bytearray(datagram)
     forged[place] ^= bits
-    if place >= 8:  # what is before finds the attempt, and is checked by that
+    if place >= 8:  # the first 8 bytes are checked when the attempt is looked up
         with pytest.raises(MalformedBytes):
             cookies.open_cookie_untrusted(key, bytes(forged), mac1)
     with pytest.raises(MalformedBytes):
@@ -131,7 +131,7 @@ def test_what_counts_as_one_source():
 
 
 def under_load(bob, now, start=10_000):
-    """Bob has met more initiations than he computes with."""
+    """Send Bob enough initiations to make him demand cookies."""
     for number, datagram in enumerate(with_right_mac1(bob, LOAD_PER_S + 1, start)):
         bob.peers.datagram_received(datagram, Address(f"198.51.100.{number}", 1), now)
     assert bob.network.log.pop()[0][0] == cookies.TYPE_COOKIE
@@ -176,7 +176,7 @@ def test_a_cookie_of_an_old_secret_is_replaced_by_a_new_one():
     network.run(60)
     under_load(bob, network.now, 20_000)
     alice.peers.connect(bob.member, network.now)
-    network.run(70)  # hers counts for 50 s more, his secret is over
+    network.run(70)  # Alice's cookie is valid for another 50 s, but Bob's secret has expired
     under_load(bob, network.now, 30_000)
     network.log.clear()
     alice.peers._members[bob.member].initiator.start(network.now)
@@ -220,7 +220,7 @@ def test_a_mac2_counts_only_at_the_address_that_it_was_given_to():
 
 
 def asked(network):
-    """Alice asked Bob, and nothing was delivered yet."""
+    """Have Alice send Bob an initiation, and intercept it."""
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
     alice.peers.connect(bob.member, network.now)

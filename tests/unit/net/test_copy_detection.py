@@ -1,4 +1,7 @@
-"""Who met a later run of a storage refuses its copies and backups, and tells them; nobody else can."""
+"""Detection of copied storage files and restored backups.
+
+A member that has seen a later incarnation rejects the copy and notifies it. The notice cannot be forged.
+"""
 
 from collections import Counter
 
@@ -14,7 +17,7 @@ KEY = b"\x02" * 32
 
 
 def met_three_times(network: Network) -> tuple[Player, Player]:
-    """Alice has met three runs of Bob: 10, 20 and 30."""
+    """Return Alice and Bob after Alice has seen Bob's incarnations 10, 20 and 30."""
     alice, bob = pair(network)
     for _ in range(2):
         bob.restart()
@@ -30,12 +33,12 @@ def reconnect(network: Network, alice: Player, bob: Player) -> None:
 
 
 def restarted(player: Player, **options: object) -> None:
-    """The next process of the player, with what it noted of the others."""
+    """Restart the player, keeping the incarnations that it has recorded for its peers."""
     player.restart(met=player.peers.copy_detector.met, **options)
 
 
 def from_backup(bob: Player, of: int, incarnation: int = 1000) -> None:
-    """Bob's process on a storage of long ago; its clock gives a new number."""
+    """Restart Bob from a backup of incarnation `of`. The new incarnation number comes from the clock."""
     bob.peers = bob.build(previous_incarnation=of, incarnation=incarnation)
 
 
@@ -112,7 +115,7 @@ def test_it_is_found_whoever_begins():
 
 
 def test_a_storage_whose_copy_ran_later_is_told_while_it_runs():
-    """The copy looks like the next run; the original is the one that goes on making initiations."""
+    """The copy appears to be the next incarnation, so the original is the one whose initiations are rejected."""
     network = Network()
     alice, bob = met_three_times(network)
     original = bob.peers
@@ -146,7 +149,7 @@ def test_the_answer_is_as_long_as_the_question_and_comes_once():
 
 
 def test_replays_of_an_honest_earlier_run_are_not_answered():
-    """Recorded on the way, from processes that ended in order; sent again, as if from a victim's address."""
+    """The initiations are recorded from processes that exited normally, then replayed from a victim's address."""
     network = Network()
     alice, bob = met_three_times(network)
     recorded = [data for data, source, _ in network.log if source == bob.address and data[0] == 1]

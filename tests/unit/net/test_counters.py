@@ -1,4 +1,4 @@
-"""docs/reference/counters.md is complete: each reason for which the net drops something, and no others."""
+"""docs/reference/counters.md lists exactly the drop reasons that appear in the source."""
 
 import ast
 import re
@@ -20,8 +20,9 @@ SAID_BY = {
     "announcement": ("announcements",),
     "code": ("short_code_server", "short_code_client", "short_code_list", "short_code_exchange"),
 }
-"""Areas whose reasons are put together at run time, `f"area: {reason}"`: the files of net/ that say the second
-half, where they return a text, drop with it, or raise MalformedBytes with it."""
+"""The areas whose reasons are built at run time as `f"area: {reason}"`, and the modules in net/ that supply the
+suffix by returning it, passing it to `_drop` or raising MalformedBytes with it.
+"""
 
 
 def texts(tree: ast.AST) -> Iterator[str]:
@@ -31,7 +32,7 @@ def texts(tree: ast.AST) -> Iterator[str]:
 
 
 def halves(source: str) -> set[str]:
-    """The second halves that a file says."""
+    """Return the reason suffixes that appear in a source file."""
     found: set[str] = set()
     for node in ast.walk(ast.parse(source)):
         match node:
@@ -43,7 +44,7 @@ def halves(source: str) -> set[str]:
 
 
 def reasons(source: str) -> set[str]:
-    """Reasons that stand in a source file; one that is put together at run time ends in "…" where that begins."""
+    """Return the reasons in a source file. For a reason built at run time, "…" replaces the variable part."""
     tree, found = ast.parse(source), set()
     pattern = re.compile(rf"({'|'.join(AREAS)}): \S.*")
     inside: set[int] = set()

@@ -1,4 +1,4 @@
-"""Who has departed: heard for a while, in messages alone, and by nobody's other rights."""
+"""A departed member can still exchange small messages for a while, but has none of a member's other rights."""
 
 import pytest
 from memory_network import Network, append, meet, notice, pair
@@ -14,7 +14,7 @@ OLD = [Secrets(version, bytes([version]) * 32, bytes([100 + version]) * 32) for 
 
 
 def departed(network):
-    """Bob was a member, and keeps his channel; alice has moved on to the next epoch."""
+    """Return a connected pair in which Alice regards Bob as departed."""
     alice, bob = pair(network)
     alice.peers.set_members({alice.member: ()}, {bob.member: (bob.address,)})
     return alice, bob
@@ -114,7 +114,7 @@ def test_one_that_knows_none_of_the_last_four_gets_nothing():
 
 
 def test_a_static_key_in_a_second_spelling_is_refused_whoever_it_would_be(monkeypatch):
-    """A removed member whose key is written in another way is the same key, and no member either."""
+    """A removed member must not get back in by encoding the same key differently."""
     network = Network()
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
@@ -123,7 +123,8 @@ def test_a_static_key_in_a_second_spelling_is_refused_whoever_it_would_be(monkey
     monkeypatch.setattr(
         noise, "public_key", lambda key, real=noise.public_key: spelled if key == bob.private_key else real(key)
     )
-    alice.peers.set_members({alice.member: (), spelled: (bob.address,)})  # even if somebody had written it down so
+    # Even if the non-canonical key is in the member list.
+    alice.peers.set_members({alice.member: (), spelled: (bob.address,)})
     bob.peers.connect(alice.member, network.now)
     network.run(1)
     assert alice.peers.counters["initiation: static key in a second spelling"] > 0

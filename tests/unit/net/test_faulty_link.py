@@ -1,4 +1,4 @@
-"""Faults on demand: what they do to datagrams, the same for the same seed, and nothing where they are off."""
+"""Fault injection affects datagrams as configured, is reproducible from a seed, and does nothing when off."""
 
 import itertools
 import statistics
@@ -16,7 +16,7 @@ HERE, THERE = Address("192.0.2.1", 1), Address("192.0.2.2", 2)
 
 
 def journey(faults: Faults, count: int = 4000, *, seed: str = "1", every_s: float = 0.01, size: int = 100):
-    """When each of so many datagrams arrived, by its number."""
+    """Send `count` numbered datagrams, and return the link and each datagram's arrival times by number."""
     way, arrived, now = FaultyLink(faults, seed), {}, 0.0
     for number in range(count):
         now = number * every_s
@@ -67,7 +67,7 @@ def test_who_is_held_back_is_overtaken():
 
 
 def test_a_line_carries_so_much_and_holds_so_much():
-    """100 datagrams of 100 bytes a second on a line of 5,000 bytes a second: half of them is too much."""
+    """Sending 10,000 bytes a second over a link of 5,000 bytes a second must drop half of the datagrams."""
     way, arrived = journey(Faults(rate_bytes_per_s=5_000.0, queue_s=0.2))
     assert way.overflowed + len(arrived) == 4000
     assert abs(len(arrived) / 4000 - 0.5) < 0.02
@@ -88,7 +88,7 @@ def test_the_same_seed_does_the_same_and_another_does_not():
 
 
 def test_more_loss_loses_the_same_and_more():
-    """So an author turns one screw, and the rest of the network stays as it was."""
+    """A developer can change one setting without changing how the rest of the network behaves."""
     few, many = (journey(Faults(loss=loss, jitter_s=0.02))[1] for loss in (0.05, 0.2))
     assert set(many) < set(few)
     assert all(few[number] == times for number, times in many.items())

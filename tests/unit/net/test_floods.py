@@ -1,4 +1,4 @@
-"""5,000 initiations a second from holders of a leaked ticket, in virtual time, while a member restarts.
+"""A member restarts while holders of a leaked ticket send 5,000 initiations a second, in virtual time.
 
 tests/processes/test_floods.py floods real processes.
 """
@@ -22,7 +22,7 @@ ONE = Address("203.0.113.66", 666)
 
 
 def trio() -> tuple[Network, Player, Player, Player]:
-    """Three members that know each other; what is sent is forgotten."""
+    """Create three members, connect Alice and Carol to Bob, and clear the network log."""
     network = Network(delay_s=0.02)
     alice, bob, carol = (network.player(number) for number in (1, 2, 3))
     meet(alice, bob, carol)
@@ -34,14 +34,14 @@ def trio() -> tuple[Network, Player, Player, Player]:
 
 
 def flood(network: Network, bob: Player, source: Source, seconds: float, start: int = 0) -> None:
-    """Garbage with a right mac1, evenly."""
+    """Send Bob garbage initiations with a valid mac1, at a constant rate."""
     for number, datagram in enumerate(with_right_mac1(bob, int(RATE * seconds), start), start):
         bob.peers.datagram_received(datagram, source(number), network.now)
         network.run(1 / RATE)
 
 
 def computed(bob: Player) -> int:
-    """Initiations of the flood that cost curve arithmetic."""
+    """Return how many of the flood's initiations cost Bob elliptic curve operations."""
     return bob.peers.counters["initiation: not authentic"]
 
 
@@ -80,7 +80,7 @@ def test_a_member_that_is_flooded_itself_comes_in_too():
 
 
 def shown(network: Network, bob: Player, initiation: bytes, source: Address) -> bytes:
-    """The same with mac2: the flooder is where he says, and reads what comes back."""
+    """Return `initiation` with a valid mac2, as sent by an attacker that receives the replies to `source`."""
     network.log.clear()
     bob.peers.datagram_received(initiation, source, network.now)
     answers = sent_to(network, source)
@@ -144,6 +144,6 @@ def test_forged_responses_to_an_attempt_cost_no_more_than_a_share():
 
 
 def signed_for(player: Player, body: bytes) -> bytes:
-    """With the mac1 that any holder of the gate can make."""
+    """Append the mac1, which any holder of the entry key can compute."""
     key = handshake.mac1_key(player.member, SECRETS.entry_key)
     return body + handshake.mac1(key, handshake.body_digest(body)) + handshake.NO_MAC2

@@ -1,4 +1,4 @@
-"""Frames: round trips, cuts, garbage, and the rule of the unknown type."""
+"""Frame encoding: round trips, truncation, garbage and unknown frame types."""
 
 import contextlib
 
@@ -71,8 +71,8 @@ def test_reserved_types_are_unknown_for_now(number):
     [
         frames.open_snapshot(1, 5, b"d" * 32, b"header").replace(
             b"\4\1\0\0\0\1", b"\4\1\0\0\0\0"
-        ),  # a batch has none
-        frames.open_batch(1, 5).replace(b"\4\1\0\0\0\0", b"\4\1\0\0\0\1"),  # a snapshot has both
+        ),  # a batch must not have a digest or a header
+        frames.open_batch(1, 5).replace(b"\4\1\0\0\0\0", b"\4\1\0\0\0\1"),  # a snapshot must have both
         frames.open_snapshot(1, 5, b"d" * 32, b""),
         frames.open_snapshot(1, 5, b"d" * 31, b"header"),
         frames.open_snapshot(1, 5, b"d" * 32, b"h" * 1025),
@@ -81,10 +81,10 @@ def test_reserved_types_are_unknown_for_now(number):
         frames.end(1, True)[:-1] + b"\2",
         frames.unreliable(frames.Direction.MEMBER, b"g" * 16, 1, b""),
         frames.unreliable(frames.Direction.MEMBER, b"g" * 16, 1, bytes(1025)),
-        frames.unreliable(3, b"g" * 16, 1, b"x"),  # no such way
+        frames.unreliable(3, b"g" * 16, 1, b"x"),  # unknown direction
         b"\x09\x09" + bytes(100),
         b"\x09\x01\x00",  # an empty address in a list
-        b"\x02" + bytes(8) + b"\x05" + bytes(20),  # no such family
+        b"\x02" + bytes(8) + b"\x05" + bytes(20),  # unknown address family
     ],
 )
 def test_values_out_of_bounds_are_refused(data):

@@ -1,4 +1,4 @@
-"""Joining: a newcomer with a ticket speaks JOIN, and nothing else is read from it."""
+"""A joiner with a ticket gets a guest channel, on which only JOIN frames are accepted."""
 
 import pytest
 from memory_network import SECRETS, JoinRequest, Network, Welcome, meet, notice
@@ -10,7 +10,7 @@ INVITE, SECRET = b"i" * 16, b"s" * 32
 
 
 def newcomer(network, number=9):
-    """It knows the gate, from its ticket, and no psk."""
+    """Create a joiner, which has the entry key from its ticket but not the pre-shared key."""
     return network.player(number, secrets=Secrets(0, bytes(32), SECRETS.entry_key))
 
 
@@ -33,7 +33,7 @@ def test_a_newcomer_asks_is_answered_and_becomes_a_member():
     knock(network, host, guest)
     assert host.peers.guest_inbox == [(guest.member, JoinRequest("zoe"))]
     assert host.peers.peer_name(guest.member) == "player 9"
-    host.peers.set_invites({})  # used up; the answer still goes out
+    host.peers.set_invites({})  # the invite is used up, but the reply must still be sent
     host.peers.send_to_guest(guest.member, Welcome(1), network.now)
     network.run(0.1)
     assert guest.peers.guest_inbox == [(host.member, Welcome(1))]
@@ -76,7 +76,7 @@ def test_nothing_but_join_is_read_from_a_guest():
         frames.message(codec.encode(notice(1))),
         frames.open_batch(1, 100),
         frames.candidate_addresses(()),
-        frames.join(codec.encode(notice(1))),  # not a kind for guests
+        frames.join(codec.encode(notice(1))),  # a message kind that guests may not send
         frames.join(b"\xff"),
     ):
         peer.emit(content, network.now)

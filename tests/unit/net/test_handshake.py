@@ -1,4 +1,4 @@
-"""Payloads of the handshake: round trips, exact padding, and garbage."""
+"""Handshake payloads: round trips, exact padding and garbage input."""
 
 import contextlib
 

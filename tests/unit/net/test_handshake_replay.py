@@ -1,4 +1,4 @@
-"""Which initiations of a peer count as new, without looking at a clock."""
+"""The handshake replay filter distinguishes new initiations from replays without using a clock."""
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -47,7 +47,7 @@ def test_a_storage_that_does_not_know_of_what_we_met_was_rolled_back():
 
 
 def test_two_runs_of_one_number_are_of_two_storages():
-    """The clock of a backup's machine stands still, or was set back: the number alone says nothing."""
+    """A backup can reuse an incarnation number if its computer's clock has stopped or was set back."""
     fresh = HandshakeReplayFilter()
     fresh.record_authenticated(run(50))
     assert fresh.is_rolled_back(sealed_run(b"k" * 32, 50, b"another."), 40)

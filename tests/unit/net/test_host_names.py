@@ -1,4 +1,4 @@
-"""Addresses and names as people write them, and as they stand in a ticket."""
+"""Host names and addresses, as typed by users and as encoded in tickets."""
 
 from __future__ import annotations
 

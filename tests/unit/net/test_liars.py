@@ -1,6 +1,6 @@
-"""Members that mean ill: they hold valid keys, name others' addresses, forge where they are, and speak nonsense.
+"""Malicious members with valid keys, which advertise a victim's address, spoof their source or send nonsense.
 
-What they can make the others send to somebody who never asked is what each of these tests bounds.
+The tests bound the traffic that such a member can make its peers send to a third party.
 """
 
 from itertools import count
@@ -15,7 +15,7 @@ from failover.net.peer.responder import HandshakeResponder
 
 VICTIM = Address("198.51.100.1", 5000)
 OVERHEAD = 28
-"""Bytes of the headers below, of each datagram."""
+"""The size of the IPv4 and UDP headers of each datagram, in bytes."""
 
 
 def sent_to(network, *targets):
@@ -27,7 +27,7 @@ def is_initiation(data):
 
 
 def answers(network, liar, honest, content):
-    """What the honest one sends within a second after one datagram with these frames."""
+    """Send one datagram with the frames in `content`, and return what `honest` sends in the next half second."""
     network.log.clear()
     peer = liar.peers._members[honest.member]
     network.send(peer.channels.sending.seal(content), liar.address, honest.address)
@@ -73,7 +73,7 @@ def test_small_datagrams_cost_the_one_who_has_them_passed_on_what_they_cost_the_
 
 
 def test_one_member_cannot_have_others_shower_a_victim_with_initiations():
-    """It names the victim's address, goes silent, comes back for a moment, and so on: all look for it again."""
+    """Mallory advertises the victim's address, then repeatedly disconnects so that her peers try to reconnect."""
     network = Network()
     mallory, *others = (network.player(n) for n in range(1, 5))
     meet(mallory, *others)
@@ -115,7 +115,7 @@ def test_who_lies_about_how_others_look_does_not_have_them_tell_everybody_all_th
     news, original = [], told_to.on_addresses
     told_to.on_addresses = lambda candidates, now: (news.append(candidates), original(candidates, now))
     for _ in range(55):
-        peer.ping(network.now)  # is asked back
+        peer.ping(network.now)  # makes Alice send a PING in return
         network.run(1.1)
     assert next(lies).port and alice.peers.counters["pong: sees us elsewhere too often"] > 30
     assert len(news) < 10
@@ -137,7 +137,7 @@ def test_who_departed_has_no_say_in_how_a_member_looks():
 
 
 class Forging(Network):
-    """One player's DATA seem to come from elsewhere."""
+    """A network that gives one player's datagrams of the types in `kinds` the victim's source address."""
 
     def __init__(self):
         super().__init__()
@@ -161,7 +161,10 @@ def forging_pair(*kinds, initiator):
 
 
 def flood(network, mallory, alice):
-    """Alice has much to say, and Mallory keeps that path warm, blindly."""
+    """Have Alice send heavy traffic while Mallory keeps the spoofed path alive without seeing any replies.
+
+    Returns the number of bytes sent to the victim's address and received from it.
+    """
     network.log.clear()
     for _ in range(100):
         alice.peers.send(mallory.member, append(1, 900), network.now)
@@ -186,7 +189,9 @@ def test_who_answers_a_handshake_from_a_victims_address_has_little_sent_there():
 
 
 def test_a_forged_source_of_the_last_step_of_a_handshake_costs_the_real_peer_little():
-    """Somebody on the way sends on the RESPONSE as if from elsewhere, once; all else comes from the peer."""
+    """An on-path attacker rewrites the source of the RESPONSE. All other datagrams have the peer's real
+    address.
+    """
     network = Forging()
     network.delay_s = 0.02
     bob, alice = network.player(1), network.player(2)
@@ -285,7 +290,7 @@ def test_a_peer_that_was_away_for_an_hour_is_watched_as_closely_as_before():
     network.cut.add(bob.address)
     talk(network, alice, seconds=0.1)
     alice.peers.send(bob.member, notice(1), network.now)
-    network.run(170 - 3)  # the channel is still good
+    network.run(170 - 3)  # the channel has not expired yet
     network.cut.clear()
     bob.peers.send(alice.member, notice(1), network.now)
     network.run(0.05)
@@ -304,7 +309,7 @@ def test_two_that_ask_each_other_over_a_very_long_way_come_to_rest():
 
 
 class TwoNets(Network):
-    """Everybody has a second address, from which goes what is for the second of another."""
+    """A network in which each player has a second address, used for traffic to another player's second address."""
 
     def send(self, data, source, target):
         super().send(data, second(source) if target.ip.startswith("10.1.") else source, target)

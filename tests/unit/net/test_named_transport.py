@@ -1,4 +1,4 @@
-"""`NamedTransport`: names as addresses, a bounded queue, and waking from any thread."""
+"""`NamedTransport`: mapping names to addresses, its bounded queue, and wakeups from any thread."""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""The handshake against published vectors, against a foreign implementation in both roles, and against forgers."""
+"""The Noise handshake, checked against published vectors, a third-party implementation in both roles, and
+forgeries.
+"""
 
 import json
 from pathlib import Path
@@ -69,11 +71,11 @@ def test_the_published_vector_is_met_to_the_last_transport_message():
 
 
 FLYNN = Path("/usr/share/gocode/src/github.com/flynn/noise/vectors.txt")
-"""Of Debian's golang-github-flynn-noise-dev: made by another implementation, in Go."""
+"""Test vectors from an independent Go implementation, installed by Debian's golang-github-flynn-noise-dev."""
 
 
 def flynn_vectors() -> list[dict[str, str]]:
-    """Those of our protocol: with and without prologue, with and without payloads."""
+    """Return the vectors for this protocol, with and without a prologue and payloads."""
     blocks = FLYNN.read_text(encoding="ascii").strip().split("\n\n")
     vectors = [dict(line.split("=", 1) for line in block.splitlines()) for block in blocks]
     return [each for each in vectors if each["handshake"] == PROTOCOL]

@@ -1,4 +1,4 @@
-"""Several paths to one peer: what takes over when, and what does not."""
+"""Path selection: when traffic to a peer switches to another path, and when it must not."""
 
 from home_network import HomeNetwork, longest_gap, relayed_in_one_home, talk, way
 from memory_network import Network, meet, notice, pair
@@ -96,7 +96,7 @@ def test_no_way_back_within_two_seconds_unless_the_new_path_is_dead():
     meet(alice, bob, carol)
     talk(network, alice, bob, carol, seconds=1)
     paths = alice.peers._members[bob.member].paths
-    for _ in range(10):  # a path that comes and goes
+    for _ in range(10):  # a flapping path
         network.blocked |= {(alice.address, bob.address), (bob.address, alice.address)}
         talk(network, alice, bob, carol, seconds=1.2)
         network.blocked.clear()
@@ -124,7 +124,7 @@ def test_address_lists_cannot_be_used_to_hammer_a_victim():
     victims = tuple(Address("198.51.100.1", port) for port in range(5000, 5008))
     network.log.clear()
     began = network.now
-    for _ in range(50):  # a new list each time, as a member would that means ill
+    for _ in range(50):  # a malicious member advertises a new list each time
         bob.peers.set_addresses(victims, network.now)
         victims = tuple(Address("198.51.100.1", address.port + 8) for address in victims)
         network.run(0.1)

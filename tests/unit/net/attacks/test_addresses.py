@@ -1,4 +1,4 @@
-"""Attacks by way of addresses that others met (docs/internals/attacks.md)."""
+"""Known attacks that use forged or advertised addresses (docs/internals/attacks.md)."""
 
 from attackers import STRANGER
 from memory_network import Network, meet, notice, pair
@@ -16,7 +16,8 @@ def test_a_rewritten_source_address_does_not_capture_a_peer():
         alice.peers.send(bob.member, notice(number), network.now)
         data = network.log[-1][0]
         network._queue.pop()
-        bob.peers.datagram_received(data, STRANGER, network.now)  # taken from the wire, sent on from elsewhere
+        # An on-path attacker resends the datagram from another address.
+        bob.peers.datagram_received(data, STRANGER, network.now)
         network.run(0.1)
     assert bob.link().address == str(alice.address)
     to_stranger = sum(len(data) for data, _, target in network.log if target == STRANGER)
@@ -64,7 +65,7 @@ def test_demultiplexing_is_not_by_address_swap_two_peers_addresses():
 
 
 def test_many_made_up_members_at_one_place_share_one_budget():
-    """Each of them would have 24 initiations at once, of 1,152 bytes."""
+    """With a limit per member, each would trigger a burst of 24 initiations of 1,152 bytes."""
     network = Network()
     alice = network.player(1)
     places = tuple(Address(STRANGER.ip, port) for port in range(5_001, 5_007))

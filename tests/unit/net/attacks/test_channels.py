@@ -1,4 +1,4 @@
-"""Attacks on a channel and its counters that others met (docs/internals/attacks.md)."""
+"""Known attacks on encrypted channels and their nonce counters (docs/internals/attacks.md)."""
 
 import pytest
 from attackers import STRANGER
@@ -10,7 +10,7 @@ from failover.net.crypto.replay_window import COUNTER_LIMIT
 
 
 def talk(network, sender, receiver, number):
-    """Whether a message passes."""
+    """Send a message and return whether it arrived."""
     sender.peers.send(receiver.member, notice(number), network.now)
     network.run(0.1)
     return receiver.received() == [notice(number)]
@@ -35,7 +35,7 @@ def test_the_replay_window_does_not_move_before_authentication(ahead):
 
 @pytest.mark.parametrize("counter", [COUNTER_LIMIT, COUNTER_LIMIT + 1, 2**64 - 2049, 2**64 - 2, 2**64 - 1])
 def test_nothing_overflows_at_the_top_of_the_window(counter):
-    """Also a member that itself seals such counters harms nothing but its own datagrams."""
+    """A member that sends authentic datagrams with such counters loses only those datagrams."""
     network = Network()
     alice, bob = pair(network)
     channel = alice.peers._members[bob.member].channels.sending
@@ -52,7 +52,7 @@ def test_nothing_overflows_at_the_top_of_the_window(counter):
 
 @pytest.fixture
 def sealed(monkeypatch):
-    """Every (key, counter) that anybody seals with."""
+    """Record the (key, counter) pair of every datagram that is encrypted."""
     used = []
     begin, seal = Channel.__init__, Channel.seal
     keys = {}
@@ -81,7 +81,7 @@ def test_no_counter_is_used_again_after_a_restart_a_fork_or_a_restored_backup(se
         assert talk(network, alice, bob, 2)
     newest = alice.incarnation
     for previous, incarnation in ((backup, 10**6), (newest, newest + 1), (newest, newest + 1)):
-        # an old backup, and a storage that runs twice
+        # A restored backup, then two processes started from copies of one storage file.
         alice.peers = alice.build(previous_incarnation=previous, incarnation=incarnation)
         meet(alice, bob)
         alice.peers.connect(bob.member, network.now)
@@ -92,7 +92,7 @@ def test_no_counter_is_used_again_after_a_restart_a_fork_or_a_restored_backup(se
 
 
 def test_a_clone_with_the_same_dice_repeats_no_counter_either(sealed):
-    """A machine that was copied while it ran draws the same ephemeral key; the answers differ, and so the keys."""
+    """A cloned VM generates the same ephemeral key, but the responses differ, so the session keys do too."""
     network = Network()
     alice, bob = network.player(1), network.player(2)
     dice = alice.dice.getstate()
@@ -126,7 +126,9 @@ def test_one_forged_byte_anywhere_kills_no_channel():
 
 
 def test_there_is_no_unauthenticated_teardown():
-    """No datagram ends a channel: not of a stranger, not damaged, not replayed, of no type and of no version."""
+    """No datagram closes a channel, whether it is forged, truncated, replayed, or of an unknown type or
+    version.
+    """
     network = Network()
     alice, bob = pair(network)
     said = [data for data, _, _ in network.log]

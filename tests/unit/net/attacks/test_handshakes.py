@@ -1,4 +1,4 @@
-"""Attacks on the handshake that others met (docs/internals/attacks.md): each item is a test, named after it."""
+"""Known attacks on handshakes, with a test for each (docs/internals/attacks.md)."""
 
 import ast
 import hmac
@@ -62,7 +62,9 @@ def test_one_forged_byte_behind_a_right_mac1_kills_no_handshake():
 @pytest.mark.parametrize("wrong_for", ["alice", "bob", "both"])
 @pytest.mark.parametrize("wrong_by_ms", [YEARS_MS, -YEARS_MS])
 def test_a_clock_ten_years_wrong_locks_no_peer_out(wrong_for, wrong_by_ms):
-    """Also not when it is put right, and wrong again: no clocks are compared, only the runs of one storage."""
+    """This holds even if the clock is corrected and then goes wrong again, because peers compare only the
+    incarnations of one storage file, never clocks.
+    """
     network = Network()
     players = {"alice": network.player(1), "bob": network.player(2)}
     storages = {name: MemoryStorage() for name in players}
@@ -101,7 +103,7 @@ def test_a_replayed_initiation_to_a_restarted_peer_gets_one_answer_and_no_channe
     bob.peers.datagram_received(first, STRANGER, network.now)
     bob.peers.datagram_received(first, STRANGER, network.now)
     assert [len(data) for data, _, _ in network.log] == [1152]
-    bob.peers.send(alice.member, notice(3), network.now)  # acts on nothing that the replay brought
+    bob.peers.send(alice.member, notice(3), network.now)  # Bob must not use the address of the replay
     network.run(1)
     assert alice.received() == [notice(3)]
     assert bob.link().address == str(alice.address)
@@ -111,7 +113,7 @@ def test_a_replayed_initiation_to_a_restarted_peer_gets_one_answer_and_no_channe
     ("delay_s", "later_s", "loss"), [*itertools.product((0.0001, 0.02, 0.15), (0.0, 0.001, 0.03), (0.0, 0.1))]
 )
 def test_both_initiate_at_once_and_have_a_channel_at_once(delay_s, later_s, loss):
-    """wireguard-go waits five seconds then, others waited for ever; here the next message passes, both ways."""
+    """wireguard-go stalls for five seconds in this case, and other implementations stalled forever."""
     network = Network(1, delay_s=delay_s, loss=loss)
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
@@ -142,7 +144,7 @@ def test_a_responder_does_not_act_on_the_first_message():
 
 @pytest.mark.parametrize("incarnation", [1_000, 2**64 - 1])
 def test_key_compromise_impersonation_with_a_stolen_key_of_ours_changes_nothing(incarnation):
-    """Who stole Bob's static key can forge a first message of anybody to Bob, and nothing else."""
+    """A thief of Bob's static key can forge an initiation to Bob from any member, but nothing more."""
     network = Network()
     alice, bob = pair(network)
     name, channel = bob.peers.peer_name(alice.member), bob.peers._members[alice.member].channels.sending
@@ -150,7 +152,8 @@ def test_key_compromise_impersonation_with_a_stolen_key_of_ours_changes_nothing(
         forged = initiation_by_thief_of(bob, alice.member, incarnation=incarnation, attempt=attempt)
         network.log.clear()
         bob.peers.datagram_received(forged, STRANGER, network.now)
-        assert [len(data) for data, _, _ in network.log] == [1152]  # taken for Alice, until she should prove it
+        # Bob responds, but the sender still has to prove that it is Alice.
+        assert [len(data) for data, _, _ in network.log] == [1152]
         network.run(0.1)
     assert (bob.peers.peer_name(alice.member), bob.link().address) == (name, str(alice.address))
     assert bob.peers._members[alice.member].channels.sending is channel and not bob.peers._context.rolled_back
@@ -167,7 +170,10 @@ def test_key_compromise_impersonation_with_a_stolen_key_of_ours_changes_nothing(
 
 
 def other_encodings(key):
-    """The same point for X25519: the top bit is ignored (RFC 7748, 5), and numbers above the prime wrap around."""
+    """Return other encodings of the same X25519 point.
+
+    The top bit is ignored (RFC 7748, section 5), and values above the prime are reduced.
+    """
     number = int.from_bytes(key, "little")
     found = [number | 1 << 255] + [number + PRIME] * (number + PRIME < 1 << 255)
     return [each.to_bytes(32, "little") for each in found]
@@ -195,7 +201,7 @@ def test_a_revoked_member_does_not_return_by_a_second_encoding_of_its_key():
 
 
 def initiation_as(bob, private_key, static, number):
-    """By the holder of `private_key`, with its public key spelt `static`."""
+    """Build an initiation from `private_key` that encodes its public key as `static`."""
     ephemeral = bytes([9 + number]) * 32
     state = noise.Symmetric.start(handshake.prologue(bob.peers._context.cluster), bob.member)
     state = state.mix_ephemeral(noise.public_key(ephemeral)).mix_key(noise._exchange(ephemeral, bob.member))
@@ -211,7 +217,7 @@ def initiation_as(bob, private_key, static, number):
 
 
 def test_secrets_are_compared_in_constant_time(monkeypatch):
-    """Every mac that the handshake checks goes through `hmac.compare_digest` ..."""
+    """Every MAC that the handshake checks goes through `hmac.compare_digest`."""
     compared = []
     genuine = hmac.compare_digest
 
@@ -235,7 +241,7 @@ SECRET_WORDS = {"mac", "mac1", "mac2", "cookie", "psk", "entry_key", "secret", "
 
 
 def test_no_secret_is_compared_with_an_equals_sign():
-    """... and nowhere in this room is anything with the name of a secret compared in another way."""
+    """No module in the crypto package uses `==` or `!=` on a value whose name suggests a secret."""
     found = []
     for path in sorted(NET.glob("*.py")):
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):

@@ -1,4 +1,4 @@
-"""What a member that turned against the others could do elsewhere (docs/internals/attacks.md)."""
+"""Known attacks by a malicious authenticated peer (docs/internals/attacks.md)."""
 
 import time
 import tracemalloc
@@ -15,7 +15,7 @@ MIB = 1 << 20
 
 
 class Bad:
-    """Alice says whatever she likes to Bob, on her own channel."""
+    """A connected pair in which Alice sends arbitrary frames to Bob."""
 
     def __init__(self) -> None:
         self.network = Network()

@@ -1,4 +1,4 @@
-"""What the network's errors and oddities did to the loops of others (docs/internals/attacks.md)."""
+"""Socket errors and edge cases that have broken other receive loops (docs/internals/attacks.md)."""
 
 import errno
 from contextlib import suppress
@@ -15,7 +15,7 @@ STRANGER = Address("192.0.2.66", 666)
 
 
 class WindowsError(OSError):
-    """As Windows raises it on `recvfrom`, for what an earlier `sendto` met."""
+    """The error that Windows raises from `recvfrom` when an earlier `sendto` failed."""
 
     def __init__(self, number: int, text: str) -> None:
         super().__init__(number, text)
@@ -43,7 +43,7 @@ def test_receive_errors_as_windows_raises_them_do_not_end_the_loop(number):
 
 
 class Spring:
-    """A transport that has an empty datagram for whoever asks, again and again."""
+    """A transport that yields an endless stream of empty datagrams."""
 
     def __init__(self) -> None:
         self.taken = 0
@@ -65,7 +65,7 @@ class Spring:
 
 
 class Machine:
-    """Remembers commands."""
+    """A state machine that records its commands."""
 
     def __init__(self) -> None:
         self.commands: list[bytes] = []
