@@ -28,8 +28,12 @@ def test_a_holder_of_a_gate_recognises_which_member_is_where():
     assert ears.on_announcement(announcement(ENTRY_KEY, ADA, HOME, RANDOM), 0.0) == ADA
     assert ears.on_announcement(announcement(OLD, BOB, (Address("fd00::9", 7777),), b"s" * 16), 0.0) == BOB
     assert ears.addresses_of(ADA) == HOME and ears.addresses_of(BOB) == (Address("fd00::9", 7777),)
-    assert ears.on_announcement(announcement(ENTRY_KEY, ADA, HOME, b"t" * 16), 0.0) is None, "no news"
-    assert ears.on_announcement(announcement(ENTRY_KEY, ME, HOME, RANDOM), 0.0) is None, "our own"
+    assert ears.on_announcement(announcement(ENTRY_KEY, ADA, HOME, b"t" * 16), 0.0) is None, (
+        "the address is already known"
+    )
+    assert ears.on_announcement(announcement(ENTRY_KEY, ME, HOME, RANDOM), 0.0) is None, (
+        "a member must ignore its own announcement"
+    )
     assert not ears.counters
 
 
@@ -45,7 +49,7 @@ def test_an_announcement_says_nothing_without_a_gate():
     said = announcement(ENTRY_KEY, ADA, HOME, RANDOM)
     assert ADA not in said and ENTRY_KEY not in said
     one, other = (announcement(ENTRY_KEY, ADA, HOME, bytes([number]) * 16) for number in (1, 2))
-    assert one[-16:] != other[-16:], "the mac changes with the random value: nobody is known again by it"
+    assert one[-16:] != other[-16:], "the MAC must change with the random value, to prevent tracking"
 
 
 @pytest.mark.parametrize("place", range(0, 40, 3))

@@ -160,7 +160,7 @@ def test_replays_of_an_honest_earlier_run_are_not_answered():
         alice.peers.datagram_received(data, STRANGER, network.now)
     answers = sent_to(network, STRANGER)
     of_the_newest = [data for data in recorded if data in recorded[-1:]]
-    assert len(answers) <= len(of_the_newest), "the newest run alone may be asked to prove itself again"
+    assert len(answers) <= len(of_the_newest), "only the latest incarnation may get a response"
     assert alice.peers._context.rolled_back == frozenset()
 
 

@@ -46,7 +46,7 @@ def test_so_many_are_doubled():
     _, arrived = journey(Faults(duplication=0.1, delay_s=0.02, jitter_s=0.01))
     doubled = [times for times in arrived.values() if len(times) == 2]
     assert len(arrived) == 4000 and abs(len(doubled) / 4000 - 0.1) < 0.02
-    assert any(first != second for first, second in doubled), "each copy goes its own way"
+    assert any(first != second for first, second in doubled), "each copy must get its own delay"
 
 
 def test_delay_and_jitter_are_as_asked():

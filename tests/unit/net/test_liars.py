@@ -42,7 +42,7 @@ def test_many_questions_in_one_datagram_get_one_answer():
     content = b"".join(bytes([frames.PING]) + number.to_bytes(8, "little") for number in range(120))
     got = answers(network, mallory, alice, content)
     assert sum(len(data) + OVERHEAD for data in got) < len(content)
-    assert 1 <= len(got) <= 3, "one PONG, maybe a PING of its own, and a PONG for what that is answered with"
+    assert 1 <= len(got) <= 3, "expected one PONG, and at most a PING and a further PONG"
 
 
 def test_many_relays_in_one_datagram_get_few_answers_and_pass_few_on():
@@ -94,7 +94,7 @@ def test_one_member_cannot_have_others_shower_a_victim_with_initiations():
                 other.peers.send(mallory.member, notice(1), network.now)
             network.run(0.1)
     rate = len(list(filter(is_initiation, sent_to(network, *victims)))) / (network.now - began) / len(others)
-    assert rate < 2.0, "a second, from each of them"
+    assert rate < 2.0, "initiations per second from each peer"
 
 
 def test_who_lies_about_how_others_look_does_not_have_them_tell_everybody_all_the_time():
@@ -338,7 +338,7 @@ def test_two_that_prefer_different_ways_settle_on_one():
     switches = paths.switches + bob.peers._members[alice.member].paths.switches
     talk(network, alice, bob, seconds=20)
     assert paths.switches + bob.peers._members[alice.member].paths.switches - switches <= 1
-    assert len(network.log) < 2 * 20 / 0.03 * 1.2, "what they say, and little else"
+    assert len(network.log) < 2 * 20 / 0.03 * 1.2, "too much traffic besides the messages"
     assert (way(alice, bob) == bob.address) == (way(bob, alice) == alice.address)
 
 

@@ -18,7 +18,9 @@ def test_a_laptop_that_changes_its_network_is_heard_again_within_a_fifth_of_a_se
     network.players[bob.address] = bob
     began = network.now
     heard = talk(network, alice, bob, seconds=3)
-    assert longest_gap(heard[alice.member], since=began) < 0.1, "what it sends arrives all the time"
+    assert longest_gap(heard[alice.member], since=began) < 0.1, (
+        "Bob's own messages must arrive without interruption"
+    )
     assert longest_gap(heard[bob.member], since=began) < 0.2
     assert way(alice, bob) == bob.address
     assert alice.peers._members[bob.member].paths.switches == 1
@@ -37,7 +39,7 @@ def test_while_a_path_is_suspect_what_matters_goes_over_another_too_and_arrives_
     assert way(alice, bob) == RelayedAddress(carol.member, bob.member[:12])
     assert way(bob, alice) == alice.address or isinstance(way(bob, alice), RelayedAddress)
     network.blocked.clear()
-    assert bob.peers.counters["data: replayed or too old"] < 60, "doubles: each was taken in once"
+    assert bob.peers.counters["data: replayed or too old"] < 60, "too many duplicates"
     talk(network, alice, bob, carol, seconds=40)
     assert way(alice, bob) == bob.address, "the direct path is found again"
 
@@ -54,7 +56,7 @@ def test_a_dead_peer_is_not_asked_for_for_ever():
         alice.peers.send(bob.member, notice(1), network.now)
         network.run(0.1)
     to_bob = [data for data, _, target in network.log if target == bob.address]
-    assert len(to_bob) < 200, "each message once; the rest are initiations and PINGs now and then"
+    assert len(to_bob) < 200, "expected each message once, plus occasional initiations and PINGs"
     refusals = carol.peers.counters["relay: cannot pass on"]
     assert refusals < 20
 
@@ -72,7 +74,7 @@ def test_valid_datagrams_from_elsewhere_move_nothing_while_the_active_path_works
         network.run(0.03)
     assert way(alice, bob) == bob.address
     sent = sum(len(data) for data, _, target in network.log if target == ELSEWHERE)
-    assert 0 < sent < 3 * 30 * 40, "a few PINGs"
+    assert 0 < sent < 3 * 30 * 40, "expected only a few PINGs"
 
 
 def test_paths_of_one_peer_are_bounded():
@@ -87,7 +89,7 @@ def test_paths_of_one_peer_are_bounded():
     assert len(alice.peers._members[bob.member].paths.known) == PATHS_MAX
     assert way(alice, bob) == bob.address
     to_others = [data for data, source, target in network.log if source == alice.address and target != bob.address]
-    assert len(to_others) <= 14, "no more PINGs than the bucket holds"
+    assert len(to_others) <= 14, "PINGs exceeded the token bucket"
 
 
 def test_no_way_back_within_two_seconds_unless_the_new_path_is_dead():
@@ -112,10 +114,12 @@ def test_what_others_claim_is_tried_only_where_that_is_fair():
         assert not is_safe_target(Address(ip, 7000), own)
     assert not is_safe_target(Address("192.0.2.1", 53), own) and not is_safe_target(Address("192.0.2.1", 0), own)
     assert is_safe_target(Address("127.0.0.1", 7000), (Address("127.0.0.1", 7777),)), (
-        "nothing but itself: a test, a demo"
+        "loopback is allowed if the member has only loopback addresses"
     )
-    assert is_safe_target(Address("192.0.2.1", 443), (Address("192.0.2.9", 443),)), "it is so configured"
-    assert not is_safe_target(Address("2001:db8::1", 7000), own[:1]), "no way there"
+    assert is_safe_target(Address("192.0.2.1", 443), (Address("192.0.2.9", 443),)), (
+        "a low port is allowed if the member itself uses one"
+    )
+    assert not is_safe_target(Address("2001:db8::1", 7000), own[:1]), "the member has no IPv6 address"
 
 
 def test_address_lists_cannot_be_used_to_hammer_a_victim():

@@ -142,4 +142,4 @@ def test_there_is_no_unauthenticated_teardown():
         bob.peers.datagram_received(known, alice.address, network.now)
     network.log.clear()
     assert talk(network, alice, bob, 1) and talk(network, bob, alice, 2)
-    assert {data[0] for data, _, _ in network.log} == {4}, "the channel had to be made anew"
+    assert {data[0] for data, _, _ in network.log} == {4}, "a new handshake was needed"

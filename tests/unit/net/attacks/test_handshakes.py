@@ -165,7 +165,7 @@ def test_key_compromise_impersonation_with_a_stolen_key_of_ours_changes_nothing(
     meet(alice, bob)
     alice.peers.connect(bob.member, network.now)
     network.run(0.1)
-    assert alice.peers.is_connected(bob.member), "locked out by a number that it will never reach"
+    assert alice.peers.is_connected(bob.member), "the forged incarnation locked Alice out"
     assert network.random and not [data for data, _, to in network.log if to == ("198.51.100.99", 53)]
 
 
@@ -192,7 +192,7 @@ def test_a_revoked_member_does_not_return_by_a_second_encoding_of_its_key():
             prologue=handshake.prologue(bob.peers._context.cluster),
             message=datagram[8:1120],
         )
-        assert responder.initiator_static == encoding, "the handshake itself takes it for the same key"
+        assert responder.initiator_static == encoding, "Noise alone must accept this encoding"
         bob.peers.datagram_received(datagram, alice.address, network.now)
     assert network.log == [] and bob.peers._context.channels == {}
     assert bob.peers.counters["initiation: not a member"] == 1
