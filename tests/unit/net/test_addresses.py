@@ -11,7 +11,7 @@ any_address = st.builds(Address, st.ip_addresses().map(str), st.integers(0, 6553
 
 
 @given(any_address)
-def test_text_and_wire_come_back(address):
+def test_an_address_round_trips_as_a_string_and_as_bytes(address):
     assert parse(str(address)) == address
     assert unpack_untrusted(pack(address), 0) == (address, len(pack(address)))
 
@@ -32,7 +32,7 @@ def test_addresses_become_canonical(text, address):
     ["", "192.0.2.1", "192.0.2.1:", ":7", "192.0.2.1:65536", "192.0.2.1:-1", "2001:db8::1:7", "[::1]7", "name:7",
      "192.0.2.01:7", "192.0.2.1:٣", "x" * 10_000, "192.0.2.1:1e3"],
 )  # fmt: skip
-def test_what_is_no_address_gets_one_clear_line(text):
+def test_an_invalid_address_raises_a_short_one_line_error(text):
     with pytest.raises(BadAddress) as caught:
         parse(text)
     assert len(str(caught.value)) < 200 and "\n" not in str(caught.value)
@@ -47,6 +47,6 @@ def test_garbage_raises_nothing_but_malformed_bytes(data):
     assert len(found) <= 8
 
 
-def test_a_list_is_cut_to_eight():
+def test_an_address_list_is_truncated_to_eight():
     many = tuple(Address("192.0.2.1", port) for port in range(20))
     assert unpack_list_untrusted(pack_list(many), 0)[0] == many[:8]

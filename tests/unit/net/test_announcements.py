@@ -23,7 +23,7 @@ class Ears(AnnouncementListener):
         super().__init__(ME, lambda: self.entry_keys, lambda: self.members, allow_loopback=allow_loopback)
 
 
-def test_a_holder_of_a_gate_recognises_which_member_is_where():
+def test_an_entry_key_holder_learns_which_member_is_at_which_address():
     ears = Ears()
     assert ears.on_announcement(announcement(ENTRY_KEY, ADA, HOME, RANDOM), 0.0) == ADA
     assert ears.on_announcement(announcement(OLD, BOB, (Address("fd00::9", 7777),), b"s" * 16), 0.0) == BOB
@@ -38,14 +38,14 @@ def test_a_holder_of_a_gate_recognises_which_member_is_where():
 
 
 @pytest.mark.parametrize(("entry_key", "member"), [(OTHER, ADA), (ENTRY_KEY, EVE), (bytes(32), ADA)])
-def test_others_learn_nothing_and_are_nobody(entry_key, member):
+def test_announcements_with_a_wrong_key_or_from_a_non_member_are_ignored(entry_key, member):
     ears = Ears()
     for _ in range(3):
         assert ears.on_announcement(announcement(entry_key, member, HOME, RANDOM), 0.0) is None
     assert ears.counters == {"announcement: nobody we know": 1, "announcement: nobody we know, again": 2}
 
 
-def test_an_announcement_says_nothing_without_a_gate():
+def test_an_announcement_reveals_nothing_without_the_entry_key():
     said = announcement(ENTRY_KEY, ADA, HOME, RANDOM)
     assert ADA not in said and ENTRY_KEY not in said
     one, other = (announcement(ENTRY_KEY, ADA, HOME, bytes([number]) * 16) for number in (1, 2))
@@ -53,7 +53,7 @@ def test_an_announcement_says_nothing_without_a_gate():
 
 
 @pytest.mark.parametrize("place", range(0, 40, 3))
-def test_one_changed_byte_makes_it_nobodys(place):
+def test_one_changed_byte_invalidates_an_announcement(place):
     said = announcement(ENTRY_KEY, ADA, HOME, RANDOM)
     if place < len(said):
         ears = Ears()
@@ -88,7 +88,7 @@ def test_a_flood_costs_a_bounded_number_of_macs(monkeypatch):
     assert ears.counters["announcement: too many"] >= 4_900
 
 
-def test_lists_of_addresses_hammer_no_victim():
+def test_announced_addresses_cannot_be_used_to_flood_a_victim():
     """A holder of a leaked ticket can announce any address for a member, so only LAN addresses are accepted."""
     ears = Ears()
     victims = (
@@ -122,7 +122,7 @@ def test_a_forged_announcement_does_not_hide_the_true_one():
     assert ears.addresses_of(ADA) == (*forged, *HOME)
 
 
-def test_what_was_nobodys_may_be_somebodys_after_a_change():
+def test_an_ignored_announcement_is_accepted_once_its_key_and_member_are_known():
     ears = Ears(entry_keys=[OLD], members=[BOB])
     said = announcement(ENTRY_KEY, ADA, HOME, RANDOM)
     assert ears.on_announcement(said, 0.0) is None
@@ -135,7 +135,7 @@ def test_what_was_nobodys_may_be_somebodys_after_a_change():
     assert not ears.addresses_of(ADA)
 
 
-def test_loopback_counts_where_a_member_has_nothing_else():
+def test_loopback_addresses_are_accepted_when_allowed():
     said = announcement(ENTRY_KEY, ADA, (Address("127.0.0.1", 7777),), RANDOM)
     assert Ears(allow_loopback=True).on_announcement(said, 0.0) == ADA
 

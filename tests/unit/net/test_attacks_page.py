@@ -33,7 +33,7 @@ def test_no_attack_is_left_out():
     assert sorted(int(row[0]) for row in rows()) == list(range(1, ATTACKS + 1))
 
 
-def test_every_attack_has_its_test_or_is_said_to_wait_for_one():
+def test_every_attack_names_a_test_or_is_marked_as_pending():
     assert [row for row in rows() if not NAMED.search(row[-1]) and not row[-1].startswith("next")] == []
 
 
@@ -43,7 +43,7 @@ def test_every_named_test_exists():
     assert [pair for pair in named if pair[1] not in names_in(pair[0])] == []
 
 
-def test_every_test_of_an_attack_is_on_the_page():
+def test_every_attack_test_is_listed_on_the_page():
     named = {pair for row in rows() for pair in NAMED.findall(row[-1])}
     files = [f"attacks/{path.stem.removeprefix('test_')}" for path in (NET / "attacks").glob("test_*.py")]
     made = {(file, name) for file in files for name in names_in(file)}

@@ -26,7 +26,7 @@ def captured(tmp_path):
         return list(pcap.read_untrusted(file))
 
 
-def test_a_disk_that_hangs_holds_nobody_up_and_fills_no_memory(tmp_path, monkeypatch):
+def test_a_hung_disk_neither_blocks_the_caller_nor_exhausts_memory(tmp_path, monkeypatch):
     made, released, real = recorder(tmp_path), threading.Event(), os.write
 
     def hang(descriptor, data):
@@ -69,7 +69,7 @@ def test_a_full_disk_ends_the_capture_and_nothing_else(tmp_path, monkeypatch, ca
         assert len(captured(tmp_path)) == 4
 
 
-def test_each_key_is_a_line_that_the_ring_reads(tmp_path):
+def test_each_logged_key_is_a_line_that_the_key_ring_can_read(tmp_path):
     made = recorder(tmp_path, capture="")
     for number in range(100):
         made.key(number, bytes([number]) * 32)
@@ -81,7 +81,7 @@ def test_each_key_is_a_line_that_the_ring_reads(tmp_path):
     assert ring.count == 100
 
 
-def test_a_ring_holds_so_many_keys_and_forgets_the_oldest(monkeypatch):
+def test_the_key_ring_is_bounded_and_evicts_the_oldest_keys(monkeypatch):
     monkeypatch.setattr(keylog, "KEYS_MAX", 500)
     ring = KeyRing()
     for number in range(510):
@@ -93,7 +93,7 @@ def test_a_ring_holds_so_many_keys_and_forgets_the_oldest(monkeypatch):
     assert ring.knows((509).to_bytes(4, "little")) and not ring.knows(bytes(4))
 
 
-def test_an_address_that_is_none_is_left_out(tmp_path):
+def test_an_invalid_address_does_not_stop_the_capture(tmp_path):
     made = recorder(tmp_path)
     made.datagram(b"x", Address("carrier pigeon", 1), THERE)
     made.datagram(b"y", Address("fe80::1%eth0", 1), THERE)

@@ -26,7 +26,7 @@ def channel(send=b"a", receive=b"b", *, initiated=True, created=0.0, confirmed=T
     )
 
 
-def test_what_one_seals_the_other_opens_once():
+def test_a_sealed_datagram_can_be_opened_exactly_once():
     ours, theirs = channel(b"a", b"b"), channel(b"b", b"a")
     datagram = ours.seal(b"frames")
     assert len(datagram) == 16 + 6 + 16
@@ -62,7 +62,7 @@ def test_a_forged_counter_does_not_move_the_window():
     assert theirs.open_untrusted(early) == b"early"
 
 
-def test_an_unconfirmed_channel_and_an_oversized_content_are_our_own_mistakes():
+def test_sealing_on_an_unconfirmed_channel_or_with_oversized_content_asserts():
     with pytest.raises(AssertionError):
         channel(confirmed=False).seal(b"")
     with pytest.raises(AssertionError):

@@ -88,7 +88,7 @@ def test_every_member_of_the_message_union_has_a_kind_and_no_other():
 
 
 @given(core_messages)
-def test_messages_of_the_core_come_back(message):
+def test_core_messages_round_trip(message):
     decoded = CODEC.decode_untrusted(CODEC.encode(message))
     assert decoded == message and type(decoded) is type(message)
 
@@ -99,7 +99,7 @@ def test_the_format_is_plain_cbor(message):
     assert CORE_KINDS[array[0]] is type(message)
 
 
-def test_every_kind_of_field_comes_back():
+def test_every_field_type_round_trips():
     assert WIDE.decode_untrusted(WIDE.encode(SAMPLE)) == SAMPLE
 
 
@@ -139,7 +139,7 @@ values = st.recursive(
 
 
 @given(st.sampled_from([*CORE_KINDS, 64, 65]), st.lists(values, max_size=9))
-def test_any_fields_behind_a_kind_raise_nothing_but_malformed_bytes(kind, fields):
+def test_arbitrary_fields_raise_nothing_but_malformed_bytes(kind, fields):
     for codec in (CODEC, WIDE):
         with contextlib.suppress(MalformedBytes):
             codec.decode_untrusted(cbor2.dumps([kind, *fields]))
@@ -190,7 +190,7 @@ def heartbeat(*fields) -> bytes:
         b"\x62\xff\xff",
     ],
 )
-def test_what_cbor_allows_and_we_do_not_is_refused(data):
+def test_cbor_outside_the_supported_subset_is_rejected(data):
     with pytest.raises(MalformedBytes):
         CODEC.decode_untrusted(data)
 
@@ -235,17 +235,17 @@ def test_every_bound_holds(changes):
         WIDE.decode_untrusted(altered(**changes))
 
 
-def test_a_whole_number_stands_for_seconds():
+def test_an_integer_is_accepted_for_a_float_field():
     assert WIDE.decode_untrusted(altered(share=1)).share == 1.0
 
 
-def test_the_class_itself_has_the_last_word():
+def test_a_value_that_its_class_rejects_is_malformed():
     nobody = [[], [], [], []]
     with pytest.raises(MalformedBytes):
         CODEC.decode_untrusted(cbor2.dumps([10, 1, 1, 1, nobody, 1, 1]))
 
 
-def test_a_class_that_no_message_may_hold_is_rejected_on_first_use():
+def test_an_unsupported_field_type_is_rejected_on_first_use():
     @dataclass(frozen=True)
     class Odd:
         anything: dict[str, int]
@@ -254,7 +254,7 @@ def test_a_class_that_no_message_may_hold_is_rejected_on_first_use():
         Codec({64: Odd}).encode(Odd({}))
 
 
-def test_a_kind_stands_for_one_class():
+def test_kinds_and_classes_map_one_to_one():
     with pytest.raises(ValueError):
         Codec({64: Inner, 65: Inner})
     with pytest.raises(ValueError):

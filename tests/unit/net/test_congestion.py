@@ -102,7 +102,7 @@ class Line:
 
 @pytest.mark.parametrize("loss", [0.0, 0.01, 0.02])
 @pytest.mark.parametrize("buffer_s", [0.02, 0.1, 0.2])
-def test_a_home_line_is_used_to_four_fifths_and_play_waits_little(loss, buffer_s):
+def test_a_transfer_fills_a_home_uplink_and_adds_little_queueing_delay(loss, buffer_s):
     line = Line(10, 0.040, loss, buffer_s=buffer_s)
     line.send(4_000_000)
     assert line.run(20) > 0.84  # headers limit the utilization to 0.94
@@ -111,7 +111,7 @@ def test_a_home_line_is_used_to_four_fifths_and_play_waits_little(loss, buffer_s
 
 
 @pytest.mark.slow
-def test_fifty_megabytes_over_a_home_line_that_loses_one_in_a_hundred():
+def test_fifty_megabytes_cross_a_home_uplink_with_one_percent_loss():
     line = Line(10, 0.040, 0.01)
     line.send(50_000_000)
     assert line.run(60) > 0.9
@@ -122,7 +122,7 @@ def test_fifty_megabytes_over_a_home_line_that_loses_one_in_a_hundred():
 @pytest.mark.parametrize(
     ("mbit", "round_trip_s", "least"), [(1, 0.04, 0.9), (10, 0.3, 0.8), (50, 0.003, 0.9), (100, 0.0001, 0.9)]
 )
-def test_lines_of_all_kinds(mbit, round_trip_s, least):
+def test_utilization_is_high_across_bandwidths_and_round_trip_times(mbit, round_trip_s, least):
     line = Line(mbit, round_trip_s, 0.01)
     line.send(200_000_000)
     line.run(30 * round_trip_s + 0.2)  # slow start
@@ -130,7 +130,7 @@ def test_lines_of_all_kinds(mbit, round_trip_s, least):
 
 
 @pytest.mark.parametrize("jitter_s", [0.01, 0.02])
-def test_jitter_and_reordering_are_neither_loss_nor_queue(jitter_s):
+def test_jitter_and_reordering_are_not_mistaken_for_loss_or_congestion(jitter_s):
     line = Line(10, 0.040, jitter_s=jitter_s)
     line.send(4_000_000)
     assert line.run(20) > 0.8
@@ -139,7 +139,7 @@ def test_jitter_and_reordering_are_neither_loss_nor_queue(jitter_s):
 
 
 @pytest.mark.slow
-def test_two_transfers_share_a_line_and_the_late_one_takes_no_more_than_its_part():
+def test_two_transfers_share_a_link_and_neither_starves():
     line = Line(10, 0.040, others=2)
     line.send(100_000_000)
     line.run(3)
@@ -151,7 +151,7 @@ def test_two_transfers_share_a_line_and_the_late_one_takes_no_more_than_its_part
     assert sum(shares) > 0.88 and min(shares) > 0.2
 
 
-def test_a_line_that_becomes_ten_times_slower_and_fast_again():
+def test_the_sender_adapts_when_a_link_slows_tenfold_and_recovers():
     line = Line(10, 0.040, 0.01)
     line.send(100_000_000)
     line.run(3)
@@ -165,7 +165,7 @@ def test_a_line_that_becomes_ten_times_slower_and_fast_again():
     assert line.run(2) > 0.88
 
 
-def test_a_second_in_which_two_of_five_datagrams_are_lost():
+def test_throughput_recovers_after_a_second_of_forty_percent_loss():
     line = Line(10, 0.040)
     line.send(100_000_000)
     line.run(1.5)
@@ -178,7 +178,7 @@ def test_a_second_in_which_two_of_five_datagrams_are_lost():
     assert line.run(2) > 0.88
 
 
-def test_a_transfer_leaves_in_no_bursts():
+def test_a_transfer_is_paced_and_sends_no_large_bursts():
     """A burst of 64 datagrams would overflow the small buffer of a consumer router."""
     line = Line(10, 0.040)
     line.send(2_000_000)
@@ -206,7 +206,7 @@ def round_trips(
     return now
 
 
-def test_the_window_grows_only_where_it_is_used():
+def test_the_window_grows_only_while_it_is_fully_used():
     controller = CongestionController()
     for number in range(1000):
         controller.on_ack(1, 0.04, 1, number * 0.04)
@@ -223,7 +223,7 @@ def test_the_window_is_bounded():
     assert WINDOW_MIN <= controller.window < 20
 
 
-def test_heavy_loss_shrinks_the_window_to_what_came_through():
+def test_heavy_loss_shrinks_the_window_to_the_amount_delivered():
     controller = CongestionController()
     now = round_trips(controller, lambda _: 0.04, 12)
     before = controller.window
@@ -234,14 +234,14 @@ def test_heavy_loss_shrinks_the_window_to_what_came_through():
     assert not controller.in_slow_start and before * 0.3 < controller.window < before * 0.7
 
 
-def test_another_path_has_another_shortest_round_trip():
+def test_a_path_change_resets_the_round_trip_estimates():
     controller = CongestionController()
     round_trips(controller, lambda _: 0.001, 5)
     controller.on_path_change()
     assert controller.base_s == float("inf") and controller.round_trip.smoothed_s is None
 
 
-def test_pace_spreads_the_window_over_the_round_trip():
+def test_pacing_spreads_the_window_over_the_round_trip():
     controller = CongestionController()
     round_trips(controller, lambda _: 0.1, 5)
     now, left = 10.0, 0
@@ -255,7 +255,7 @@ def test_pace_spreads_the_window_over_the_round_trip():
 
 
 @pytest.mark.parametrize(("mbit", "round_trip_s", "buffer_s"), [(100, 0.001, 0.001), (300, 0.001, 0.0003)])
-def test_a_small_buffer_on_a_short_way_does_not_make_the_receiver_wait_with_its_word(mbit, round_trip_s, buffer_s):
+def test_delayed_acks_do_not_throttle_a_short_path_with_a_small_buffer(mbit, round_trip_s, buffer_s):
     """The window is small on such a path, so a receiver that acknowledged only every 32nd chunk would always wait
     for its timer.
     """

@@ -22,7 +22,7 @@ from failover.net.crypto.handshake_limits import (
 HERE = Address("192.0.2.1", 7000)
 
 
-def test_hchacha20_as_published():
+def test_hchacha20_matches_the_published_vector():
     """draft-irtf-cfrg-xchacha-03, 2.2.1."""
     nonce = bytes.fromhex("000000090000004a0000000031415927")
     expected = "82413b4227b27bfed30e42508a877d73a0f9e4d58a74a853c12ec41326d3ecdc"
@@ -30,11 +30,11 @@ def test_hchacha20_as_published():
 
 
 @given(st.binary(min_size=32, max_size=32), st.binary(min_size=16, max_size=16))
-def test_hchacha20_as_the_draft_tells_it(key, nonce):
+def test_hchacha20_matches_the_reference_implementation(key, nonce):
     assert cookies.hchacha20(key, nonce) == xchacha.hchacha20(key, nonce)
 
 
-def test_xchacha20poly1305_as_published():
+def test_xchacha20poly1305_matches_the_published_vector():
     """draft-irtf-cfrg-xchacha-03, A.3.1."""
     plaintext = (
         b"Ladies and Gentlemen of the class of '99: If I could offer you only one tip for the future, "
@@ -53,7 +53,7 @@ def test_xchacha20poly1305_as_published():
 
 
 @given(st.binary(min_size=16, max_size=16), st.integers(0, 63), st.integers(1, 255))
-def test_a_cookie_datagram_comes_back_and_no_sealed_byte_may_change(cookie, place, bits):
+def test_a_cookie_datagram_round_trips_and_detects_tampering(cookie, place, bits):
     key, mac1 = cookies.cookie_key(b"r" * 32, b"g" * 32), b"m" * 16
     datagram = CookieSealer(key, b"n" * 16).datagram(receiver_index=9, cookie=cookie, mac1=mac1)
     assert len(datagram) == 64 and datagram[:8] == b"\x03\x01\0\0\x09\0\0\0"
@@ -67,7 +67,7 @@ def test_a_cookie_datagram_comes_back_and_no_sealed_byte_may_change(cookie, plac
         cookies.open_cookie_untrusted(key, datagram, b"n" * 16)
 
 
-def test_no_nonce_comes_twice():
+def test_no_cookie_nonce_is_reused():
     key = cookies.cookie_key(b"r" * 32, b"g" * 32)
     maker, nonces = CookieMaker(), set()
     for renewal in range(3):
@@ -78,11 +78,11 @@ def test_no_nonce_comes_twice():
     assert len(nonces) == 300
 
 
-def test_a_cookie_key_depends_on_responder_and_gate():
+def test_a_cookie_key_depends_on_the_responder_and_the_entry_key():
     assert len({cookies.cookie_key(r * 32, g * 32) for r in (b"a", b"b") for g in (b"c", b"d")}) == 4
 
 
-def test_a_cookie_is_bound_to_ip_and_port_and_the_secret_ends_after_two_minutes():
+def test_a_cookie_is_bound_to_ip_and_port_and_its_secret_expires_after_two_minutes():
     maker = CookieMaker()
     assert maker.is_stale(0.0)
     maker.renew(1000.0, b"s" * MAKER_SEED_SIZE)
@@ -94,7 +94,7 @@ def test_a_cookie_is_bound_to_ip_and_port_and_the_secret_ends_after_two_minutes(
     assert maker.cookie(HERE) != before
 
 
-def test_kept_cookies_end_and_are_few():
+def test_received_cookies_expire_and_are_bounded():
     kept = ReceivedCookies()
     for port in range(100):
         kept.keep(b"%016d" % port, Address("192.0.2.1", port), 1000.0)
@@ -103,7 +103,7 @@ def test_kept_cookies_end_and_are_few():
     assert kept.for_target(Address("192.0.2.1", 99), 1000.0 + COOKIE_LIFE_S) is None
 
 
-def test_load_is_more_than_twenty_in_a_second():
+def test_load_means_more_than_twenty_initiations_a_second():
     load = LoadDetector()
     assert [load.record(0.01 * number) for number in range(25)] == [False] * LOAD_PER_S + [True] * 5
     assert not load.record(1.3)
@@ -111,7 +111,7 @@ def test_load_is_more_than_twenty_in_a_second():
     assert not any(calm.record(number / 19) for number in range(200))
 
 
-def test_the_limits_of_one_source_are_no_limits_of_another_and_a_place_of_ones_own_is_free():
+def test_handshake_limits_are_per_source_and_overall_and_can_be_waived():
     limits = HandshakeLimits()
 
     def allowed(source, *, own=False):
@@ -123,7 +123,7 @@ def test_the_limits_of_one_source_are_no_limits_of_another_and_a_place_of_ones_o
     assert all(allowed(Address(f"203.0.113.{number}", 1), own=True) for number in range(50))
 
 
-def test_what_counts_as_one_source():
+def test_a_source_is_an_ipv4_address_or_an_ipv6_prefix():
     assert network_of(Address("192.0.2.1", 1)) == network_of(Address("192.0.2.1", 2)) != network_of(STRANGER)
     home = network_of(Address("2001:db8:1:2::1", 1))
     assert home == network_of(Address("2001:db8:1:2:ffff::9", 1)) != network_of(Address("2001:db8:1:3::1", 1))
@@ -138,7 +138,7 @@ def under_load(bob, now, start=10_000):
     bob.network._queue.clear()
 
 
-def test_under_load_a_member_is_asked_for_its_cookie_and_comes_in_at_once():
+def test_under_load_a_member_gets_a_cookie_and_connects_without_delay():
     network = Network()
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
@@ -152,7 +152,7 @@ def test_under_load_a_member_is_asked_for_its_cookie_and_comes_in_at_once():
     assert alice.peers.is_connected(bob.member) and bob.peers.is_connected(alice.member)
 
 
-def test_the_next_initiation_shows_the_cookie_at_once_for_two_minutes():
+def test_later_initiations_reuse_the_cookie_for_two_minutes():
     network = Network()
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
@@ -168,7 +168,7 @@ def test_the_next_initiation_shows_the_cookie_at_once_for_two_minutes():
         network.run(1)
 
 
-def test_a_cookie_of_an_old_secret_is_replaced_by_a_new_one():
+def test_a_cookie_from_an_expired_secret_is_replaced():
     network = Network()
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
@@ -185,7 +185,7 @@ def test_a_cookie_of_an_old_secret_is_replaced_by_a_new_one():
     assert network.log[0][0][1136:] != network.log[2][0][1136:] != bytes(16)
 
 
-def test_a_removed_member_that_still_holds_a_gate_gets_a_cookie_at_most():
+def test_a_removed_member_with_the_entry_key_gets_at_most_a_cookie():
     network = Network()
     alice, bob = pair(network)
     bob.peers.set_members({bob.member: ()})
@@ -203,7 +203,7 @@ def test_a_removed_member_that_still_holds_a_gate_gets_a_cookie_at_most():
     assert bob.peers._context.channels == {}
 
 
-def test_a_mac2_counts_only_at_the_address_that_it_was_given_to():
+def test_a_mac2_is_valid_only_from_the_address_that_got_the_cookie():
     network = Network()
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
@@ -236,7 +236,7 @@ def cookie_for(bob, initiation, index, entry_key=SECRETS.entry_key):
     return sealer.datagram(receiver_index=index, cookie=b"c" * 16, mac1=initiation[1120:1136])
 
 
-def test_a_cookie_that_is_forged_repeated_or_from_elsewhere_changes_nothing_and_gets_no_answer():
+def test_a_forged_replayed_or_misrouted_cookie_is_ignored():
     network = Network()
     alice, bob, initiation, index = asked(network)
     genuine = cookie_for(bob, initiation, index)
@@ -260,7 +260,7 @@ def test_a_cookie_that_is_forged_repeated_or_from_elsewhere_changes_nothing_and_
     assert alice.peers.is_connected(bob.member)
 
 
-def test_a_cookie_after_the_handshake_is_to_nothing():
+def test_a_cookie_that_arrives_after_the_handshake_is_ignored():
     network = Network()
     alice, bob, initiation, index = asked(network)
     bob.peers.datagram_received(initiation, alice.address, network.now)
@@ -284,7 +284,7 @@ def test_two_members_under_load_do_not_answer_each_others_cookies():
     assert sum(data[0] == 3 for data, _, _ in network.log if len(data) == 64) <= 2
 
 
-def test_an_answer_to_an_initiation_is_never_longer_than_it():
+def test_a_reply_to_an_initiation_is_never_larger_than_the_initiation():
     network = Network()
     _, bob = pair(network)
     network.run(1)

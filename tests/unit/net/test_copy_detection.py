@@ -54,7 +54,7 @@ def runs() -> CopyDetector:
 
 
 @pytest.mark.parametrize("backup_of", [0, 10, 20])
-def test_a_backup_is_told_which_run_it_does_not_know_of_and_gets_no_channel(backup_of):
+def test_a_restored_backup_is_notified_of_the_later_incarnation_and_gets_no_channel(backup_of):
     network = Network()
     alice, bob = met_three_times(network)
     newest = bob.peers.copy_detector.own
@@ -67,7 +67,7 @@ def test_a_backup_is_told_which_run_it_does_not_know_of_and_gets_no_channel(back
     assert alice.peers._context.rolled_back == {bob.member}
 
 
-def test_nothing_passes_in_either_direction_before_it_is_told():
+def test_no_messages_pass_to_or_from_a_restored_backup():
     network = Network(delay_s=0.05)
     alice, bob = met_three_times(network)
     from_backup(bob, 10)
@@ -80,7 +80,7 @@ def test_nothing_passes_in_either_direction_before_it_is_told():
     assert alice.received() == [] and bob.received() == [] and bob.peers.copy_detector.later is not None
 
 
-def test_a_backup_is_found_by_a_peer_that_has_restarted_since():
+def test_a_backup_is_detected_by_a_peer_that_has_since_restarted():
     network = Network()
     alice, bob = met_three_times(network)
     restarted(alice)
@@ -90,7 +90,7 @@ def test_a_backup_is_found_by_a_peer_that_has_restarted_since():
     assert bob.peers._members[alice.member].channels.is_empty
 
 
-def test_a_backup_whose_clock_gives_a_number_that_was_there_before_is_found_too():
+def test_a_backup_that_reuses_an_incarnation_number_is_detected():
     network = Network()
     alice, bob = met_three_times(network)
     from_backup(bob, 20, incarnation=30)
@@ -100,7 +100,7 @@ def test_a_backup_whose_clock_gives_a_number_that_was_there_before_is_found_too(
     assert bob.peers.copy_detector.later is not None and bob.peers._members[alice.member].channels.is_empty
 
 
-def test_it_is_found_whoever_begins():
+def test_a_backup_is_rejected_whichever_side_initiates():
     network = Network()
     alice, bob = met_three_times(network)
     restarted(alice)
@@ -114,7 +114,7 @@ def test_it_is_found_whoever_begins():
     assert bob.peers.copy_detector.later is not None
 
 
-def test_a_storage_whose_copy_ran_later_is_told_while_it_runs():
+def test_a_running_original_is_notified_when_its_copy_starts_later():
     """The copy appears to be the next incarnation, so the original is the one whose initiations are rejected."""
     network = Network()
     alice, bob = met_three_times(network)
@@ -132,7 +132,7 @@ def test_a_storage_whose_copy_ran_later_is_told_while_it_runs():
     assert copy.peers.is_connected(alice.member)
 
 
-def test_the_answer_is_as_long_as_the_question_and_comes_once():
+def test_the_copy_warning_is_sent_once_and_is_no_larger_than_the_initiation():
     network = Network()
     alice, bob = met_three_times(network)
     from_backup(bob, 10)
@@ -148,7 +148,7 @@ def test_the_answer_is_as_long_as_the_question_and_comes_once():
     assert [len(data) for data in sent_to(network, STRANGER)] == [1152] == [len(question)]
 
 
-def test_replays_of_an_honest_earlier_run_are_not_answered():
+def test_replayed_initiations_from_earlier_incarnations_get_no_reply():
     """The initiations are recorded from processes that exited normally, then replayed from a victim's address."""
     network = Network()
     alice, bob = met_three_times(network)
@@ -164,7 +164,7 @@ def test_replays_of_an_honest_earlier_run_are_not_answered():
     assert alice.peers._context.rolled_back == frozenset()
 
 
-def test_a_stranger_and_a_thief_of_our_key_learn_nothing_and_move_nothing():
+def test_strangers_and_key_thieves_cannot_change_the_recorded_incarnations():
     network = Network()
     alice, bob = met_three_times(network)
     before = dict(alice.peers.copy_detector.met)
@@ -213,13 +213,13 @@ def test_a_lying_member_cannot_make_an_honest_one_stop(shown):
 
 
 @pytest.mark.parametrize("incarnation", [21, 29, 30, 31, 10**12])
-def test_a_run_that_this_storage_cannot_know_of_is_believed_with_its_seal(incarnation):
+def test_an_unknown_later_incarnation_is_believed_if_its_seal_is_valid(incarnation):
     mine = runs()
     mine.on_own_incarnation_reported(another(incarnation))
     assert mine.later == another(incarnation)
 
 
-def test_a_member_that_lies_over_the_wire_stops_nobody():
+def test_a_forged_incarnation_in_a_response_does_not_stop_a_member():
     network = Network()
     alice, bob = pair(network)
     alice.peers._members[bob.member].replay_filter.run = SealedIncarnation(10**6, b"a guess of 24 bytes.....")
@@ -229,7 +229,7 @@ def test_a_member_that_lies_over_the_wire_stops_nobody():
     assert bob.peers.counters["response: later run without proof"] > 0
 
 
-def test_a_guest_with_an_old_storage_is_told_too():
+def test_a_joiner_with_an_outdated_storage_file_is_also_notified():
     network = Network()
     alice, bob = met_three_times(network)
     from_backup(bob, 10)
@@ -239,7 +239,7 @@ def test_a_guest_with_an_old_storage_is_told_too():
     assert bob.peers.copy_detector.later is not None and not bob.peers.is_connected(alice.member)
 
 
-def test_restarts_however_many_are_no_copies():
+def test_repeated_restarts_are_never_mistaken_for_copies():
     network = Network(3, loss=0.2, jitter_s=0.03, duplicates=0.1)
     alice, bob = pair(network)
     for round_ in range(20):
@@ -254,7 +254,7 @@ def test_restarts_however_many_are_no_copies():
         assert player.peers.copy_detector.later is None and player.peers._context.rolled_back == frozenset()
 
 
-def test_what_is_remembered_of_runs_is_bounded():
+def test_the_number_of_recorded_incarnations_is_bounded():
     mine = runs()
     for number in range(2 * MET_MAX):
         mine.record_incarnation(MemberId(number.to_bytes(32, "big")), another(1))

@@ -90,7 +90,7 @@ def test_every_reason_on_the_page_is_in_the_source():
     assert sorted(row for row in ROWS if row not in known and not row.startswith(open_ended)) == []
 
 
-def test_each_reason_stands_once_and_under_its_area():
+def test_each_reason_is_listed_once_and_under_its_area():
     assert len(set(ROWS)) == len(ROWS) == PAGE.count("\n| ") - 2 * len(AREAS)
     for section in PAGE.split("\n## ")[1:]:
         area = section.partition("\n")[0]
@@ -108,15 +108,15 @@ def test_each_reason_stands_once_and_under_its_area():
         ('log.info("hello: you")', set()),
     ],
 )
-def test_a_planted_reason_is_found(source, found):
+def test_the_scanner_finds_an_injected_reason(source, found):
     assert reasons(source) == found
 
 
-def test_a_planted_half_of_a_reason_is_found():
+def test_the_scanner_finds_an_injected_reason_suffix():
     source = 'def f():\n self._drop("a")\n if x: raise MalformedBytes("b")\n return "no c" if y else (d, e)'
     assert halves(source) == {"a", "b", "no c"}
 
 
-def test_a_planted_reason_of_no_area_is_found():
+def test_the_scanner_rejects_a_reason_with_an_unknown_area():
     with pytest.raises(AssertionError, match="under its area"):
         reasons('self._counters["oddity: planted"] += 1')

@@ -20,7 +20,7 @@ def departed(network):
     return alice, bob
 
 
-def test_messages_of_who_has_departed_are_read_and_it_can_be_answered():
+def test_a_departed_member_can_send_messages_and_receive_replies():
     network = Network()
     alice, bob = departed(network)
     bob.peers.send(alice.member, notice(1), network.now)
@@ -30,7 +30,7 @@ def test_messages_of_who_has_departed_are_read_and_it_can_be_answered():
     assert alice.received() == [notice(1)] and bob.received() == [notice(2)]
 
 
-def test_nothing_else_is_read_from_who_has_departed():
+def test_other_frames_from_a_departed_member_are_dropped():
     network = Network()
     alice, bob = departed(network)
     peer = bob.peers._members[alice.member]
@@ -49,7 +49,7 @@ def test_nothing_else_is_read_from_who_has_departed():
     assert alice.peers.counters["departed: frame not allowed"] >= 50
 
 
-def test_what_was_under_way_to_who_departs_ends_at_once():
+def test_transfers_to_a_departing_member_are_canceled_immediately():
     network = Network(delay_s=0.05)
     alice, bob = pair(network)
     alice.peers.send(bob.member, append(500, 1000), network.now)
@@ -63,7 +63,7 @@ def test_what_was_under_way_to_who_departs_ends_at_once():
     assert [data for data, source, _ in network.log if source == alice.address and len(data) > 200] == []
 
 
-def test_a_departed_process_that_comes_back_is_heard_with_the_old_secrets_alone_and_never_called():
+def test_a_departed_member_can_reconnect_with_old_secrets_but_is_never_dialed():
     network = Network()
     alice, bob = pair(network)
     alice.peers.set_secrets([OLD[1], *alice.peers._context.secrets])
@@ -88,7 +88,7 @@ def test_a_departed_process_that_comes_back_is_heard_with_the_old_secrets_alone_
 
 @pytest.mark.parametrize("behind", range(4))
 @pytest.mark.parametrize("who", ["initiator", "responder"])
-def test_one_that_knows_only_older_secrets_is_met_within_a_second(behind, who):
+def test_a_peer_with_older_secrets_connects_within_a_second(behind, who):
     network = Network()
     newest = [*reversed(OLD)][:4]
     older = [*reversed(OLD)][behind : behind + 1]
@@ -101,7 +101,7 @@ def test_one_that_knows_only_older_secrets_is_met_within_a_second(behind, who):
     assert alice.peers.is_connected(bob.member) and bob.peers.is_connected(alice.member)
 
 
-def test_one_that_knows_none_of_the_last_four_gets_nothing():
+def test_a_peer_with_none_of_the_last_four_secrets_gets_no_reply():
     network = Network()
     alice, bob = network.player(1), network.player(2)
     alice.peers.set_secrets([*reversed(OLD)][:4])
@@ -113,7 +113,7 @@ def test_one_that_knows_none_of_the_last_four_gets_nothing():
     assert not alice.peers.is_connected(bob.member)
 
 
-def test_a_static_key_in_a_second_spelling_is_refused_whoever_it_would_be(monkeypatch):
+def test_a_non_canonical_static_key_is_always_rejected(monkeypatch):
     """A removed member must not get back in by encoding the same key differently."""
     network = Network()
     alice, bob = network.player(1), network.player(2)
@@ -131,7 +131,7 @@ def test_a_static_key_in_a_second_spelling_is_refused_whoever_it_would_be(monkey
     assert [1 for data, source, _ in network.log if source == alice.address and data[0] == 2] == []
 
 
-def test_who_departs_and_was_not_gone_is_a_member_again():
+def test_a_departed_member_can_become_a_full_member_again():
     network = Network()
     alice, bob = departed(network)
     assert alice.peers._members[bob.member].role is PeerRole.DEPARTED

@@ -30,26 +30,26 @@ def journey(faults: Faults, count: int = 4000, *, seed: str = "1", every_s: floa
     return way, arrived
 
 
-def test_without_faults_all_arrive_at_once_and_once():
+def test_without_faults_every_datagram_arrives_immediately_and_once():
     _, arrived = journey(Faults())
     assert arrived == {number: [number * 0.01] for number in range(4000)}
 
 
 @pytest.mark.parametrize("share", [0.02, 0.3, 1.0])
-def test_so_many_are_lost(share):
+def test_the_loss_rate_is_as_configured(share):
     way, arrived = journey(Faults(loss=share))
     assert len(arrived) + way.lost == 4000
     assert abs(way.lost / 4000 - share) < 0.02
 
 
-def test_so_many_are_doubled():
+def test_the_duplication_rate_is_as_configured():
     _, arrived = journey(Faults(duplication=0.1, delay_s=0.02, jitter_s=0.01))
     doubled = [times for times in arrived.values() if len(times) == 2]
     assert len(arrived) == 4000 and abs(len(doubled) / 4000 - 0.1) < 0.02
     assert any(first != second for first, second in doubled), "each copy must get its own delay"
 
 
-def test_delay_and_jitter_are_as_asked():
+def test_delay_and_jitter_are_as_configured():
     way, late = FaultyLink(Faults(delay_s=0.04, jitter_s=0.01), "1"), []
     for number in range(2000):
         way.put(b"x", THERE, float(number))
@@ -59,14 +59,14 @@ def test_delay_and_jitter_are_as_asked():
     assert abs(statistics.mean(late) - 0.045) < 0.001
 
 
-def test_who_is_held_back_is_overtaken():
+def test_the_reordering_rate_is_as_configured():
     _, arrived = journey(Faults(reordering=0.1, reordering_s=0.025))
     order = sorted(arrived, key=lambda number: arrived[number])
     overtaken = sum(1 for before, after in itertools.pairwise(order) if after < before)
     assert abs(overtaken / 4000 - 0.1) < 0.03
 
 
-def test_a_line_carries_so_much_and_holds_so_much():
+def test_bandwidth_and_queue_length_are_limited_as_configured():
     """Sending 10,000 bytes a second over a link of 5,000 bytes a second must drop half of the datagrams."""
     way, arrived = journey(Faults(rate_bytes_per_s=5_000.0, queue_s=0.2))
     assert way.overflowed + len(arrived) == 4000
@@ -75,26 +75,26 @@ def test_a_line_carries_so_much_and_holds_so_much():
     assert max(waited) <= 0.2 + 100 / 5_000 + 0.01
 
 
-def test_what_is_under_way_is_bounded():
+def test_the_number_of_datagrams_in_flight_is_bounded():
     way = FaultyLink(Faults(delay_s=10.0), "1")
     for _ in range(WAITING_MAX + 10):
         way.put(b"x", THERE, 0.0)
     assert way.overflowed == 10
 
 
-def test_the_same_seed_does_the_same_and_another_does_not():
+def test_faults_are_determined_by_the_seed():
     faults = Faults(loss=0.1, duplication=0.1, jitter_s=0.05, reordering=0.1)
     assert journey(faults)[1] == journey(faults)[1] != journey(faults, seed="2")[1]
 
 
-def test_more_loss_loses_the_same_and_more():
+def test_a_higher_loss_rate_drops_a_superset_of_the_datagrams():
     """A developer can change one setting without changing how the rest of the network behaves."""
     few, many = (journey(Faults(loss=loss, jitter_s=0.02))[1] for loss in (0.05, 0.2))
     assert set(many) < set(few)
     assert all(few[number] == times for number, times in many.items())
 
 
-def test_the_dice_are_the_same_on_every_machine():
+def test_the_rng_gives_the_same_sequence_on_every_computer():
     dice = SeededRandom("sent 1")
     assert [round(dice.draw(), 6) for _ in range(4)] == [0.811974, 0.477464, 0.079267, 0.564208]
     many = [dice.draw() for _ in range(20_000)]
@@ -155,7 +155,7 @@ def near(times, wanted):
 
 
 @pytest.mark.trio(run=in_virtual_time)
-async def test_datagrams_leave_and_arrive_late():
+async def test_sent_and_received_datagrams_are_delayed():
     wire, transport = open_faulty(sent=Faults(delay_s=0.1), received=Faults(delay_s=0.3))
     found, began = [], trio.current_time()
     async with trio.open_nursery() as nursery:
@@ -172,7 +172,7 @@ async def test_datagrams_leave_and_arrive_late():
 
 
 @pytest.mark.trio(run=in_virtual_time)
-async def test_a_reader_that_waits_for_long_is_woken_for_what_is_sent_meanwhile():
+async def test_delayed_datagrams_are_sent_on_time_while_the_reader_is_blocked():
     wire, transport = open_faulty(sent=Faults(delay_s=5.0, jitter_s=4.0))
     began = trio.current_time()
     async with trio.open_nursery() as nursery:
@@ -188,7 +188,7 @@ async def test_a_reader_that_waits_for_long_is_woken_for_what_is_sent_meanwhile(
 
 
 @pytest.mark.trio(run=in_virtual_time)
-async def test_without_faults_in_a_direction_nothing_waits_there():
+async def test_a_direction_without_faults_adds_no_delay():
     wire, transport = open_faulty(received=Faults(loss=1.0))
     transport.send(b"a", THERE)
     assert [data for _, data in wire.sent] == [b"a"]
@@ -199,7 +199,7 @@ async def test_without_faults_in_a_direction_nothing_waits_there():
 
 
 @pytest.mark.trio(run=in_virtual_time)
-async def test_closing_sends_what_is_under_way():
+async def test_closing_flushes_delayed_datagrams():
     wire, transport = open_faulty(sent=Faults(delay_s=1.0))
     transport.send(b"farewell", THERE)
     transport.close()

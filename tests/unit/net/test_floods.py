@@ -54,7 +54,7 @@ def computed(bob: Player) -> int:
         pytest.param(lambda number: Address("10.0.0.3", number % 60_000), id="the ports beside the member's"),
     ],
 )
-def test_a_member_that_restarts_in_a_flood_has_its_channel_at_once(source):
+def test_a_restarted_member_reconnects_promptly_to_a_flooded_peer(source):
     network, alice, bob, carol = trio()
     flood(network, bob, source, BEFORE_S)
     carol.restart()
@@ -69,7 +69,7 @@ def test_a_member_that_restarts_in_a_flood_has_its_channel_at_once(source):
     assert len(bob.peers._responder._limits._sources) <= 256
 
 
-def test_a_member_that_is_flooded_itself_comes_in_too():
+def test_a_flooded_member_can_still_connect_to_others():
     network, alice, bob, carol = trio()
     carol.restart()
     meet(alice, bob, carol)
@@ -87,7 +87,7 @@ def shown(network: Network, bob: Player, initiation: bytes, source: Address) -> 
     return answered_with_mac2(bob, initiation, answers[0]) if answers else initiation
 
 
-def test_a_flooder_that_takes_cookies_gets_the_share_of_one_source():
+def test_a_flooder_that_answers_cookies_is_limited_to_the_rate_of_one_source():
     network, alice, bob, carol = trio()
     flood(network, bob, lambda number: ONE, 0.01)
     for number, datagram in enumerate(with_right_mac1(bob, RATE, 10_000)):
@@ -103,7 +103,7 @@ def test_a_flooder_that_takes_cookies_gets_the_share_of_one_source():
 
 
 @pytest.mark.slow
-def test_very_many_real_sources_use_up_what_all_share_but_not_the_place_of_a_member():
+def test_many_real_sources_exhaust_the_shared_limit_but_cannot_block_a_member():
     network, alice, bob, carol = trio()
     flood(network, bob, address_number, 0.01)
     for number, datagram in enumerate(with_right_mac1(bob, RATE, 10_000)):
@@ -128,7 +128,7 @@ def test_a_flood_of_garbage_leaves_no_trace_in_memory():
     assert len(bob.peers._responder._seen) <= LOAD_PER_S + 10
 
 
-def test_forged_responses_to_an_attempt_cost_no_more_than_a_share():
+def test_forged_responses_are_rate_limited():
     network = Network()
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)

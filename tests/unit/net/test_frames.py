@@ -35,7 +35,7 @@ SAMPLES = [
 
 
 @pytest.mark.parametrize(("data", "frame"), SAMPLES)
-def test_each_frame_comes_back(data, frame):
+def test_each_frame_round_trips(data, frame):
     assert frames.parse_untrusted(data) == ([frame], None)
 
 
@@ -50,7 +50,7 @@ def test_frames_follow_each_other_with_padding_between():
 
 
 @pytest.mark.parametrize(("data", "frame"), SAMPLES)
-def test_a_frame_cut_off_spoils_the_whole_datagram(data, frame):
+def test_a_truncated_frame_invalidates_the_whole_datagram(data, frame):
     for size in range(1, len(data)):
         with pytest.raises(MalformedBytes):
             frames.parse_untrusted(frames.message(b"before") + data[:size])
@@ -98,13 +98,13 @@ def test_garbage_raises_nothing_but_malformed_bytes(data):
         frames.parse_untrusted(data)
 
 
-def test_an_opening_and_a_whole_chunk_fit_into_one_datagram():
+def test_an_open_frame_and_a_full_chunk_fit_in_one_datagram():
     both = frames.open_batch(1, 2**20) + frames.chunk(1, 0, bytes(frames.CHUNK_SIZE))
     assert len(both) <= FRAMES_SIZE_MAX
     assert len(frames.open_snapshot(1, 2**28, bytes(32), bytes(frames.HEADER_SIZE_MAX))) <= FRAMES_SIZE_MAX
 
 
-def test_the_largest_unreliable_fits_into_one_datagram_with_room_for_fields_to_come():
+def test_the_largest_unreliable_frame_fits_in_one_datagram_with_space_to_spare():
     largest = frames.unreliable(frames.Direction.MEMBER, bytes(16), 1, bytes(frames.UNRELIABLE_SIZE_MAX))
     assert len(largest) <= FRAMES_SIZE_MAX - 64
 

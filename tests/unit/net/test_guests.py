@@ -27,7 +27,7 @@ def knock(network, host, guest, invite=INVITE, secret=SECRET):
     network.run(1)
 
 
-def test_a_newcomer_asks_is_answered_and_becomes_a_member():
+def test_a_joiner_sends_a_request_gets_a_reply_and_becomes_a_member():
     network = Network(2, loss=0.0)
     host, guest = party(network)
     knock(network, host, guest)
@@ -57,7 +57,7 @@ def test_joining_crosses_a_lossy_network():
 
 
 @pytest.mark.parametrize(("invite", "secret"), [(b"x" * 16, SECRET), (INVITE, b"x" * 32)])
-def test_a_closed_invite_or_a_wrong_secret_opens_nothing(invite, secret):
+def test_a_closed_invite_or_a_wrong_secret_gets_no_channel(invite, secret):
     network = Network()
     host, guest = party(network)
     knock(network, host, guest, invite, secret)
@@ -111,7 +111,7 @@ def test_a_guest_that_left_is_forgotten():
     assert host.peers.counters["send: no such guest"] == 1
 
 
-def test_a_join_message_larger_than_a_datagram_is_the_callers_mistake():
+def test_a_join_message_larger_than_a_datagram_raises_value_error():
     network = Network()
     host, guest = party(network)
     knock(network, host, guest)
@@ -120,7 +120,7 @@ def test_a_join_message_larger_than_a_datagram_is_the_callers_mistake():
 
 
 @pytest.mark.parametrize("says", ["nothing", "pings", "what it may not"])
-def test_a_guest_that_does_not_ask_is_dropped_after_fifteen_seconds_and_one_that_asks_is_not(says):
+def test_a_guest_is_dropped_after_fifteen_seconds_without_a_join_request(says):
     network = Network()
     host, guest = party(network)
     knock(network, host, guest)

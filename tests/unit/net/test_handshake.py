@@ -21,13 +21,13 @@ responses = st.builds(ResponsePayload, u64, u64, u8, st.none() | any_address)
 
 
 @given(initiations)
-def test_an_initiation_comes_back(payload):
+def test_an_initiation_payload_round_trips(payload):
     assert len(payload.pack()) == handshake.INITIATION_PAYLOAD_SIZE
     assert InitiationPayload.unpack_untrusted(payload.pack()) == payload
 
 
 @given(responses)
-def test_a_response_comes_back(payload):
+def test_a_response_payload_round_trips(payload):
     assert len(payload.pack()) == handshake.RESPONSE_PAYLOAD_SIZE
     assert ResponsePayload.unpack_untrusted(payload.pack()) == payload
 
@@ -40,7 +40,7 @@ def test_garbage_raises_nothing_but_malformed_bytes(cls, data):
             cls.unpack_untrusted(data.ljust(size, b"\0"))
 
 
-def test_padding_is_zeros_and_names_are_short():
+def test_nonzero_padding_and_overlong_names_are_rejected():
     good = InitiationPayload(2, 1, 1, 1, 1, 1, bytes(16), "x", ())
     with pytest.raises(MalformedBytes):
         InitiationPayload.unpack_untrusted(good.pack()[:-1] + b"\1")
@@ -50,6 +50,6 @@ def test_padding_is_zeros_and_names_are_short():
         ResponsePayload.unpack_untrusted(ResponsePayload(2, 1, 1, None).pack()[:-1] + b"\1")
 
 
-def test_mac1_depends_on_receiver_and_gate():
+def test_mac1_depends_on_the_receiver_and_the_entry_key():
     keys = {handshake.mac1_key(r * 32, g * 32) for r in (b"a", b"b") for g in (b"c", b"d")}
     assert len(keys) == 4

@@ -14,7 +14,7 @@ def run(incarnation):
 pairs = st.tuples(st.integers(0, 5), st.integers(0, 5))
 
 
-def test_what_was_accepted_is_not_accepted_again():
+def test_an_accepted_initiation_is_not_accepted_again():
     fresh = HandshakeReplayFilter()
     assert fresh.check(10, 1, is_at_its_address=False) is None
     fresh.record_accepted(10, 1)
@@ -22,7 +22,7 @@ def test_what_was_accepted_is_not_accepted_again():
     assert fresh.check(10, 2, is_at_its_address=False) is None
 
 
-def test_an_older_attempt_needs_a_mac2_and_an_older_process_has_no_chance():
+def test_an_older_attempt_needs_a_mac2_and_an_older_incarnation_is_always_rejected():
     fresh = HandshakeReplayFilter()
     fresh.record_authenticated(run(10), 5)
     assert fresh.check(10, 3, is_at_its_address=False) == "stale attempt"
@@ -32,13 +32,13 @@ def test_an_older_attempt_needs_a_mac2_and_an_older_process_has_no_chance():
     assert fresh.check(11, 1, is_at_its_address=False) is None
 
 
-def test_only_what_was_proved_moves_the_bounds():
+def test_only_authenticated_initiations_advance_the_filter():
     fresh = HandshakeReplayFilter()
     fresh.record_accepted(2**64 - 1, 1)
     assert fresh.check(10, 1, is_at_its_address=False) is None
 
 
-def test_a_storage_that_does_not_know_of_what_we_met_was_rolled_back():
+def test_a_peer_that_is_unaware_of_its_last_seen_incarnation_was_rolled_back():
     fresh = HandshakeReplayFilter()
     fresh.record_authenticated(run(50))
     assert fresh.is_rolled_back(run(60), 40) and not fresh.is_rolled_back(run(60), 50)
@@ -46,7 +46,7 @@ def test_a_storage_that_does_not_know_of_what_we_met_was_rolled_back():
     assert not fresh.is_rolled_back(run(40), 30)  # a replay, not a copy
 
 
-def test_two_runs_of_one_number_are_of_two_storages():
+def test_one_incarnation_number_with_two_seals_indicates_a_copy():
     """A backup can reuse an incarnation number if its computer's clock has stopped or was set back."""
     fresh = HandshakeReplayFilter()
     fresh.record_authenticated(run(50))
@@ -54,7 +54,7 @@ def test_two_runs_of_one_number_are_of_two_storages():
     assert fresh.needs_copy_warning(sealed_run(b"k" * 32, 50, b"another."), 40, 1)
 
 
-def test_the_run_before_is_told_as_long_as_it_says_something_new():
+def test_the_previous_incarnation_is_warned_only_for_new_attempts():
     fresh = HandshakeReplayFilter()
     fresh.record_authenticated(run(50), 7)
     fresh.record_authenticated(run(60), 1)
@@ -63,7 +63,7 @@ def test_the_run_before_is_told_as_long_as_it_says_something_new():
 
 
 @given(st.lists(st.tuples(st.sampled_from("ap"), pairs), max_size=40), pairs, st.booleans())
-def test_as_a_slow_and_obvious_version_judges(story, pair, is_at_its_address):
+def test_the_filter_agrees_with_a_simple_model(story, pair, is_at_its_address):
     fresh, accepted, newest = HandshakeReplayFilter(), [], (0, 0)
     for what, each in story:
         if what == "a":

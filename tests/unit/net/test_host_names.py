@@ -28,7 +28,7 @@ from failover.net.tickets import Contact, Ticket
         ("1and1.example:7777", HostName("1and1.example", 7777)),
     ],
 )
-def test_what_people_write_is_understood(text, meant):
+def test_valid_addresses_and_host_names_are_parsed(text, meant):
     assert names.parse(text) == meant
     assert names.parse(str(meant)) == meant
 
@@ -42,14 +42,14 @@ def test_what_people_write_is_understood(text, meant):
         ".".join(["abcdefghi"] * 11) + ":1", "http://game.example.org:7777", "ü" * 300 + ":1", "a\n.example:1",
     ],
 )  # fmt: skip
-def test_what_is_neither_gets_one_line(text):
+def test_an_invalid_address_or_host_name_raises_a_short_one_line_error(text):
     with pytest.raises(BadAddress) as caught:
         names.parse(text)
     assert "\n" not in str(caught.value) and len(str(caught.value)) < 200
     assert names.parse_claimed(text) is None
 
 
-def test_names_come_back_from_their_bytes_and_nothing_else_does():
+def test_host_names_round_trip_and_have_only_one_encoding():
     both = (HostName("game.example.org", 7777), HostName("x" * 60 + "." + "y" * 39, 1))
     packed = names.pack_list(both)
     assert names.unpack_list_untrusted(b"--" + packed + b"..", 2) == (both, 2 + len(packed))
@@ -67,7 +67,7 @@ def test_names_come_back_from_their_bytes_and_nothing_else_does():
 
 
 @pytest.mark.parametrize("host", ["GAME.example", "203.0.113.5", "a b", "x..y", "caf\u00e9.example"])
-def test_a_ticket_names_machines_in_one_form_only(host):
+def test_a_ticket_accepts_only_canonical_host_names(host):
     raw = host.encode()
     with pytest.raises(MalformedBytes):
         names.unpack_list_untrusted(b"\x01\x10\x10" + bytes([len(raw)]) + raw, 0)
@@ -81,11 +81,11 @@ def test_a_ticket_names_machines_in_one_form_only(host):
         ("fe80::1%eth0", False), ("nonsense", False),
     ],
 )  # fmt: skip
-def test_a_name_server_cannot_point_at_everything(ip, is_worth):
+def test_unsafe_addresses_from_dns_are_ignored(ip, is_worth):
     assert names.is_usable_ip(ip, allow_loopback=False) is is_worth
 
 
-def test_the_longest_ticket_fits_a_short_code_by_leaving_members_out():
+def test_the_longest_ticket_fits_a_short_code_exchange_by_omitting_contacts():
     longest = tuple(HostName(letter * 60 + "." + letter * 39, 7777) for letter in "ab")
     addresses = (Address("2001:db8::1", 1), Address("2001:db8::2", 2))
     contacts = tuple(Contact(MemberId(bytes([number]) * 32), addresses, longest) for number in range(4))

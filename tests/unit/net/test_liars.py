@@ -35,7 +35,7 @@ def answers(network, liar, honest, content):
     return [data for data, source, _ in network.log if source == honest.address]
 
 
-def test_many_questions_in_one_datagram_get_one_answer():
+def test_many_pings_in_one_datagram_get_one_pong():
     network = Network()
     mallory, alice = pair(network)
     network.run(3)
@@ -45,7 +45,7 @@ def test_many_questions_in_one_datagram_get_one_answer():
     assert 1 <= len(got) <= 3, "expected one PONG, and at most a PING and a further PONG"
 
 
-def test_many_relays_in_one_datagram_get_few_answers_and_pass_few_on():
+def test_many_relay_frames_in_one_datagram_cause_at_most_two_datagrams():
     network = Network()
     mallory, alice, bob = (network.player(n) for n in (1, 2, 3))
     meet(mallory, alice, bob)
@@ -58,7 +58,7 @@ def test_many_relays_in_one_datagram_get_few_answers_and_pass_few_on():
     assert len(answers(network, mallory, alice, empty)) <= 2
 
 
-def test_small_datagrams_cost_the_one_who_has_them_passed_on_what_they_cost_the_relay():
+def test_the_relay_rate_limit_includes_the_overhead_of_small_datagrams():
     network, alice, bob, carol = two_homes(fickle=True)
     talk(network, alice, bob, carol, seconds=3)
     network.log.clear()
@@ -72,7 +72,7 @@ def test_small_datagrams_cost_the_one_who_has_them_passed_on_what_they_cost_the_
     assert sum(len(data) + OVERHEAD for data in passed) <= allowed * 1.05
 
 
-def test_one_member_cannot_have_others_shower_a_victim_with_initiations():
+def test_a_member_cannot_make_its_peers_flood_a_victim_with_initiations():
     """Mallory advertises the victim's address, then repeatedly disconnects so that her peers try to reconnect."""
     network = Network()
     mallory, *others = (network.player(n) for n in range(1, 5))
@@ -97,7 +97,7 @@ def test_one_member_cannot_have_others_shower_a_victim_with_initiations():
     assert rate < 2.0, "initiations per second from each peer"
 
 
-def test_who_lies_about_how_others_look_does_not_have_them_tell_everybody_all_the_time():
+def test_false_observed_addresses_do_not_trigger_constant_address_updates():
     network = Network()
     mallory, *others = (network.player(n) for n in range(1, 6))
     meet(mallory, *others)
@@ -122,7 +122,7 @@ def test_who_lies_about_how_others_look_does_not_have_them_tell_everybody_all_th
     assert len([1 for _, source, target in network.log if target.ip == VICTIM.ip]) < 60 * len(others)
 
 
-def test_who_departed_has_no_say_in_how_a_member_looks():
+def test_observed_addresses_from_a_departed_member_are_ignored():
     network = Network()
     mallory, alice, bob = (network.player(n) for n in (1, 2, 3))
     meet(mallory, alice, bob)
@@ -176,19 +176,19 @@ def flood(network, mallory, alice):
     return sum(map(len, sent_to(network, VICTIM))), received
 
 
-def test_who_confirms_a_handshake_from_a_victims_address_has_nothing_sent_there():
+def test_a_spoofed_handshake_confirmation_amplifies_traffic_at_most_threefold():
     network, mallory, alice = forging_pair(4, initiator="mallory")
     sent, received = flood(network, mallory, alice)
     assert sent <= 3 * (received + 200)
 
 
-def test_who_answers_a_handshake_from_a_victims_address_has_little_sent_there():
+def test_a_spoofed_handshake_response_amplifies_traffic_at_most_threefold():
     network, mallory, alice = forging_pair(2, 4, initiator="alice")
     sent, received = flood(network, mallory, alice)
     assert sent <= 3 * (received + 1152)
 
 
-def test_a_forged_source_of_the_last_step_of_a_handshake_costs_the_real_peer_little():
+def test_one_spoofed_response_barely_delays_the_real_peer():
     """An on-path attacker rewrites the source of the RESPONSE. All other datagrams have the peer's real
     address.
     """
@@ -205,7 +205,7 @@ def test_a_forged_source_of_the_last_step_of_a_handshake_costs_the_real_peer_lit
     assert heard[bob.member][0][0] < network.now - 1 + 0.3
 
 
-def test_a_handshake_over_a_direct_path_moves_nothing_from_a_relayed_one_before_an_answer():
+def test_an_unvalidated_direct_handshake_does_not_replace_a_relayed_path():
     network, alice, bob, carol = two_homes(fickle=True)
     talk(network, alice, bob, carol, seconds=3)
     peer = alice.peers._members[bob.member]
@@ -214,7 +214,7 @@ def test_a_handshake_over_a_direct_path_moves_nothing_from_a_relayed_one_before_
     assert isinstance(peer.paths.active, RelayedAddress)
 
 
-def test_a_relay_cannot_speak_for_whom_it_likes():
+def test_a_relay_cannot_misattribute_a_datagram():
     network, alice, bob, carol = two_homes(fickle=True)
     talk(network, alice, bob, carol, seconds=3)
     held, relayer = [], carol.peers._context.relayer
@@ -235,7 +235,7 @@ def test_a_relay_cannot_speak_for_whom_it_likes():
     assert relayer.passed_on and bob.peers.counters["relay: in another's name"] == 1
 
 
-def test_initiations_through_one_relay_have_one_rate_whomever_it_names(monkeypatch):
+def test_initiations_through_one_relay_share_one_rate_limit(monkeypatch):
     network = Network()
     mallory, alice = pair(network)
     reads = []
@@ -266,7 +266,7 @@ def test_a_guest_is_not_relayed():
     assert relayed_by(network, alice) == []
 
 
-def test_a_pong_that_slept_for_an_hour_tells_no_round_trip():
+def test_a_very_late_pong_does_not_affect_the_round_trip_estimate():
     network = Network()
     alice, bob = pair(network)
     talk(network, alice, bob, seconds=1)
@@ -283,7 +283,7 @@ def test_a_pong_that_slept_for_an_hour_tells_no_round_trip():
     assert abs(alice.peers.round_trip_s(bob.member) - before) < 0.1
 
 
-def test_a_peer_that_was_away_for_an_hour_is_watched_as_closely_as_before():
+def test_a_long_outage_does_not_inflate_the_reply_timeout():
     network = Network(delay_s=0.01)
     alice, bob = pair(network)
     talk(network, alice, bob, seconds=1)
@@ -297,7 +297,7 @@ def test_a_peer_that_was_away_for_an_hour_is_watched_as_closely_as_before():
     assert alice.peers._members[bob.member].paths._reply_timeout_s() < 5
 
 
-def test_two_that_ask_each_other_over_a_very_long_way_come_to_rest():
+def test_pings_over_a_high_latency_path_do_not_loop_forever():
     network = Network(delay_s=0.7)
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
@@ -322,7 +322,7 @@ def second(address):
     return Address(address.ip.replace("10.0.", "10.1."), address.port)
 
 
-def test_two_that_prefer_different_ways_settle_on_one():
+def test_peers_that_prefer_different_paths_settle_on_one():
     network = TwoNets(delay_s=0.01)
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
@@ -342,7 +342,7 @@ def test_two_that_prefer_different_ways_settle_on_one():
     assert (way(alice, bob) == bob.address) == (way(bob, alice) == alice.address)
 
 
-def test_a_path_that_works_is_not_crowded_out_by_places_that_never_answer():
+def test_a_working_path_is_not_evicted_by_addresses_that_never_reply():
     network, alice, bob, carol = relayed_in_one_home()
     talk(network, alice, bob, carol, seconds=40)
     paths = alice.peers._members[bob.member].paths

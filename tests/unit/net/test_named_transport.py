@@ -19,7 +19,7 @@ names = st.binary(min_size=1, max_size=16)
 
 
 @given(names)
-def test_a_name_comes_back_from_its_address_over_the_wire_and_from_text(name):
+def test_a_name_round_trips_through_its_address(name):
     address = address_of(name)
     assert name_of(address) == name
     assert addresses.unpack_untrusted(addresses.pack(address), 0)[0] == address
@@ -27,18 +27,18 @@ def test_a_name_comes_back_from_its_address_over_the_wire_and_from_text(name):
 
 
 @given(names, names)
-def test_two_names_have_two_addresses(one, other):
+def test_distinct_names_have_distinct_addresses(one, other):
     assert (address_of(one) == address_of(other)) == (one == other)
 
 
 @given(names)
-def test_the_address_is_one_that_nobody_takes_for_something_special(name):
+def test_the_address_of_a_name_is_an_ordinary_private_address(name):
     ip = ipaddress.ip_address(address_of(name).ip)
     assert ip.is_private and not (ip.is_loopback or ip.is_multicast or ip.is_unspecified or ip.is_link_local)
     assert address_of(name).port >= 1024
 
 
-def test_numbers_that_follow_each_other_count_as_different_places():
+def test_consecutive_ids_count_as_different_sources_for_rate_limiting():
     from failover.net.crypto.handshake_limits import network_of
 
     steam_ids = range(76561197960265728, 76561197960265728 + 50)
@@ -54,17 +54,17 @@ def test_numbers_that_follow_each_other_count_as_different_places():
         Address("fd00::7", 0xF003),
     ],
 )
-def test_other_addresses_stand_for_no_name(address):
+def test_other_addresses_map_to_no_name(address):
     assert name_of(address) is None
 
 
 @pytest.mark.parametrize("name", [b"", b"x" * 17, "anna"])
-def test_a_name_that_cannot_be_one_is_refused(name):
+def test_an_invalid_name_is_rejected(name):
     with pytest.raises(UsageError):
         NamedTransport(name, send=print)
 
 
-def test_what_is_sent_goes_to_the_name_and_never_raises(caplog):
+def test_send_delivers_by_name_and_never_raises(caplog):
     sent = []
     transport = NamedTransport(b"anna", send=lambda name, data: sent.append((name, data)))
     transport.send(b"hello", address_of(b"ben"))
@@ -82,7 +82,7 @@ def test_what_is_sent_goes_to_the_name_and_never_raises(caplog):
     assert len(caplog.records) == 1
 
 
-def test_what_waits_is_bounded_and_the_newest_is_kept():
+def test_the_receive_queue_is_bounded_and_keeps_the_newest_datagrams():
     transport = NamedTransport(b"anna", send=print)
     for number in range(WAITING_MAX + 5):
         transport.arrived(b"ben", b"%d" % number)
@@ -91,7 +91,7 @@ def test_what_waits_is_bounded_and_the_newest_is_kept():
     assert transport.counters == {"socket: not read in time": 5, "socket: no such name": 1}
 
 
-async def test_whoever_waits_is_woken_from_here_and_from_another_thread():
+async def test_a_waiting_task_is_woken_from_the_same_thread_or_another():
     transport = NamedTransport(b"anna", send=print)
     for number in range(100):
         async with trio.open_nursery() as nursery:
@@ -108,7 +108,7 @@ async def test_whoever_waits_is_woken_from_here_and_from_another_thread():
         assert transport.receive_nowait() is None
 
 
-def test_what_comes_after_the_loop_has_ended_is_no_error():
+def test_a_datagram_that_arrives_after_the_loop_has_exited_raises_nothing():
     transport = NamedTransport(b"anna", send=print)
 
     async def wait():
@@ -119,7 +119,7 @@ def test_what_comes_after_the_loop_has_ended_is_no_error():
     transport.arrived(b"ben", b"late")
 
 
-async def test_closing_ends_the_wait_and_is_told_once():
+async def test_closing_wakes_the_waiter_and_calls_the_close_callback_once():
     closed = []
     transport = NamedTransport(b"anna", send=print, close=lambda: closed.append(1))
 

@@ -39,7 +39,7 @@ def responder(message: bytes, prologue: bytes = b"p") -> noise.Responder:
     return noise.Responder(static=BOB, prologue=prologue, message=message)
 
 
-def test_the_published_vector_is_met_to_the_last_transport_message():
+def test_the_published_vector_matches_including_transport_messages():
     v = vector()
     data = {
         key: bytes.fromhex(value) for key, value in v.items() if isinstance(value, str) and key != "protocol_name"
@@ -81,7 +81,7 @@ def flynn_vectors() -> list[dict[str, str]]:
     return [each for each in vectors if each["handshake"] == PROTOCOL]
 
 
-def test_the_vectors_of_a_foreign_implementation_are_met(require):
+def test_the_vectors_of_a_third_party_implementation_match(require):
     require(FLYNN.exists(), "the package golang-github-flynn-noise-dev is missing")
     vectors = flynn_vectors()
     assert len(vectors) == 4
@@ -122,7 +122,7 @@ def foreign(*, initiates: bool) -> NoiseConnection:
     return connection
 
 
-def test_a_foreign_responder_completes_our_initiation():
+def test_our_initiator_interoperates_with_a_third_party_responder():
     other = foreign(initiates=False)
     ours = initiator()
     assert bytes(other.read_message(ours.message)) == b"hello"
@@ -132,7 +132,7 @@ def test_a_foreign_responder_completes_our_initiation():
     assert bytes(other.encrypt(b"pong")) == transport(keys.responder_sends, 0, b"pong")
 
 
-def test_a_foreign_initiator_completes_with_our_responder():
+def test_our_responder_interoperates_with_a_third_party_initiator():
     other = foreign(initiates=True)
     ours = responder(bytes(other.write_message(b"hello")))
     assert (ours.payload, ours.initiator_static) == (b"hello", noise.public_key(ALICE))
@@ -169,7 +169,7 @@ def test_a_short_message_is_refused(size):
         initiator().read_response_untrusted(bytes(min(size, 47)), PSK)
 
 
-def test_another_prologue_or_psk_does_not_complete():
+def test_a_different_prologue_or_psk_fails_the_handshake():
     ours = initiator()
     with pytest.raises(MalformedBytes):
         responder(ours.message, prologue=b"q")

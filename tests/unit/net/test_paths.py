@@ -9,7 +9,7 @@ from failover.net.peer.paths import PATHS_MAX
 ELSEWHERE = Address("198.51.100.7", 4242)
 
 
-def test_a_laptop_that_changes_its_network_is_heard_again_within_a_fifth_of_a_second():
+def test_a_laptop_that_changes_networks_is_reachable_again_within_200_ms():
     network = Network(delay_s=0.01)
     alice, bob = pair(network)
     talk(network, alice, bob, seconds=1)
@@ -26,7 +26,7 @@ def test_a_laptop_that_changes_its_network_is_heard_again_within_a_fifth_of_a_se
     assert alice.peers._members[bob.member].paths.switches == 1
 
 
-def test_while_a_path_is_suspect_what_matters_goes_over_another_too_and_arrives_once():
+def test_while_a_path_is_suspect_messages_also_take_a_second_path_and_arrive_once():
     network = HomeNetwork(delay_s=0.01)
     alice, bob, carol = (network.player(n) for n in (1, 2, 3))
     meet(alice, bob, carol)
@@ -44,7 +44,7 @@ def test_while_a_path_is_suspect_what_matters_goes_over_another_too_and_arrives_
     assert way(alice, bob) == bob.address, "the direct path is found again"
 
 
-def test_a_dead_peer_is_not_asked_for_for_ever():
+def test_probes_to_a_dead_peer_are_limited():
     network = Network()
     alice, bob, carol = (network.player(n) for n in (1, 2, 3))
     meet(alice, bob, carol)
@@ -61,7 +61,7 @@ def test_a_dead_peer_is_not_asked_for_for_ever():
     assert refusals < 20
 
 
-def test_valid_datagrams_from_elsewhere_move_nothing_while_the_active_path_works():
+def test_valid_datagrams_from_another_address_do_not_replace_a_working_path():
     network = Network()
     alice, bob = pair(network)
     talk(network, alice, bob, seconds=1)
@@ -92,7 +92,7 @@ def test_paths_of_one_peer_are_bounded():
     assert len(to_others) <= 14, "PINGs exceeded the token bucket"
 
 
-def test_no_way_back_within_two_seconds_unless_the_new_path_is_dead():
+def test_a_flapping_path_causes_a_bounded_number_of_switches():
     network = HomeNetwork(delay_s=0.01)
     alice, bob, carol = (network.player(n) for n in (1, 2, 3))
     meet(alice, bob, carol)
@@ -106,7 +106,7 @@ def test_no_way_back_within_two_seconds_unless_the_new_path_is_dead():
     assert paths.switches <= 15
 
 
-def test_what_others_claim_is_tried_only_where_that_is_fair():
+def test_advertised_addresses_are_tried_only_if_they_are_safe_targets():
     own = (Address("192.168.1.5", 7777), Address("2001:db8::5", 7777), Address("127.0.0.1", 7777))
     fair = ["192.0.2.1", "10.0.0.7", "fd00::1", "2001:db8::1", "169.254.3.4"]
     assert all(is_safe_target(Address(ip, 7000), own) for ip in fair)
@@ -122,7 +122,7 @@ def test_what_others_claim_is_tried_only_where_that_is_fair():
     assert not is_safe_target(Address("2001:db8::1", 7000), own[:1]), "the member has no IPv6 address"
 
 
-def test_address_lists_cannot_be_used_to_hammer_a_victim():
+def test_address_lists_cannot_be_used_to_flood_a_victim():
     network = Network()
     _alice, bob = pair(network)
     victims = tuple(Address("198.51.100.1", port) for port in range(5000, 5008))

@@ -9,7 +9,7 @@ from failover.net.crypto.noise import public_key
 from failover.net.peer.initiator import ALL_CLAIMED_BURST, ALL_CLAIMED_PER_S
 
 
-def test_a_rewritten_source_address_does_not_capture_a_peer():
+def test_a_rewritten_source_address_does_not_hijack_a_peer():
     network = Network()
     alice, bob = pair(network)
     for number in range(50):
@@ -24,7 +24,7 @@ def test_a_rewritten_source_address_does_not_capture_a_peer():
     assert to_stranger <= 3 * sum(len(data) for data, source, _ in network.log if source == alice.address)
 
 
-def test_replayed_data_captures_no_peer_either():
+def test_replayed_data_does_not_hijack_a_peer():
     network = Network()
     alice, bob = pair(network)
     alice.peers.send(bob.member, notice(5), network.now)
@@ -37,7 +37,7 @@ def test_replayed_data_captures_no_peer_either():
     assert bob.link().address == str(alice.address)
 
 
-def test_two_members_do_not_answer_each_others_errors_for_ever():
+def test_two_members_do_not_reply_to_each_others_garbage_in_a_loop():
     network = Network()
     alice, bob = pair(network)
     network.run(20)
@@ -48,7 +48,7 @@ def test_two_members_do_not_answer_each_others_errors_for_ever():
     assert network.log == []
 
 
-def test_demultiplexing_is_not_by_address_swap_two_peers_addresses():
+def test_datagrams_are_not_attributed_to_peers_by_source_address():
     network = Network()
     alice, bob, carol = (network.player(n) for n in (1, 2, 3))
     meet(alice, bob, carol)
@@ -64,7 +64,7 @@ def test_demultiplexing_is_not_by_address_swap_two_peers_addresses():
     assert carol.peers.inbox == [(alice.member, notice(1)), (bob.member, notice(2))]
 
 
-def test_many_made_up_members_at_one_place_share_one_budget():
+def test_many_fake_members_at_one_ip_address_share_one_rate_limit():
     """With a limit per member, each would trigger a burst of 24 initiations of 1,152 bytes."""
     network = Network()
     alice = network.player(1)

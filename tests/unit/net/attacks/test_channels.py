@@ -70,7 +70,7 @@ def sealed(monkeypatch):
     return used
 
 
-def test_no_counter_is_used_again_after_a_restart_a_fork_or_a_restored_backup(sealed):
+def test_no_nonce_is_reused_after_a_restart_a_fork_or_a_restored_backup(sealed):
     network = Network()
     alice, bob = pair(network)
     assert talk(network, alice, bob, 1)
@@ -91,7 +91,7 @@ def test_no_counter_is_used_again_after_a_restart_a_fork_or_a_restored_backup(se
     assert len(set(sealed)) == len(sealed)
 
 
-def test_a_clone_with_the_same_dice_repeats_no_counter_either(sealed):
+def test_a_clone_with_the_same_rng_state_reuses_no_nonce(sealed):
     """A cloned VM generates the same ephemeral key, but the responses differ, so the session keys do too."""
     network = Network()
     alice, bob = network.player(1), network.player(2)
@@ -109,7 +109,7 @@ def test_a_clone_with_the_same_dice_repeats_no_counter_either(sealed):
     assert len(set(sealed)) == len(sealed)
 
 
-def test_one_forged_byte_anywhere_kills_no_channel():
+def test_one_forged_byte_anywhere_does_not_break_a_channel():
     network = Network()
     alice, bob = pair(network)
     alice.peers.send(bob.member, notice(5), network.now)

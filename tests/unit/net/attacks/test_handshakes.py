@@ -18,7 +18,7 @@ PRIME = 2**255 - 19
 
 
 @pytest.mark.parametrize("kind", [1, 2])
-def test_one_forged_byte_anywhere_kills_no_handshake(kind):
+def test_one_forged_byte_anywhere_does_not_abort_a_handshake(kind):
     network = Network()
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
@@ -42,7 +42,7 @@ def test_one_forged_byte_anywhere_kills_no_handshake(kind):
     assert alice.peers.is_connected(bob.member) and bob.peers.is_connected(alice.member)
 
 
-def test_one_forged_byte_behind_a_right_mac1_kills_no_handshake():
+def test_one_forged_byte_with_a_valid_mac1_does_not_abort_a_handshake():
     network = Network()
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
@@ -112,7 +112,7 @@ def test_a_replayed_initiation_to_a_restarted_peer_gets_one_answer_and_no_channe
 @pytest.mark.parametrize(
     ("delay_s", "later_s", "loss"), [*itertools.product((0.0001, 0.02, 0.15), (0.0, 0.001, 0.03), (0.0, 0.1))]
 )
-def test_both_initiate_at_once_and_have_a_channel_at_once(delay_s, later_s, loss):
+def test_simultaneous_initiations_establish_a_channel_without_delay(delay_s, later_s, loss):
     """wireguard-go stalls for five seconds in this case, and other implementations stalled forever."""
     network = Network(1, delay_s=delay_s, loss=loss)
     alice, bob = network.player(1), network.player(2)
@@ -143,7 +143,7 @@ def test_a_responder_does_not_act_on_the_first_message():
 
 
 @pytest.mark.parametrize("incarnation", [1_000, 2**64 - 1])
-def test_key_compromise_impersonation_with_a_stolen_key_of_ours_changes_nothing(incarnation):
+def test_key_compromise_impersonation_changes_nothing(incarnation):
     """A thief of Bob's static key can forge an initiation to Bob from any member, but nothing more."""
     network = Network()
     alice, bob = pair(network)

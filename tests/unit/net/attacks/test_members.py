@@ -36,7 +36,7 @@ class Bad:
 
 
 @pytest.mark.slow
-def test_a_member_makes_no_unbounded_state_of_transfers_ranges_and_pings():
+def test_a_member_cannot_create_unbounded_state_with_transfers_acks_or_pings():
     bad = Bad()
     header = CODEC.encode(notice(1))
     tracemalloc.start()
@@ -61,7 +61,7 @@ def test_a_member_makes_no_unbounded_state_of_transfers_ranges_and_pings():
     bad.check_that_bob_is_well()
 
 
-def test_reassembly_heeds_no_claimed_length_odd_offset_or_wrong_transfer():
+def test_reassembly_distrusts_claimed_lengths_bad_offsets_and_wrong_transfers():
     bad = Bad()
     content = CODEC.encode(append(3, 1000, start=7))
     pieces = [content[at : at + 1088] for at in range(0, len(content), 1088)]
@@ -107,7 +107,7 @@ HOSTILE_CBOR = {
 
 
 @pytest.mark.parametrize("name", HOSTILE_CBOR)
-def test_cbor_of_any_depth_with_shared_references_quadratic_strings_or_colliding_keys_is_refused_at_once(name):
+def test_hostile_cbor_is_rejected_in_bounded_time_and_memory(name):
     began = time.process_time()
     tracemalloc.start()
     try:

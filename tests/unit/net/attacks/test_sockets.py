@@ -23,7 +23,7 @@ class WindowsError(OSError):
 
 
 @pytest.mark.parametrize("number", [10054, 10052, 10040, errno.ECONNREFUSED, errno.EMSGSIZE, errno.ENETDOWN])
-def test_receive_errors_as_windows_raises_them_do_not_end_the_loop(number):
+def test_windows_receive_errors_do_not_end_the_loop(number):
     transport, sender = UdpTransport("127.0.0.1"), UdpTransport("127.0.0.1")
     genuine = transport._recvfrom
     errors = [WindowsError(number, "an earlier datagram found nobody") for _ in range(40)]
@@ -97,7 +97,7 @@ async def test_empty_datagrams_do_not_starve_the_loop():
             assert member.status().dropped["datagram: size"] == spring.taken
 
 
-async def test_an_empty_datagram_is_no_end_of_file():
+async def test_an_empty_datagram_is_not_end_of_file():
     receiver, sender = UdpTransport("127.0.0.1"), UdpTransport("127.0.0.1")
     for _ in range(100):
         sender.send(b"", receiver.address)
