@@ -1,4 +1,4 @@
-"""Two and more members on a network in memory: channels come, stay and are replaced; nothing sleeps."""
+"""Establishing, maintaining and replacing channels between members, on an in-memory network with virtual time."""
 
 import itertools
 
@@ -13,7 +13,7 @@ TIMINGS = NetTimings()
 
 
 def talk(network, alice, bob, seconds, every=0.1):
-    """Both send small messages for a while; what bob received."""
+    """Exchange small messages for `seconds` seconds, and return the ones that Bob received."""
     received = []
     end = network.now + seconds
     number = 0
@@ -92,7 +92,7 @@ def test_both_initiating_at_once_makes_one_choice(delay_s):
     bob.peers.connect(alice.member, network.now)
     network.run(3)
     assert len(talk(network, alice, bob, 5)) >= 48
-    # Both send on channels of which the other is the far end of the same handshake.
+    # Both sides must have sent DATA.
     last = {source: data for data, source, _ in network.log if data[0] == 4}
     assert len(last) == 2
     assert alice.peers.is_connected(bob.member) and bob.peers.is_connected(alice.member)
@@ -281,7 +281,7 @@ def test_a_rolled_back_storage_is_refused_and_named():
     meet(alice, bob)
     bob.peers.connect(alice.member, network.now)
     network.run(1)
-    # The backup of the first day: it knows only of incarnation 0, though its clock gives a new number.
+    # Restore the earliest backup: its previous incarnation is 0, although the clock supplies a new number.
     bob.peers = bob.build(previous_incarnation=0, incarnation=1000)
     meet(alice, bob)
     bob.peers.connect(alice.member, network.now)

@@ -1,6 +1,6 @@
-"""Nobody turns a member against a third party: what it sends, somebody asked for there, or it is not much.
+"""A member cannot be used for reflection attacks: it sends little to an address that has not been validated.
 
-All of this was found by fuzzing, or while it was written; `tests/fuzz/data` has the inputs.
+These cases were found by fuzzing or while writing the fuzzer. The inputs are in `tests/fuzz/data`.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ def test_a_pong_that_answers_nothing_says_nothing_of_our_address():
 
 
 def test_a_response_from_where_nobody_was_asked_moves_little_there():
-    """Somebody on the way, or the peer itself, writes a victim's address into the genuine RESPONSE."""
+    """An on-path attacker, or the peer itself, gives the genuine RESPONSE a victim's source address."""
     network = Network()
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)

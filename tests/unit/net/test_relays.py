@@ -1,4 +1,6 @@
-"""Between homes: through the routers if they let it, else by way of a common member."""
+"""NAT traversal: members use hole punching where possible, and otherwise relay through a member that both can
+reach.
+"""
 
 import pytest
 from home_network import Router, longest_gap, relayed_by, talk, two_homes, way
@@ -99,7 +101,7 @@ def test_nothing_is_passed_on_for_who_is_no_member_nor_to_such():
     network, alice, bob, carol = two_homes(fickle=True)
     talk(network, alice, bob, carol, seconds=3)
     carol.peers.set_members({alice.member: (), carol.member: ()}, {bob.member: ()})
-    talk(network, alice, bob, carol, seconds=0.2)  # what was under way arrives
+    talk(network, alice, bob, carol, seconds=0.2)  # let the datagrams in flight arrive
     network.log.clear()
     heard = talk(network, alice, bob, carol, seconds=1)
     assert relayed_by(network, carol) == []
@@ -137,7 +139,7 @@ def test_replays_through_a_relay_are_dropped_like_all_others():
     alice.peers.send(bob.member, notice(77), network.now)
     network.run(0.2)
     before = bob.peers.counters["data: replayed or too old"]
-    for content in held * 10:  # Carol sends them again, each in a fresh datagram of her own
+    for content in held * 10:  # Carol replays the frames, each in a fresh datagram
         original(content, network.now)
     network.run(1)
     assert [message for _, message in bob.peers.inbox].count(notice(77)) == 1
@@ -174,8 +176,9 @@ def test_what_is_passed_on_is_bounded_for_each_member():
 
 
 def test_a_punch_request_is_not_reflected_against_a_third_party():
-    """RustDesk, CVE-2026-30784: whoever asks names the target. Here a relay knows its members, and asks nobody
-    else; and what a member claims as its address gets a few small PINGs."""
+    """In RustDesk (CVE-2026-30784), the requester could name any target. Here a relay forwards only to members,
+    and an address that a member advertises gets only a few small PINGs.
+    """
     network, alice, bob, carol = two_homes(fickle=True)
     talk(network, alice, bob, carol, seconds=3)
     network.log.clear()

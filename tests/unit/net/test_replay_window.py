@@ -1,4 +1,4 @@
-"""The replay window against a set that remembers everything."""
+"""The replay window, compared with a model that remembers every counter."""
 
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,4 +1,4 @@
-"""A snapshot whose transfer broke off goes on where it was: by its content's digest, and by what is there."""
+"""An interrupted snapshot transfer resumes from the chunks already received, matched by the content's digest."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def chunks_sent(network: Network, sender: Player) -> int:
 
 
 def slow() -> Network:
-    """The whole snapshot takes 1.6 s."""
+    """Return a network on which the whole snapshot takes 1.6 s."""
     return Network(1, delay_s=0.01, bytes_per_s=1_250_000)
 
 
@@ -72,7 +72,7 @@ def test_another_leader_with_the_same_snapshot_goes_on():
     send(network, alice, bob)
     network.run(1)
     network.cut.add(alice.address)
-    send(network, carol, bob)  # at once: bob has not even noticed that alice is gone
+    send(network, carol, bob)  # before Bob has noticed that Alice is unreachable
     network.run(3)
     assert arrived_whole(bob, carol)
     assert chunks_sent(network, carol) < 0.6 * CHUNKS
@@ -96,7 +96,7 @@ def test_the_sender_begins_anew_with_another_process():
 
 
 def test_another_content_begins_at_its_beginning():
-    """Two members' snapshots of one index need not have the same bytes: only the digest says so."""
+    """Two snapshots at the same index can have different bytes, so only the digest identifies the content."""
     network = slow()
     alice, bob = pair(network)
     send(network, alice, bob)
@@ -120,11 +120,11 @@ def test_a_rekey_in_the_middle_changes_nothing():
     assert chunks_sent(network, alice) < 1.05 * CHUNKS
 
 
-# What is kept is bounded.
+# Limits on partial snapshots.
 
 
 class Counted(MemorySink):
-    """Counts how many there are."""
+    """A sink that counts the instances that have not been aborted."""
 
     there = 0
 
@@ -160,7 +160,7 @@ def test_one_is_kept_and_no_more(counted):
     for number in range(5):
         send(network, alice, bob, bytes([number]) * SIZE)
         network.run(0.3)
-    assert Counted.there == 2  # the last one, and the one before
+    assert Counted.there == 2  # the current transfer and the previous one
 
 
 def test_of_many_senders_two_at_once_may_fill_the_disk(counted):
@@ -180,7 +180,7 @@ def test_of_many_senders_two_at_once_may_fill_the_disk(counted):
 
 
 def test_rubbish_under_anothers_digest_costs_one_transfer():
-    """The next transfer goes on from it, ends with a wrong digest, and the one after that begins anew."""
+    """The next transfer resumes from the garbage and fails the digest check. The one after that starts over."""
     network = slow()
     alice, mallory, bob = (network.player(number) for number in (1, 2, 3))
     meet(alice, mallory, bob)
@@ -213,7 +213,7 @@ def test_an_accept_that_tells_of_too_much_is_dropped(below, bitmap):
 
 
 def test_an_answer_that_is_lost_at_the_end_is_asked_for():
-    """All chunks were answered one by one, only that it is complete was not."""
+    """Every chunk is acknowledged, but the ACK that confirms completion is lost."""
     network = slow()
     alice, bob = pair(network)
     peer = bob.peers._members[alice.member]
@@ -232,7 +232,7 @@ def test_an_answer_that_is_lost_at_the_end_is_asked_for():
 
 
 class Slow(MemorySink):
-    """Its disk is behind, then it takes a while to look."""
+    """A sink whose disk falls behind, and whose digest check takes many polls."""
 
     looks = 0
 
@@ -261,7 +261,7 @@ def test_a_slow_disk_holds_the_sender_back_and_the_check_is_waited_for():
 
 
 def test_what_arrived_is_kept_like_a_set():
-    """Against the obvious way, in an order that has many gaps."""
+    """The chunks arrive in an order that leaves many gaps."""
     arriving, there = Incoming(frames.Open(1, True, 1088 * 300, b"", b"h"), 0.0), set()
     for step in range(300):
         number = step * 77 % 300

@@ -1,4 +1,6 @@
-"""The exchange behind a short code: who has the code gets the ticket; nobody else gets anything to think about."""
+"""The short code exchange gives the ticket to a client with the right code, and reveals nothing to other
+clients.
+"""
 
 from __future__ import annotations
 
@@ -57,7 +59,7 @@ def test_a_wrong_code_gets_silence():
 
 
 def test_a_code_still_works_after_a_wrong_guess():
-    """It does not die at the first: then anybody on the LAN, with any code, could kill all that are open."""
+    """If one wrong guess revoked the code, any computer on the LAN could revoke every open code."""
     lan = CodeLan()
     lan.giver()
     lan.seeker(8, code="0000-0000")
@@ -87,7 +89,7 @@ def test_right_codes_do_not_wait_for_each_other():
 def test_who_guesses_and_guesses_keeps_nobody_else_out():
     lan = CodeLan()
     giver = lan.giver()
-    for port in range(5000, 5040):  # one machine, always two guesses in the queue
+    for port in range(5000, 5040):  # one computer that always has two guesses queued
         lan.seeker(66, code="0000-0000", port=port)
         lan.run(1.0)
     assert giver.counters["code: confirm: wrong code"] >= 8
@@ -149,7 +151,7 @@ def test_no_answer_is_longer_than_its_question():
 
 @pytest.mark.slow
 def test_one_changed_byte_anywhere_gives_no_ticket_and_harms_nothing():
-    for kind in set(SIZES) - {LIST, LISTED}:  # `test_code_lister` has those
+    for kind in set(SIZES) - {LIST, LISTED}:  # covered by test_short_code_list.py
         for place in random.Random(kind).sample(range(SIZES[kind]), min(SIZES[kind], 6)):
             lan = CodeLan()
             spoilt = []
@@ -164,7 +166,7 @@ def test_one_changed_byte_anywhere_gives_no_ticket_and_harms_nothing():
             giver, first = lan.giver(), lan.seeker(8)
             lan.run(SEEK_S)
             assert spoilt
-            if first.ticket is None:  # that exchange was spoilt for good; the code was not
+            if first.ticket is None:  # the exchange failed, but the code must still work
                 second = lan.seeker(9)
                 lan.run(SEEK_S)
                 assert second.ticket == TICKET + "1"
@@ -191,7 +193,7 @@ def test_truncated_and_random_datagrams_are_dropped_unanswered():
 
 
 def test_a_reflected_conversation_leads_nowhere():
-    """Whoever answers with what was asked shows no knowledge of the code."""
+    """An attacker that echoes the client's messages does not prove knowledge of the code."""
     lan = CodeLan()
     seeker = lan.seeker()
     mirror = Address("192.168.1.77", 4000)
@@ -225,14 +227,14 @@ def test_a_recorded_conversation_is_of_no_use():
     giver_address, uses = lan.address_of(giver), giver.uses
     heard: list[bytes] = []
     lan.ends[STRANGER] = lambda data, source: heard.append(data)
-    for again in (0.0, 25.0):  # while the giver remembers the exchange, and when it does not
+    for again in (0.0, 25.0):  # before and after the server forgets the exchange
         lan.run(again)
         for data in recorded:
             lan.send(data, STRANGER, giver_address)
         lan.run(1)
     assert {data[4] for data in heard} <= {HERE}, "a cookie is for anybody; the rest is not"
     assert giver.uses == uses
-    second = lan.seeker(10)  # a giver's recorded answers satisfy no other seeker
+    second = lan.seeker(10)  # the server's recorded replies must not satisfy another client
     replies = [data for data, source, _ in lan.log if source == giver_address]
     for data in replies:
         second.datagram_received(data, giver_address, lan.now)
@@ -283,7 +285,7 @@ def test_a_seeker_lets_eight_givers_guess_and_no_more(monkeypatch):
 
 
 def test_a_passer_by_cannot_check_guesses_against_what_he_heard():
-    """All that is said in the clear, under two codes, looks alike: no byte follows from the code alone."""
+    """No cleartext byte of the exchange depends on the code alone."""
     heard = []
     for code in (CODE, "0000-0000"):
         lan = CodeLan(seed=5)
@@ -306,7 +308,7 @@ def test_short_codes_and_their_tickets_show_in_no_representation():
 
 
 def test_secrets_are_compared_in_constant_time(monkeypatch):
-    """Tailscale TS-2025-003: the comparison that stops at the first wrong byte tells how many were right."""
+    """A comparison that stops at the first mismatch leaks how many bytes were right (Tailscale TS-2025-003)."""
     compared: list[tuple[bytes, bytes]] = []
     monkeypatch.setattr(
         short_code_server.hmac, "compare_digest", lambda a, b: compared.append((a, b)) or REAL_COMPARE(a, b)

@@ -1,4 +1,4 @@
-"""Which games are open on this LAN: those that are listed say so, and what strangers say is only text."""
+"""Listing the games on a LAN: only listed games reply, and their replies are treated as untrusted input."""
 
 from __future__ import annotations
 
@@ -98,7 +98,7 @@ def test_a_code_that_is_used_up_or_too_old_is_not_listed():
     lan.run(1)
     assert [game.title for game in first.games] == ["old"]
     told = len(answers(lan))
-    for giver in (used, old):  # at this moment their owner has not dropped them yet
+    for giver in (used, old):  # the servers are finished but not closed yet
         giver.datagram_received(datagram(LIST, bytes(16), b""), STRANGER, lan.now + 30)
         assert giver.counters["code: code is used up"] >= 1
     assert len(answers(lan)) == told
@@ -193,16 +193,16 @@ def test_one_changed_byte_leaves_the_answer_readable_or_drops_it(place):
 @pytest.mark.parametrize(
     "body",
     [
-        b"k7qf-3mda" + b"\1A" + bytes(95),  # not in the one form
+        b"k7qf-3mda" + b"\1A" + bytes(95),  # not canonical
         b"K7QF 3MDA" + b"\1A" + bytes(95),
         b"K7QF-3MDU" + b"\1A" + bytes(95),
         b"K7QF3MDA\0" + b"\1A" + bytes(95),
         b"\xc3\xa97QF-3MD" + b"\1A" + bytes(95),
         b"failover1" + b"\1A" + bytes(95),
-        b"K7QF-3MDA" + b"\0A" + bytes(95),  # longer than it says
-        b"K7QF-3MDA" + b"\x61" + b"A" * 96,  # 97
+        b"K7QF-3MDA" + b"\0A" + bytes(95),  # the title is longer than its declared size
+        b"K7QF-3MDA" + b"\x61" + b"A" * 96,  # a size of 97, one over the limit
         b"K7QF-3MDA" + b"\xff" + b"A" * 96,
-        b"K7QF-3MDA" + b"\2\xc3(" + bytes(94),  # no UTF-8
+        b"K7QF-3MDA" + b"\2\xc3(" + bytes(94),  # invalid UTF-8
         b"K7QF-3MDA" + b"\3\xed\xa0\x80" + bytes(93),  # half of a surrogate pair
     ],
 )

@@ -1,4 +1,4 @@
-"""What people read aloud, and what they type."""
+"""Formatting and parsing short codes, which users read aloud and type."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Real sockets on loopback, port 0."""
+"""`UdpTransport` on real loopback sockets with ephemeral ports."""
 
 import ctypes
 import errno
@@ -93,7 +93,7 @@ def test_errors_of_the_network_are_counted_not_raised():
 
 
 class Broken:
-    """A socket whose every receive fails, as on Windows after a peer's port was closed."""
+    """A `recvfrom` that fails three times, as on Windows after a peer's port has closed."""
 
     def __init__(self):
         self.calls = 0
@@ -182,7 +182,7 @@ def test_a_helper_process_that_outlives_the_game_does_not_keep_the_port():
 
 @pytest.mark.parametrize("error", [OSError(6, "Device not configured"), RuntimeError("GetAdaptersAddresses()")])
 def test_a_failed_look_at_the_interfaces_ends_nothing(monkeypatch, error):
-    """A VPN comes or goes; or the system lets nobody look."""
+    """Listing can fail while a VPN connects or disconnects, or if the system forbids it."""
 
     def fail():
         raise error

@@ -1,6 +1,6 @@
-"""Strangers, holders of a gate, members that misbehave: what they get, and what bounds it.
+"""Limits on the replies and resources that strangers, entry key holders and misbehaving members can obtain.
 
-What attackers and bad luck did to others is in `attacks/`, by kind.
+The tests in `attacks/` cover known attacks on other protocols.
 """
 
 import random
@@ -26,7 +26,9 @@ def sent_by(network, player):
 
 
 def varied(captured, bob, dice, count):
-    """What somebody sends who knows Bob's key and address, and has heard all that was said, but holds no gate."""
+    """Yield datagrams from an attacker that has Bob's public key and all captured traffic, but not the entry
+    key.
+    """
     forged_key = handshake.mac1_key(bob.member, bytes(32))
     for number in range(count):
         heard = bytearray(dice.choice(captured))

@@ -1,4 +1,4 @@
-"""Tickets: whole, cut, mistyped, foreign."""
+"""Parsing tickets that are valid, truncated, mistyped or from another version."""
 
 import pytest
 from hypothesis import given, settings

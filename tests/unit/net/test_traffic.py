@@ -1,4 +1,4 @@
-"""What is known of the way to each peer: round trips, loss, sizes, handshakes; and the log about odd peers."""
+"""Link statistics for each peer (round-trip time, loss, bytes, handshakes), and warnings about unreadable data."""
 
 import logging
 import random
@@ -39,7 +39,7 @@ def test_a_rekey_loses_no_count_and_is_one_handshake_more():
     traffic = alice.link()
     assert (traffic.datagrams_out, traffic.bytes_out) == (len(sent), sum(map(len, sent)))
     assert traffic.handshakes == 2
-    assert len(alice.peers._context.channels) == 1  # the first is gone, its counts are not
+    assert len(alice.peers._context.channels) == 1  # the first channel is gone, but its counts remain
 
 
 @pytest.mark.parametrize("loss", [0.0, 0.02, 0.2])
@@ -50,7 +50,7 @@ def test_loss_is_what_the_network_loses(loss):
         bob.peers.send(alice.member, notice(number), network.now)
         network.run(0.02)
     measured = alice.link().loss
-    assert measured is not None and abs(measured - loss) < 0.045  # 3.5 deviations of a thousand tosses
+    assert measured is not None and abs(measured - loss) < 0.045  # 3.5 standard deviations for 1,000 samples
     if not loss:
         assert measured == 0.0
 
@@ -79,7 +79,7 @@ def test_the_arrived_are_counted_as_a_slow_count_does():
 def test_round_trips_have_a_middle_a_shortest_and_a_spread():
     network = Network(6, delay_s=0.020, jitter_s=0.010)
     alice, _ = pair(network)
-    network.run(300)  # a keepalive every 15 s measures
+    network.run(300)  # each keepalive, every 15 s, yields a sample
     status = alice.link()
     assert 40 <= status.round_trip_min_ms <= status.round_trip_ms <= 60
     assert 0 < status.round_trip_deviation_ms < 10
@@ -93,7 +93,7 @@ def test_before_the_first_round_trip_there_is_none():
     assert (status.round_trip_ms, status.round_trip_min_ms) == (None, None)
 
 
-# The log.
+# Logging.
 
 
 def warnings(caplog):

@@ -1,4 +1,4 @@
-"""Transfers over a bad network, their bounds, and snapshots beside play."""
+"""Batch and snapshot transfers: unreliable networks, resource limits, and latency for concurrent game traffic."""
 
 from collections import Counter
 
@@ -36,7 +36,7 @@ def test_batches_cross_a_network_that_loses_doubles_and_reorders(seed):
         alice.peers.send(bob.member, each, network.now)
     network.run(10)
     received = bob.received()
-    assert sorted(received, key=sent.index) == sent  # each once; their order is not promised
+    assert sorted(received, key=sent.index) == sent  # each arrives once, in any order
     assert bob.peers._context.budget.used == 0
 
 
@@ -60,7 +60,7 @@ def test_a_snapshot_of_any_size_arrives_whole(size):
 
 
 def test_a_snapshot_that_makes_way_for_another_is_no_failure():
-    """It would be taken for a failure of the other one, which would be sent again, and make way in its turn."""
+    """The failure would be attributed to the new snapshot, which would then be resent and supersede itself."""
     network = Network(1, delay_s=0.01)
     alice, bob = pair(network)
     snapshot(network, alice, bob, 3_000_000, 0.05)
@@ -175,12 +175,12 @@ def test_play_goes_on_beside_a_large_snapshot_over_a_slow_line():
         network.run(max(0.0, 0.03 - (network.now - started)))
         if alice.peers.snapshots_done:
             break
-    assert max(latencies) < 0.055  # 10 ms of them are the way, 10 the start of the transfer
-    assert alice.peers.snapshots_done == [(bob.member, True)]  # 6.4 s at line speed
+    assert max(latencies) < 0.055  # includes 10 ms of link delay and 10 ms from the start of the transfer
+    assert alice.peers.snapshots_done == [(bob.member, True)]  # 6.4 s at the link's full speed
 
 
 class Raw:
-    """Frames of a member that does not keep to the rules."""
+    """A connected pair in which Alice sends raw frames that violate the protocol."""
 
     def __init__(self):
         self.network = Network()
@@ -222,7 +222,7 @@ def test_odd_chunks_are_dropped():
         frames.open_batch(1, 3000),
         frames.chunk(1, 0, bytes(1087)),
         frames.chunk(1, 0, b""),
-        frames.chunk(1, 2, bytes(1088)),  # the last has 824
+        frames.chunk(1, 2, bytes(1088)),  # the last chunk must have 824 bytes
         frames.chunk(1, 3, bytes(1)),
         frames.chunk(1, 2**32 - 1, bytes(1088)),
         frames.chunk(2, 0, bytes(1088)),
@@ -258,7 +258,7 @@ def test_a_finished_transfer_does_not_begin_again():
     raw = Raw()
     raw.say(frames.open_batch(1, 5) + frames.chunk(1, 0, b"12345"))
     raw.say(frames.open_batch(1, 5) + frames.chunk(1, 0, b"12345"))
-    assert raw.counters["message: malformed"] == 1  # it was delivered once, and is no message
+    assert raw.counters["message: malformed"] == 1  # the batch was delivered once and failed to decode
     assert raw.bob.link().transfers_in == 0
 
 
@@ -299,7 +299,7 @@ def test_timeouts_follow_the_measured_round_trip():
 
 
 def test_an_open_that_is_due_while_batches_take_all_credit_does_not_keep_the_loop_spinning():
-    """Seed 25 of whole members: its deadline lay in the past, and nothing that a tick does moved it."""
+    """Found by simulation seed 25: the OPEN frame's deadline was in the past, and no tick advanced it."""
     emitted = []
     sender = Sender(
         emit=lambda frame, now: emitted.append(frame) or True, snapshot_done=lambda done: None, counters=Counter()
@@ -313,7 +313,7 @@ def test_an_open_that_is_due_while_batches_take_all_credit_does_not_keep_the_loo
 
 
 def test_an_open_that_nobody_answers_is_repeated_less_and_less_often():
-    """Found by fuzzing: on a LAN, where answers come in a millisecond, it was said a hundred times a second."""
+    """Found by fuzzing: with a LAN's round-trip time of a millisecond, it was sent 100 times a second."""
     said = []
     sender = Sender(
         emit=lambda frame, now: said.append(now) or True, snapshot_done=lambda done: None, counters=Counter()
@@ -328,7 +328,9 @@ def test_an_open_that_nobody_answers_is_repeated_less_and_less_often():
 
 
 def test_batches_that_wait_for_a_silent_member_are_dropped_with_those_under_way():
-    """Four at a time and two seconds each, the rest of a full queue would be sent for half a minute, to nobody."""
+    """With four batches at a time and a two-second timeout, a full queue would otherwise be sent to an
+    unresponsive member for half a minute.
+    """
     network = Network()
     alice, bob = pair(network)
     network.run(1.0)

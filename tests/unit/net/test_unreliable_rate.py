@@ -1,4 +1,4 @@
-"""The unreliable lane on this side of the socket: who hears it, how much of it leaves, and what it never harms."""
+"""The unreliable channel at the network layer: delivery, rate limits, and isolation from other traffic."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def frame(body: bytes) -> bytes:
 
 
 def listening(player):
-    """What it hears over the lane."""
+    """Return a list that collects the unreliable messages that `player` receives."""
     heard = []
     player.peers.unreliable.received = lambda member, item: heard.append((member, item))
     return heard
@@ -75,7 +75,7 @@ def test_what_is_above_the_rate_is_dropped_and_counted_and_messages_are_not(rate
     alice, bob = connected(network, peer=rate, all=10 * rate)
     heard, sent, seconds = listening(bob), 0, 10
     for tick in range(seconds * 60):
-        for _ in range(20):  # some twenty times too much
+        for _ in range(20):  # far above the limit
             alice.peers.send_unreliable([bob.member], frame(bytes(200)), network.now)
             sent += 1
         alice.peers.send(bob.member, notice(tick), network.now)
@@ -179,7 +179,9 @@ def test_a_bucket_gives_its_rate_and_at_once_what_was_saved_for_a_moment():
 
 
 def test_on_a_slow_link_heartbeats_are_not_late_for_what_the_lane_may_take():
-    """A line of 1 Mbit/s upwards, half of it for the lane; the game sends thirty times as much."""
+    """The uplink has 1 Mbit/s, the unreliable channel may use half of it, and the game sends several times
+    more.
+    """
     network = Network(10, delay_s=0.02, bytes_per_s=125_000, buffer_s=1.0)
     alice, bob = connected(network, peer=62_500, all=62_500)
     late = []

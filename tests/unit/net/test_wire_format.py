@@ -1,6 +1,6 @@
-"""Golden datagrams, decoded with nothing but the tables of docs/reference/wire-format.md, without the library.
+"""Decodes golden datagrams using only the tables in docs/reference/wire-format.md, without the library.
 
-`data/golden.json` is written by make_golden.py. If this fails, old and new members do not understand each other.
+make_golden.py writes `data/golden.json`. A failure here means that old and new members cannot communicate.
 """
 
 import ast
@@ -28,7 +28,7 @@ KEYS = {name: bytes.fromhex(value) for name, value in GOLDEN["keys"].items()}
 AGAIN = "run `python -m tests.unit.net.make_golden` and read the diff: what changed there changed on the wire"
 
 
-# The reader: primitives, and what the page says of them.
+# An independent decoder, built from cryptographic primitives and the page.
 
 
 def public(private: bytes) -> bytes:
@@ -47,7 +47,9 @@ def hkdf(chain: bytes, material: bytes, count: int) -> list[bytes]:
 
 
 class Noise:
-    """As one follows it who knows the keys of both. The name has more than 32 bytes."""
+    """The Noise symmetric state of an observer with both sides' keys. The protocol name is over 32 bytes, so it is
+    hashed.
+    """
 
     def __init__(self):
         name = re.search(r"^`(Noise_\w+)`", PAGE.text, re.M)[1].encode()
@@ -81,17 +83,17 @@ def mac2(cookie: bytes, datagram: bytes) -> bytes:
 
 
 class Reader:
-    """Reads a handshake of Alice with Bob and what follows, in the order in which it came."""
+    """Decodes a handshake from Alice to Bob and the datagrams that follow it, in order."""
 
     def __init__(self, keys: dict[str, bytes]) -> None:
         self.keys = keys
         self.send_keys: dict[str, bytes] = {}
         self.indices: dict[str, bytes] = {}
-        """By sender: the key of its DATA, and the index that it drew."""
+        """For each sender, the key that encrypts its DATA datagrams and the index that it chose."""
         self.cookie = b""
 
     def read(self, sender: str, datagram: bytes):
-        """The name of the datagram, and what it says."""
+        """Return the datagram's type name and decoded fields."""
         assert datagram[1:4] == b"\x01\x00\x00"
         layout = PAGE.datagrams[datagram[0]]
         parts = layout.split(datagram)
@@ -128,7 +130,7 @@ class Reader:
         return PAGE.read_payload("INITIATION", noise.open(parts["sealed payload"]))
 
     def _response(self, datagram, parts):
-        keys, noise = self.keys, copy(self.noise)  # of several answers each begins there
+        keys, noise = self.keys, copy(self.noise)  # each response starts from the state after the initiation
         assert parts["mac1"] == mac1(self.alice, datagram, keys["entry_key"])
         assert parts["mac2"] == bytes(16)
         assert parts["receiver index"] == self.indices["alice"]
@@ -148,7 +150,7 @@ class Reader:
         return PAGE.read_frames(plain)
 
 
-# What the golden datagrams say.
+# The contents of the golden datagrams.
 
 
 def test_each_golden_datagram_says_what_it_was_made_to_say():
@@ -192,7 +194,7 @@ def test_the_golden_ticket_says_what_it_was_made_to_say():
 
 
 def test_what_members_really_send_can_be_read_by_the_page_alone():
-    """A handshake, a small message and a batch between two `Peers`; their keys are overheard at the dice."""
+    """Two `Peers` exchange a handshake, a message and a batch. Their ephemeral keys are captured from the RNG."""
     from memory_network import CLUSTER, SECRETS, Network, append, notice
 
     network = Network(7)
@@ -230,7 +232,7 @@ def test_what_members_really_send_can_be_read_by_the_page_alone():
     assert name == "AppendEntries" and [len(entry["command"]) for entry in fields["entries"]] == [1000, 1000]
 
 
-# The page, the golden datagrams and the library speak of the same things.
+# The page, the golden file and the library must agree.
 
 
 def test_the_library_still_writes_the_golden_datagrams():
@@ -238,7 +240,7 @@ def test_the_library_still_writes_the_golden_datagrams():
 
 
 def golden_names() -> tuple[set[str], set[str], set[str]]:
-    """Datagrams, frames and messages that the golden datagrams hold."""
+    """Return the names of the datagram types, frames and messages in the golden file."""
     datagrams = {each["type"] for each in GOLDEN["datagrams"]}
     frames = [frame for each in GOLDEN["datagrams"] if each["type"] == "DATA" for frame in each["says"]]
     bodies = {fields["body"][0] for _, fields in frames if "body" in fields}
@@ -258,7 +260,7 @@ def test_every_frame_that_the_library_reads_is_on_the_page_and_in_the_golden_fil
         try:
             _, unknown = frames.parse_untrusted(bytes([number]))
         except MalformedBytes:
-            unknown = None  # known, and cut off
+            unknown = None  # the type is known, but the frame is truncated
         if unknown is None:
             known.add(number)
     assert known == set(PAGE.frames)
@@ -271,7 +273,7 @@ def test_every_frame_that_the_library_reads_is_on_the_page_and_in_the_golden_fil
 
 
 def as_the_page_writes(shape) -> tuple[str, tuple[int, int] | None]:
-    """Type and bound of a field, from the library's own knowledge; None = what the type allows anyway."""
+    """Return a field's type and bound in the page's notation. The bound is None if it is the type's default."""
     from failover.encoding import bounds
 
     inner, inner_bound = as_the_page_writes(shape.inner[0]) if shape.inner else ("", None)
@@ -317,7 +319,7 @@ def test_every_message_and_every_nested_value_is_on_the_page_field_by_field():
     assert {name for name, _ in PAGE.kinds.values()} == golden_names()[2]
 
 
-# The reader itself.
+# Tests of the decoder itself.
 
 
 def test_the_reader_of_the_page_knows_nothing_of_the_library():

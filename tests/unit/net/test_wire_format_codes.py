@@ -1,6 +1,6 @@
-"""The exchange behind a short code, decoded with nothing but docs/reference/wire-format.md and `spake2`.
+"""Decodes the short code exchange using only docs/reference/wire-format.md and `spake2`.
 
-`data/golden_codes.json` is written by `python -m tests.unit.net.test_wire_format_codes`; read the diff.
+To regenerate `data/golden_codes.json`, run `python -m tests.unit.net.test_wire_format_codes` and review the diff.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ GOLDEN_ANNOUNCEMENT = (
 
 
 def golden() -> dict[str, Any]:
-    """One conversation with fixed dice, and the dice of its seeker."""
+    """Record one exchange with a fixed seed, along with the client's random bytes."""
     from failover.net.lan import short_code_client
     from tests.unit.net.code_world import CODE, TICKET, CodeLan
 
@@ -59,7 +59,7 @@ def golden() -> dict[str, Any]:
 
 
 def golden_listing() -> list[str]:
-    """Who asks which games are open, and one answer."""
+    """Record a query for listed games and one reply."""
     from tests.unit.net.code_world import CodeLan
 
     lan = CodeLan(seed=75)
@@ -107,7 +107,7 @@ def test_the_golden_listing_says_what_the_page_says():
 
 
 def key_of(told: dict[str, Any], said: dict[str, Any]) -> bytes:
-    """The seeker's key, from its dice and what the giver answered."""
+    """Derive the client's key from its random bytes and the server's reply."""
     names = re.findall(r"`\"(failover code (?:seeker|giver))\"`", PAGE.text)
     dice = bytes.fromhex(told["seeker's dice"])
     side = SPAKE2_A(

@@ -1,4 +1,4 @@
-"""The LAN's notice board for real: zeroconf on the loopback interface, and whole members that meet by it."""
+"""Real mDNS with zeroconf on the loopback interface, including members that find each other through it."""
 
 from __future__ import annotations
 
