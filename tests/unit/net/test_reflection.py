@@ -81,7 +81,7 @@ def test_a_response_from_where_nobody_was_asked_moves_little_there():
     assert bytes_to(network, VICTIM) <= FACTOR * 1152
     assert alice.peers.counters["send: to an address that has not answered"]
     network.run(10)
-    assert alice.peers.is_connected(bob.member), "the genuine peer is heard where it is"
+    assert alice.peers.is_connected(bob.member), "the real peer must still be reachable"
     assert bytes_to(network, VICTIM) <= FACTOR * 1152 * 4
 
 

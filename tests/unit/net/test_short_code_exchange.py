@@ -55,7 +55,7 @@ def test_a_wrong_code_gets_silence():
     assert seeker.ticket is None and seeker.server_count == 1
     assert giver.uses == 1 and giver.counters["code: confirm: wrong code"] == 1
     assert not sent(lan, short_code_exchange.TICKET)
-    assert len(sent(lan, CONFIRM)) > 3, "it has asked again, and heard nothing"
+    assert len(sent(lan, CONFIRM)) > 3, "the client must have retransmitted"
 
 
 def test_a_code_still_works_after_a_wrong_guess():
@@ -146,7 +146,7 @@ def test_no_answer_is_longer_than_its_question():
             assert len(data) <= len(question)
         else:
             question = data
-    assert {data[4] for data, _, _ in lan.log} == set(SIZES), "all kinds were seen"
+    assert {data[4] for data, _, _ in lan.log} == set(SIZES), "the test must cover every datagram type"
 
 
 @pytest.mark.slow
@@ -208,7 +208,7 @@ def test_a_reflected_conversation_leads_nowhere():
     lan.send(sent_seek(lan, seeker), lan.address_of(seeker), mirror)
     lan.run(SEEK_S - 1)
     assert seeker.ticket is None and seeker.counters["code: no element, or our own"] >= 1
-    assert not sent(lan, CONFIRM), "our own element is recognised before anything is proved with it"
+    assert not sent(lan, CONFIRM), "the client must recognize its own element before sending a proof"
 
 
 def sent_seek(lan: CodeLan, seeker) -> bytes:
@@ -232,7 +232,7 @@ def test_a_recorded_conversation_is_of_no_use():
         for data in recorded:
             lan.send(data, STRANGER, giver_address)
         lan.run(1)
-    assert {data[4] for data in heard} <= {HERE}, "a cookie is for anybody; the rest is not"
+    assert {data[4] for data in heard} <= {HERE}, "a replay may get a cookie, but nothing else"
     assert giver.uses == uses
     second = lan.seeker(10)  # the server's recorded replies must not satisfy another client
     replies = [data for data, source, _ in lan.log if source == giver_address]
@@ -265,7 +265,7 @@ def test_a_flood_of_exchanges_is_bounded_in_number_and_rate(monkeypatch):
             )
         lan.now += 1
     assert len(giver._exchanges) <= EXCHANGES_MAX
-    assert len(begun) <= EXCHANGES_MAX * 4, "each holds its place for 20 s"
+    assert len(begun) <= EXCHANGES_MAX * 4, "each exchange must hold its slot for 20 s"
     assert len(giver._failures) <= short_code_server.SOURCES_MAX
 
 
@@ -295,8 +295,10 @@ def test_a_passer_by_cannot_check_guesses_against_what_he_heard():
         heard.append({data[4]: data for data, _, _ in lan.log})
         assert all(code.replace("-", "").encode() not in data for data, _, _ in lan.log)
         assert all(TICKET[:12].encode() not in data for data, _, _ in lan.log)
-    assert heard[0][SEEK] == heard[1][SEEK] and heard[0][HERE] == heard[1][HERE], "equal dice, equal bytes"
-    assert heard[0][OPEN] != heard[1][OPEN], "the blinded element depends on dice and code together"
+    assert heard[0][SEEK] == heard[1][SEEK] and heard[0][HERE] == heard[1][HERE], (
+        "discovery must not depend on the code"
+    )
+    assert heard[0][OPEN] != heard[1][OPEN], "the blinded element must depend on the code"
 
 
 def test_short_codes_and_their_tickets_show_in_no_representation():

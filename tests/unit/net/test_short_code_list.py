@@ -186,7 +186,7 @@ def test_one_changed_byte_leaves_the_answer_readable_or_drops_it(place):
         changed = bytes(data[:place]) + bytes([data[place] ^ bit]) + bytes(data[place + 1 :])
         lister.datagram_received(changed, STRANGER, 500.1)
     for game in lister.games:
-        assert 24 <= place < 24 + 9 + 1 + len("a game"), "within code, size and title alone"
+        assert 24 <= place < 24 + 9 + 1 + len("a game"), "only the code, the size and the title may change"
         assert split_listing_untrusted(listing(game.code, game.title)) == (game.code, game.title)
 
 

@@ -172,10 +172,10 @@ def test_a_bucket_gives_its_rate_and_at_once_what_was_saved_for_a_moment():
         taken += 1
     assert taken == 10
     assert not bucket.has(100.01, 1_000)
-    assert not bucket.has(50.0, 1_000), "a clock that jumps back gives nothing away"
+    assert not bucket.has(50.0, 1_000), "a clock that jumps backward must not add tokens"
     assert bucket.has(100.013, 1_000)
     assert not bucket_of(0).has(1e9, 1)
-    assert bucket_of(1).has(0.0, 1_152 + 28), "however low the rate, a full datagram leaves some day"
+    assert bucket_of(1).has(0.0, 1_152 + 28), "even the lowest rate must allow a full datagram"
 
 
 def test_on_a_slow_link_heartbeats_are_not_late_for_what_the_lane_may_take():
@@ -194,5 +194,5 @@ def test_on_a_slow_link_heartbeats_are_not_late_for_what_the_lane_may_take():
             network.run(0.001)
         late.append(network.now - sent_at - 0.02)
         network.run(sent_at + 1 / 30 - network.now)
-    assert max(late) < 0.075, "a burst, once"
-    assert sorted(late)[len(late) // 2] < 0.02, "two datagrams of the lane before it"
+    assert max(late) < 0.075, "at worst one burst may be queued ahead"
+    assert sorted(late)[len(late) // 2] < 0.02, "typically at most two datagrams may be queued ahead"

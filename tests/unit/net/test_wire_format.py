@@ -25,7 +25,7 @@ from make_golden import FILE, golden, readable, text_of
 PAGE = wire_page.parse(wire_page.PAGE.read_text(encoding="utf-8"))
 GOLDEN = json.loads(FILE.read_text(encoding="utf-8"))
 KEYS = {name: bytes.fromhex(value) for name, value in GOLDEN["keys"].items()}
-AGAIN = "run `python -m tests.unit.net.make_golden` and read the diff: what changed there changed on the wire"
+AGAIN = "the wire format has changed; run `python -m tests.unit.net.make_golden` and review the diff"
 
 
 # An independent decoder, built from cryptographic primitives and the page.

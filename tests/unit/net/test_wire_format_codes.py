@@ -138,11 +138,11 @@ def test_an_announcement_says_what_the_page_says():
     between = written[1 + 16 : -16]
     assert between == pack_list(tuple(homes))
     assert said["mac"] == blake2s(said["random"] + between + member, key=key, digest_size=16).digest()
-    assert written.hex() == GOLDEN_ANNOUNCEMENT, "read the diff: it changes on the wire"
+    assert written.hex() == GOLDEN_ANNOUNCEMENT, "the wire format has changed; review the diff"
 
 
 def test_the_library_still_says_it_so():
-    assert text_of(golden()) == FILE.read_text(encoding="utf-8"), "read the diff: it changes on the wire"
+    assert text_of(golden()) == FILE.read_text(encoding="utf-8"), "the wire format has changed; review the diff"
 
 
 def test_the_page_and_the_library_know_the_same_datagrams():

@@ -132,4 +132,4 @@ async def test_two_members_that_both_moved_find_each_other(tmp_path: Path) -> No
         with trio.fail_after(MISSING_S + DEADLINE_S):
             while not (sees_all(ada) and sees_all(bob)):  # noqa: ASYNC110
                 await trio.sleep(0.05)
-        assert trio.current_time() - began > 1.0, "by their old addresses they did not"
+        assert trio.current_time() - began > 1.0, "the members must not have connected through their old addresses"
