@@ -50,7 +50,7 @@ def test_one_encoding_serves_several_members():
     assert all(other.received() == [append(3, 100)] for other in players[1:])
 
 
-def test_messages_sent_before_there_is_a_channel_wait_the_newest_sixteen():
+def test_the_newest_sixteen_messages_are_queued_until_a_channel_exists():
     network = Network()
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
@@ -76,7 +76,7 @@ def test_the_round_trip_is_measured():
     assert bob.peers.round_trip_s(alice.member) == pytest.approx(0.06)
 
 
-def test_each_side_learns_how_the_other_sees_it():
+def test_each_side_learns_its_observed_address_and_the_peers_name():
     network = Network()
     alice, bob = pair(network)
     assert list(alice.peers._context.observed.values()) == [alice.address]
@@ -84,7 +84,7 @@ def test_each_side_learns_how_the_other_sees_it():
 
 
 @pytest.mark.parametrize("delay_s", [0.0001, 0.02, 0.3])
-def test_both_initiating_at_once_makes_one_choice(delay_s):
+def test_simultaneous_initiations_yield_a_working_channel(delay_s):
     network = Network(delay_s=delay_s)
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
@@ -98,7 +98,7 @@ def test_both_initiating_at_once_makes_one_choice(delay_s):
     assert alice.peers.is_connected(bob.member) and bob.peers.is_connected(alice.member)
 
 
-def test_a_lossy_network_is_crossed():
+def test_members_connect_over_a_lossy_network():
     for seed in range(20):
         network = Network(seed, loss=0.4, duplicates=0.2, jitter_s=0.05)
         alice, bob = network.player(1), network.player(2)
@@ -109,7 +109,7 @@ def test_a_lossy_network_is_crossed():
         assert len(talk(network, alice, bob, 10)) > 30, seed
 
 
-def test_retries_double_to_five_seconds_and_later_to_thirty():
+def test_handshake_retries_back_off_to_five_seconds_and_later_to_thirty():
     network = Network()
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
@@ -127,7 +127,7 @@ def test_retries_double_to_five_seconds_and_later_to_thirty():
     assert 20 <= gaps[-1] <= 38
 
 
-def test_a_peer_that_comes_back_is_found_again():
+def test_a_peer_reconnects_after_an_outage():
     network = Network()
     alice, bob = pair(network)
     network.cut.add(bob.address)
@@ -175,7 +175,7 @@ def test_one_way_traffic_makes_no_new_handshakes():
     assert len(handshakes(network)) == before
 
 
-def test_an_idle_pair_says_little_and_stays_connected():
+def test_an_idle_pair_sends_little_and_stays_connected():
     network = Network()
     alice, bob = pair(network)
     network.log.clear()
@@ -185,7 +185,7 @@ def test_an_idle_pair_says_little_and_stays_connected():
     assert {data[0] for data, _, _ in network.log} == {4}
 
 
-def test_channels_are_renewed_and_no_message_is_lost_meanwhile():
+def test_rekeying_loses_no_messages():
     network = Network(delay_s=0.05)
     alice, bob = pair(network)
     received = talk(network, alice, bob, 400)
@@ -195,7 +195,7 @@ def test_channels_are_renewed_and_no_message_is_lost_meanwhile():
     assert len(indices) >= 3
 
 
-def test_a_removed_member_gets_nothing_and_is_heard_no_more():
+def test_no_traffic_passes_to_or_from_a_removed_member():
     network = Network()
     alice, bob = pair(network)
     alice.peers.set_members({alice.member: ()})
@@ -209,7 +209,7 @@ def test_a_removed_member_gets_nothing_and_is_heard_no_more():
     assert alice.peers.counters["send: not a member"] == 1
 
 
-def test_a_member_that_slept_through_a_rotation_gets_back():
+def test_a_member_that_missed_a_secret_rotation_can_reconnect():
     new = Secrets(2, b"P" * 32, b"G" * 32)
     network = Network()
     alice, bob = network.player(1), network.player(2)
@@ -220,7 +220,7 @@ def test_a_member_that_slept_through_a_rotation_gets_back():
     assert alice.peers.is_connected(bob.member)
 
 
-def test_after_a_rotation_both_ends_find_a_common_epoch_whoever_begins():
+def test_after_a_secret_rotation_the_updated_member_can_also_initiate():
     new = Secrets(2, b"P" * 32, b"G" * 32)
     network = Network()
     alice, bob = network.player(1), network.player(2)
@@ -231,7 +231,7 @@ def test_after_a_rotation_both_ends_find_a_common_epoch_whoever_begins():
     assert alice.peers.is_connected(bob.member)
 
 
-def test_an_epoch_that_is_gone_opens_nothing():
+def test_a_discarded_secrets_version_is_rejected():
     network = Network()
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
@@ -242,7 +242,7 @@ def test_an_epoch_that_is_gone_opens_nothing():
     assert alice.peers.counters["initiation: unknown secret epoch"] > 0
 
 
-def test_a_peer_that_moves_is_followed():
+def test_an_address_change_needs_no_new_handshake():
     network = Network()
     alice, bob = pair(network)
     moved = Address("172.16.0.9", 9009)
@@ -255,7 +255,7 @@ def test_a_peer_that_moves_is_followed():
     assert len(handshakes(network)) == 2
 
 
-def test_addresses_told_later_are_candidates():
+def test_addresses_advertised_later_become_candidates():
     network = Network()
     alice, bob = pair(network)
     spare = Address("172.16.0.9", 9009)
@@ -267,14 +267,14 @@ def test_addresses_told_later_are_candidates():
     assert spare in {target for data, source, target in network.log if data[0] == 1 and source == alice.address}
 
 
-def test_a_laptop_that_slept_for_an_hour_comes_back():
+def test_a_laptop_that_slept_for_an_hour_reconnects():
     network = Network()
     alice, bob = pair(network)
     network.now += 3600
     assert len(talk(network, alice, bob, 5)) > 40
 
 
-def test_a_rolled_back_storage_is_refused_and_named():
+def test_a_rolled_back_storage_file_is_rejected_and_reported():
     network = Network()
     alice, bob = pair(network)
     bob.restart()
@@ -290,7 +290,7 @@ def test_a_rolled_back_storage_is_refused_and_named():
     assert alice.peers._context.rolled_back == {bob.member}
 
 
-def test_a_clock_that_was_years_ahead_locks_nobody_out():
+def test_a_clock_that_was_years_ahead_does_not_lock_a_member_out():
     network = Network()
     alice, bob = pair(network)
     for previous, incarnation in ((10, 10**15), (10**15, 10**15 + 1), (10**15 + 1, 10**15 + 2)):
@@ -301,7 +301,7 @@ def test_a_clock_that_was_years_ahead_locks_nobody_out():
         assert bob.peers.is_connected(alice.member)
 
 
-def test_members_of_another_cluster_are_strangers():
+def test_members_of_another_cluster_get_no_reply():
     network = Network()
     alice, bob = network.player(1), network.player(2, cluster=b"d" * 16)
     meet(alice, bob)
@@ -310,7 +310,7 @@ def test_members_of_another_cluster_are_strangers():
     assert [data for data, source, _ in network.log if source == alice.address] == []
 
 
-def test_two_runs_of_a_seed_are_equal():
+def test_two_runs_with_the_same_seed_are_identical():
     def run():
         network = Network(5, loss=0.2, jitter_s=0.03)
         alice, bob = pair(network)
@@ -322,20 +322,20 @@ def test_two_runs_of_a_seed_are_equal():
     assert run() == run()
 
 
-def test_a_name_of_ten_thousand_characters_is_cut_between_characters():
+def test_a_long_name_is_truncated_at_a_character_boundary():
     network = Network()
     alice, bob = pair(network, name="é" * 10_000)
     assert bob.peers.peer_name(alice.member) == "é" * 32
 
 
-def test_too_large_a_message_is_the_callers_mistake():
+def test_an_oversized_message_raises_value_error():
     network = Network()
     alice, bob = pair(network)
     with pytest.raises(ValueError, match="at most"):
         alice.peers.send_encoded(bob.member, bytes(2**20 + 1), network.now)
 
 
-def test_nothing_is_due_when_there_is_nobody():
+def test_there_is_no_deadline_without_peers():
     player = Network().player(1)
     assert player.peers.deadline == float("inf")
     player.peers.tick(1e9)

@@ -35,7 +35,7 @@ def test_a_datagram_full_of_pings_is_answered_once():
     assert 0 < bytes_to(network, VICTIM) <= FACTOR * len(datagram)
 
 
-def test_pings_and_pongs_count_among_what_an_address_may_get_that_has_not_answered():
+def test_pings_and_pongs_count_toward_the_amplification_limit():
     network = Network()
     alice, bob = pair(network)
     came = 0
@@ -49,7 +49,7 @@ def test_pings_and_pongs_count_among_what_an_address_may_get_that_has_not_answer
         assert bytes_to(network, VICTIM) <= FACTOR * came
 
 
-def test_a_pong_that_answers_nothing_says_nothing_of_our_address():
+def test_an_unsolicited_pong_does_not_change_the_observed_address():
     network = Network()
     alice, bob = pair(network)
     carol = network.player(3)
@@ -64,7 +64,7 @@ def test_a_pong_that_answers_nothing_says_nothing_of_our_address():
     assert not any(str(each).startswith("198.51.100.") for each in bob.peers._context.observed.values())
 
 
-def test_a_response_from_where_nobody_was_asked_moves_little_there():
+def test_a_response_with_a_spoofed_source_causes_little_traffic_to_that_address():
     """An on-path attacker, or the peer itself, gives the genuine RESPONSE a victim's source address."""
     network = Network()
     alice, bob = network.player(1), network.player(2)
@@ -85,7 +85,7 @@ def test_a_response_from_where_nobody_was_asked_moves_little_there():
     assert bytes_to(network, VICTIM) <= FACTOR * 1152 * 4
 
 
-def test_data_that_ends_a_handshake_from_elsewhere_moves_little_there():
+def test_a_confirmation_with_a_spoofed_source_causes_little_traffic_to_that_address():
     network = Network()
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
@@ -114,7 +114,7 @@ MAPPED = ("::ffff:127.0.0.1", "::ffff:224.0.0.251", "::ffff:255.255.255.255", ":
 
 
 @pytest.mark.parametrize("ip", MAPPED)
-def test_an_ipv4_address_in_the_spelling_of_ipv6_is_judged_as_what_it_is(ip):
+def test_an_ipv4_mapped_address_is_checked_as_ipv4(ip):
     own = (Address("10.0.0.1", 7000), Address("2001:db8::1", 7000))
     assert not is_safe_target(Address(ip, 9999), own)
     assert not is_lan_address(Address(ip, 9999), allow_loopback=False)

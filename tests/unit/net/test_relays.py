@@ -13,7 +13,7 @@ from failover.net.peer.relay import BURST_BYTES, BYTES_PER_S
 STRANGER = Address("198.51.100.99", 9999)
 
 
-def test_two_homes_behind_ordinary_routers_find_the_direct_path():
+def test_members_behind_ordinary_nats_find_a_direct_path():
     network, alice, bob, carol = two_homes(fickle=False)
     heard = talk(network, alice, bob, carol, seconds=3)
     assert {sender for _, sender in heard[alice.member]} == {bob.member, carol.member}
@@ -21,7 +21,7 @@ def test_two_homes_behind_ordinary_routers_find_the_direct_path():
     assert alice.link().path == "lan" or alice.link().address
 
 
-def test_the_first_word_gets_through_within_half_a_second():
+def test_the_first_message_crosses_two_nats_within_half_a_second():
     network, alice, bob, carol = two_homes(fickle=False)
     for one, other in ((alice, carol), (bob, carol)):
         one.peers.connect(other.member, network.now)
@@ -31,7 +31,7 @@ def test_the_first_word_gets_through_within_half_a_second():
     assert (alice.member, notice(1)) in bob.peers.inbox
 
 
-def test_behind_fickle_routers_a_common_member_passes_on():
+def test_members_behind_symmetric_nats_use_a_relay():
     network, alice, bob, carol = two_homes(fickle=True)
     talk(network, alice, bob, carol, seconds=3)
     assert way(alice, bob) == RelayedAddress(carol.member, short_id(bob.member))
@@ -76,7 +76,7 @@ def test_a_relay_that_leaves_is_replaced_by_another():
 
 
 @pytest.mark.parametrize("fickle", [False, True])
-def test_a_mapping_that_a_router_drops_in_the_middle_is_made_anew(fickle):
+def test_connectivity_recovers_when_a_nat_drops_its_mappings(fickle):
     network, alice, bob, carol = two_homes(fickle=fickle)
     talk(network, alice, bob, carol, seconds=3)
     network.homes[alice.address].forget()
@@ -87,7 +87,7 @@ def test_a_mapping_that_a_router_drops_in_the_middle_is_made_anew(fickle):
         assert gap < 0.5, (listener.number, speaker.number, gap)
 
 
-def test_a_mapping_lost_in_the_middle_of_a_transfer_costs_little():
+def test_a_transfer_survives_the_loss_of_a_nat_mapping():
     network, alice, bob, carol = two_homes(fickle=False, bytes_per_s=1_000_000)
     talk(network, alice, bob, carol, seconds=3)
     alice.peers.send(bob.member, append(900, 1000), network.now)
@@ -97,7 +97,7 @@ def test_a_mapping_lost_in_the_middle_of_a_transfer_costs_little():
     assert append(900, 1000) in [message for _, message in bob.peers.inbox]
 
 
-def test_nothing_is_passed_on_for_who_is_no_member_nor_to_such():
+def test_nothing_is_relayed_to_or_from_a_non_member():
     network, alice, bob, carol = two_homes(fickle=True)
     talk(network, alice, bob, carol, seconds=3)
     carol.peers.set_members({alice.member: (), carol.member: ()}, {bob.member: ()})
@@ -109,7 +109,7 @@ def test_nothing_is_passed_on_for_who_is_no_member_nor_to_such():
     assert carol.peers.counters["relay: cannot pass on"] and carol.peers.counters["departed: frame not allowed"]
 
 
-def test_one_hop_and_no_more():
+def test_relaying_is_limited_to_one_hop():
     network, alice, bob, carol = two_homes(fickle=True)
     dave = network.player(4)
     meet(alice, bob, carol, dave)
@@ -124,7 +124,7 @@ def test_one_hop_and_no_more():
     assert dave.peers.counters["data: unknown channel"] == dave.peers.counters["datagram: size or version"] == 0
 
 
-def test_replays_through_a_relay_are_dropped_like_all_others():
+def test_replays_through_a_relay_are_dropped():
     network, alice, bob, carol = two_homes(fickle=True)
     talk(network, alice, bob, carol, seconds=3)
     held = []
@@ -146,7 +146,7 @@ def test_replays_through_a_relay_are_dropped_like_all_others():
     assert bob.peers.counters["data: replayed or too old"] - before >= 10
 
 
-def test_a_relay_that_answers_with_garbage_harms_nobody():
+def test_garbage_from_a_relay_does_not_break_the_connection():
     network, alice, bob, carol = two_homes(fickle=True)
     talk(network, alice, bob, carol, seconds=3)
     peer = carol.peers._members[bob.member]
@@ -161,7 +161,7 @@ def test_a_relay_that_answers_with_garbage_harms_nobody():
     assert any(who == alice.member for _, who in heard[bob.member])
 
 
-def test_what_is_passed_on_is_bounded_for_each_member():
+def test_relayed_traffic_is_rate_limited_per_member():
     network, alice, bob, carol = two_homes(fickle=True)
     talk(network, alice, bob, carol, seconds=3)
     network.log.clear()
@@ -194,7 +194,7 @@ def test_a_punch_request_is_not_reflected_against_a_third_party():
     assert len(to_stranger) <= 2 * 15 and max(map(len, to_stranger)) < 100
 
 
-def test_a_newcomer_may_be_anywhere_but_needs_one_contact_that_it_reaches():
+def test_a_joiner_behind_a_nat_needs_only_one_reachable_member():
     network, alice, bob, carol = two_homes(fickle=True)
     talk(network, alice, bob, carol, seconds=3)
     dave = network.at_home(4, Router(4, fickle=True))

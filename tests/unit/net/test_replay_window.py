@@ -22,7 +22,7 @@ steps = st.one_of(st.integers(-3000, 3000), st.sampled_from([-WINDOW, -WINDOW + 
 
 
 @given(st.lists(steps, max_size=300))
-def test_it_agrees_with_a_window_that_remembers_everything(moves):
+def test_the_window_agrees_with_a_model_that_remembers_every_counter(moves):
     window, dumb, at = ReplayWindow(), Dumb(), 0
     for move in moves:
         at = max(0, dumb.highest + move)
@@ -39,7 +39,7 @@ def test_zero_is_fresh_once():
     assert not window.is_fresh(0)
 
 
-def test_asking_changes_nothing():
+def test_checking_a_counter_does_not_move_the_window():
     window = ReplayWindow()
     assert window.is_fresh(COUNTER_LIMIT - 1)
     assert window.is_fresh(1)

@@ -32,7 +32,7 @@ def arrived_whole(receiver: Player, sender: Player) -> bool:
     return receiver.peers.snapshot_inbox == [(sender.member, announcement(sender, SIZE), CONTENT)]
 
 
-def test_a_transfer_that_fell_silent_goes_on_where_it_was():
+def test_a_transfer_that_timed_out_resumes_where_it_stopped():
     network = slow()
     alice, bob = pair(network)
     send(network, alice, bob)
@@ -49,7 +49,7 @@ def test_a_transfer_that_fell_silent_goes_on_where_it_was():
     assert chunks_sent(network, alice) < 0.6 * CHUNKS
 
 
-def test_a_silence_that_is_not_too_long_costs_nothing_but_time():
+def test_a_short_outage_causes_few_retransmissions():
     network = slow()
     alice, bob = pair(network)
     send(network, alice, bob)
@@ -62,7 +62,7 @@ def test_a_silence_that_is_not_too_long_costs_nothing_but_time():
     assert chunks_sent(network, alice) < 1.15 * CHUNKS
 
 
-def test_another_leader_with_the_same_snapshot_goes_on():
+def test_another_leader_with_the_same_snapshot_resumes_the_transfer():
     network = slow()
     alice, bob, carol = (network.player(number) for number in (1, 2, 3))
     meet(alice, bob, carol)
@@ -79,7 +79,7 @@ def test_another_leader_with_the_same_snapshot_goes_on():
     assert not bob.peers._context.unfinished.arriving
 
 
-def test_the_sender_begins_anew_with_another_process():
+def test_a_restarted_sender_resumes_the_transfer():
     network = slow()
     alice, bob = pair(network)
     send(network, alice, bob)
@@ -95,7 +95,7 @@ def test_the_sender_begins_anew_with_another_process():
     assert chunks_sent(network, alice) < 0.6 * CHUNKS
 
 
-def test_another_content_begins_at_its_beginning():
+def test_a_snapshot_with_different_content_starts_from_the_beginning():
     """Two snapshots at the same index can have different bytes, so only the digest identifies the content."""
     network = slow()
     alice, bob = pair(network)
@@ -107,7 +107,7 @@ def test_another_content_begins_at_its_beginning():
     assert bob.peers.snapshot_inbox == [(alice.member, announcement(alice, SIZE), other)]
 
 
-def test_a_rekey_in_the_middle_changes_nothing():
+def test_a_rekey_does_not_interrupt_a_transfer():
     network = slow()
     alice, bob = pair(network)
     send(network, alice, bob)
@@ -142,7 +142,7 @@ def counted():
     return lambda member, header, size: Counted()
 
 
-def test_what_nobody_comes_for_is_deleted(counted):
+def test_a_partial_snapshot_that_is_never_resumed_is_deleted(counted):
     network = slow()
     alice, bob = pair(network, open_sink=counted)
     send(network, alice, bob)
@@ -154,7 +154,7 @@ def test_what_nobody_comes_for_is_deleted(counted):
     assert Counted.there == 0
 
 
-def test_one_is_kept_and_no_more(counted):
+def test_only_one_partial_snapshot_is_kept(counted):
     network = slow()
     alice, bob = pair(network, open_sink=counted)
     for number in range(5):
@@ -163,7 +163,7 @@ def test_one_is_kept_and_no_more(counted):
     assert Counted.there == 2  # the current transfer and the previous one
 
 
-def test_of_many_senders_two_at_once_may_fill_the_disk(counted):
+def test_at_most_two_snapshots_are_received_at_once(counted):
     network = slow()
     bob = network.player(1, open_sink=counted)
     others = [network.player(2 + number) for number in range(5)]
@@ -179,7 +179,7 @@ def test_of_many_senders_two_at_once_may_fill_the_disk(counted):
     assert [bool(each.peers.snapshots_done) for each in others] == [False, False, True, True, True]
 
 
-def test_rubbish_under_anothers_digest_costs_one_transfer():
+def test_garbage_sent_under_a_valid_digest_costs_one_transfer():
     """The next transfer resumes from the garbage and fails the digest check. The one after that starts over."""
     network = slow()
     alice, mallory, bob = (network.player(number) for number in (1, 2, 3))
@@ -202,7 +202,7 @@ def test_rubbish_under_anothers_digest_costs_one_transfer():
 
 
 @pytest.mark.parametrize(("below", "bitmap"), [(CHUNKS, 0), (CHUNKS + 1, 0), (2**32 - 1, 0), (CHUNKS - 1, 1)])
-def test_an_accept_that_tells_of_too_much_is_dropped(below, bitmap):
+def test_an_accept_that_claims_too_many_chunks_is_dropped(below, bitmap):
     network = slow()
     alice, bob = pair(network, open_sink=lambda member, header, size: None)
     network.cut.add(bob.address)
@@ -212,7 +212,7 @@ def test_an_accept_that_tells_of_too_much_is_dropped(below, bitmap):
     assert alice.peers.counters["transfer: impossible ACCEPT"] == 1 and chunks_sent(network, alice) == 0
 
 
-def test_an_answer_that_is_lost_at_the_end_is_asked_for():
+def test_a_transfer_completes_even_if_the_final_ack_is_lost():
     """Every chunk is acknowledged, but the ACK that confirms completion is lost."""
     network = slow()
     alice, bob = pair(network)
@@ -247,7 +247,7 @@ class Slow(MemorySink):
         return super().outcome() if self.looks > 50 else None
 
 
-def test_a_slow_disk_holds_the_sender_back_and_the_check_is_waited_for():
+def test_a_slow_disk_throttles_the_sender_and_the_digest_check_is_awaited():
     network = slow()
     sink = Slow()
     alice, bob = pair(network, open_sink=lambda member, header, size: sink)
@@ -260,7 +260,7 @@ def test_a_slow_disk_holds_the_sender_back_and_the_check_is_waited_for():
     assert sink.looks == 51
 
 
-def test_what_arrived_is_kept_like_a_set():
+def test_received_chunks_are_tracked_like_a_set():
     """The chunks arrive in an order that leaves many gaps."""
     arriving, there = Incoming(frames.Open(1, True, 1088 * 300, b"", b"h"), 0.0), set()
     for step in range(300):

@@ -24,7 +24,7 @@ def sent(lan: CodeLan, kind: int) -> list[bytes]:
     return [data for data, _, _ in lan.log if data[4] == kind]
 
 
-def test_who_has_the_code_gets_the_ticket():
+def test_a_client_with_the_right_code_gets_the_ticket():
     lan = CodeLan()
     giver, seeker = lan.giver(), lan.seeker()
     lan.run(0.1)
@@ -33,14 +33,14 @@ def test_who_has_the_code_gets_the_ticket():
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_loss_costs_time_and_nothing_else(seed):
+def test_the_exchange_completes_despite_packet_loss(seed):
     lan = CodeLan(seed, loss=0.3)
     giver, seeker = lan.giver(), lan.seeker()
     lan.run(SEEK_S)
     assert seeker.ticket == TICKET + "1" and giver.uses == 0
 
 
-def test_everything_twice_gives_one_ticket():
+def test_duplicated_datagrams_consume_only_one_use():
     lan = CodeLan()
     lan.meddle = lambda data, source, target: [data, data]
     giver, seeker = lan.giver(uses=2), lan.seeker()
@@ -48,7 +48,7 @@ def test_everything_twice_gives_one_ticket():
     assert seeker.ticket == TICKET + "1" and giver.uses == 1
 
 
-def test_a_wrong_code_gets_silence():
+def test_a_wrong_code_gets_no_ticket_and_no_error_reply():
     lan = CodeLan()
     giver, seeker = lan.giver(), lan.seeker(code="K7QF-3MDB")
     lan.run(SEEK_S + 1)
@@ -69,7 +69,7 @@ def test_a_code_still_works_after_a_wrong_guess():
     assert seeker.ticket == TICKET + "1"
 
 
-def test_one_guess_is_judged_in_five_seconds():
+def test_only_one_wrong_guess_is_checked_every_five_seconds():
     lan = CodeLan()
     giver = lan.giver()
     for number in range(20, 60):
@@ -86,7 +86,7 @@ def test_right_codes_do_not_wait_for_each_other():
     assert all(seeker.ticket for seeker in seekers) and giver.uses == 0
 
 
-def test_who_guesses_and_guesses_keeps_nobody_else_out():
+def test_a_persistent_guesser_does_not_lock_out_other_clients():
     lan = CodeLan()
     giver = lan.giver()
     for port in range(5000, 5040):  # one computer that always has two guesses queued
@@ -103,7 +103,7 @@ def test_who_guesses_and_guesses_keeps_nobody_else_out():
     assert seeker.ticket and lan.now - began <= GUESS_INTERVAL_S + 0.5
 
 
-def test_a_code_is_good_for_so_many_uses_and_so_long():
+def test_a_code_expires_after_its_uses_or_its_lifetime():
     lan = CodeLan()
     giver = lan.giver(uses=1, valid_s=30.0)
     lan.seeker(8)
@@ -122,7 +122,7 @@ def test_a_code_is_good_for_so_many_uses_and_so_long():
     assert too_late.ticket is None and too_late.server_count == 0
 
 
-def test_several_games_on_one_lan_are_told_apart_by_the_code():
+def test_the_code_selects_among_several_games_on_one_lan():
     lan = CodeLan()
     others = [lan.giver(number, code=f"0000-000{number}") for number in (2, 3, 4)]
     lan.giver(1)
@@ -132,7 +132,7 @@ def test_several_games_on_one_lan_are_told_apart_by_the_code():
     assert all(other.uses == 1 for other in others)
 
 
-def test_no_answer_is_longer_than_its_question():
+def test_no_reply_is_larger_than_its_request():
     lan = CodeLan()
     lan.giver(title="Ada", uses=2)
     lan.seeker()
@@ -192,7 +192,7 @@ def test_truncated_and_random_datagrams_are_dropped_unanswered():
     assert set(giver.counters) == {"code: not of this protocol"}
 
 
-def test_a_reflected_conversation_leads_nowhere():
+def test_reflecting_a_clients_own_messages_proves_nothing():
     """An attacker that echoes the client's messages does not prove knowledge of the code."""
     lan = CodeLan()
     seeker = lan.seeker()
@@ -218,7 +218,7 @@ def sent_seek(lan: CodeLan, seeker) -> bytes:
     return called[0]
 
 
-def test_a_recorded_conversation_is_of_no_use():
+def test_replaying_a_recorded_exchange_gains_nothing():
     lan = CodeLan()
     giver, seeker = lan.giver(uses=2), lan.seeker()
     lan.run(1)
@@ -274,7 +274,7 @@ class FakeSide:
         return b"B" + bytes(32)
 
 
-def test_a_seeker_lets_eight_givers_guess_and_no_more(monkeypatch):
+def test_a_client_tries_at_most_eight_servers(monkeypatch):
     lan = CodeLan()
     seeker = lan.seeker()
     for number in range(200):
@@ -284,7 +284,7 @@ def test_a_seeker_lets_eight_givers_guess_and_no_more(monkeypatch):
     assert seeker.counters["code: too many givers"] == 200 - TRIALS_MAX
 
 
-def test_a_passer_by_cannot_check_guesses_against_what_he_heard():
+def test_an_eavesdropper_cannot_check_guesses_offline():
     """No cleartext byte of the exchange depends on the code alone."""
     heard = []
     for code in (CODE, "0000-0000"):
@@ -301,7 +301,7 @@ def test_a_passer_by_cannot_check_guesses_against_what_he_heard():
     assert heard[0][OPEN] != heard[1][OPEN], "the blinded element must depend on the code"
 
 
-def test_short_codes_and_their_tickets_show_in_no_representation():
+def test_short_codes_and_tickets_do_not_appear_in_any_repr():
     lan = CodeLan()
     giver, seeker = lan.giver(), lan.seeker()
     lan.run(1)
@@ -328,7 +328,7 @@ def test_secrets_are_compared_in_constant_time(monkeypatch):
 REAL_COMPARE = hmac.compare_digest
 
 
-def test_a_giver_that_is_full_of_waiting_guesses_judges_each_in_its_turn():
+def test_queued_guesses_are_checked_in_turn():
     lan = CodeLan()
     giver: CodeServer = lan.giver(uses=2)
     wrong = [lan.seeker(number, code="0000-0000") for number in (20, 21)]
@@ -339,7 +339,7 @@ def test_a_giver_that_is_full_of_waiting_guesses_judges_each_in_its_turn():
     assert giver.counters["code: confirm: wrong code"] == 2
 
 
-def test_the_seeker_asks_for_as_long_as_it_promises():
+def test_the_client_keeps_searching_until_its_timeout():
     lan = CodeLan()
     seeker = lan.seeker()
     began = lan.now

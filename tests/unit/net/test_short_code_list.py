@@ -36,7 +36,7 @@ def answer(lister: CodeLister, code: str = CODE, title: str = "a game") -> bytes
     return datagram(LISTED, lister._nonce, listing(code, title))
 
 
-def test_a_listed_game_tells_title_and_code_to_who_asks_and_the_code_lets_in():
+def test_a_listed_game_reports_its_title_and_a_working_code():
     lan = CodeLan()
     lan.giver(title="Ada · 1 of 4 seats")
     lister = lan.lister()
@@ -70,7 +70,7 @@ def test_several_games_are_sorted_by_title_and_then_by_code():
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_it_asks_three_times_so_that_loss_rarely_hides_a_game(seed):
+def test_the_query_is_sent_three_times_so_that_loss_rarely_hides_a_game(seed):
     lan = CodeLan(seed, loss=0.2)
     lan.giver(title="Ada")
     lister = lan.lister()
@@ -79,7 +79,7 @@ def test_it_asks_three_times_so_that_loss_rarely_hides_a_game(seed):
     assert [game.title for game in lister.games] == ["Ada"]
 
 
-def test_a_new_title_is_told_from_then_on_and_takes_the_place_of_the_old_one():
+def test_a_new_title_replaces_the_old_one():
     lan = CodeLan()
     giver, lister = lan.giver(title="Ada · 1 of 4"), lan.lister()
     lan.run(0.3)
@@ -88,7 +88,7 @@ def test_a_new_title_is_told_from_then_on_and_takes_the_place_of_the_old_one():
     assert [game.title for game in lister.games] == ["Ada · 2 of 4"]
 
 
-def test_a_code_that_is_used_up_or_too_old_is_not_listed():
+def test_a_used_up_or_expired_code_is_not_listed():
     lan = CodeLan()
     used, old = lan.giver(1, title="used"), lan.giver(2, title="old", valid_s=30, code="0000-0001")
     lan.seeker()
@@ -104,14 +104,14 @@ def test_a_code_that_is_used_up_or_too_old_is_not_listed():
     assert len(answers(lan)) == told
 
 
-def test_a_machine_with_two_addresses_is_one_game():
+def test_a_computer_with_two_addresses_is_listed_once():
     lister = CodeLan().lister()
     for ip in ("192.168.1.7", "127.0.0.1"):
         lister.datagram_received(answer(lister), Address(ip, 4000), 500.1)
     assert lister.games == (ListedGame("a game", CODE, "127.0.0.1:4000"),)
 
 
-def test_of_a_flood_32_answers_are_kept_and_those_may_still_change_their_titles():
+def test_a_flood_is_capped_at_32_games_whose_titles_can_still_change():
     lister = CodeLan().lister()
     sources = [Address(f"192.168.1.{n}", 4000) for n in range(1, 200)]
     for number, source in enumerate(sources):
@@ -122,7 +122,7 @@ def test_of_a_flood_32_answers_are_kept_and_those_may_still_change_their_titles(
     assert len(lister.games) == ANSWERS_MAX and "renamed" in {game.title for game in lister.games}
 
 
-def test_who_did_not_hear_the_question_cannot_answer_it():
+def test_a_reply_that_does_not_match_the_query_is_ignored():
     lan = CodeLan()
     lister, other = lan.lister(), lan.lister(31)
     blind = datagram(LISTED, bytes(16), listing(CODE, "forged"))
@@ -131,13 +131,13 @@ def test_who_did_not_hear_the_question_cannot_answer_it():
     assert lister.games == () and lister.counters == {"code: listed: not asked for": 3}
 
 
-def test_what_comes_too_late_changes_nothing():
+def test_a_late_reply_is_ignored():
     lister = CodeLan().lister(within_s=0.5)
     lister.datagram_received(answer(lister), STRANGER, 500.5)
     assert lister.games == () and lister.counters == {"code: listed: too late": 1}
 
 
-def test_questions_are_answered_at_a_bounded_rate_and_seekers_do_not_feel_it():
+def test_list_queries_are_rate_limited_without_affecting_joiners():
     lan = CodeLan()
     giver = lan.giver(title="Ada")
     for number in range(2_000):  # in two seconds
@@ -151,7 +151,7 @@ def test_questions_are_answered_at_a_bounded_rate_and_seekers_do_not_feel_it():
     assert seeker.ticket == TICKET + "1"
 
 
-def test_answers_are_as_long_as_questions_and_of_all_titles_alike():
+def test_replies_have_a_fixed_size_no_larger_than_the_query():
     assert SIZES[LISTED] <= SIZES[LIST]
     assert len(datagram(LISTED, bytes(16), listing(CODE, "A"))) == SIZES[LISTED]
     assert len(datagram(LISTED, bytes(16), listing(CODE, "A" * TITLE_SIZE_MAX))) == SIZES[LISTED]
@@ -206,7 +206,7 @@ def test_one_changed_byte_leaves_the_answer_readable_or_drops_it(place):
         b"K7QF-3MDA" + b"\3\xed\xa0\x80" + bytes(93),  # half of a surrogate pair
     ],
 )
-def test_an_answer_that_no_giver_writes_is_dropped(body):
+def test_a_malformed_reply_is_dropped(body):
     lister = CodeLan().lister()
     lister.datagram_received(datagram(LISTED, lister._nonce, body), STRANGER, 500.1)
     assert lister.games == () and lister.counters == {"code: listed: not readable": 1}
@@ -225,21 +225,21 @@ def test_an_answer_that_no_giver_writes_is_dropped(body):
         ("Zoë spielt, Ωμέγα, 阿达, עדה, 🎲", "Zoë spielt, Ωμέγα, 阿达, עדה, 🎲"),
     ],
 )
-def test_a_hostile_title_is_shown_without_what_makes_it_so(title, shown):
+def test_control_and_invisible_characters_are_removed_from_titles(title, shown):
     lister = CodeLan().lister()
     lister.datagram_received(answer(lister, title=title), STRANGER, 500.1)
     assert [game.title for game in lister.games] == [shown]
 
 
 @pytest.mark.parametrize("title", ["", " ", "\u200b\u200b", "\x1b", "\u3164"])
-def test_a_title_of_which_nothing_can_be_seen_is_dropped(title):
+def test_a_title_with_no_visible_characters_is_dropped(title):
     lister = CodeLan().lister()
     lister.datagram_received(answer(lister, title=title), STRANGER, 500.1)
     assert lister.games == () and lister.counters == {"code: listed: no title": 1}
 
 
 @given(st.text(st.characters(), max_size=60))
-def test_what_is_clean_stays_as_it_is_and_goes_over_the_wire(text):
+def test_sanitizing_a_title_is_idempotent_and_the_result_round_trips(text):
     title = displayed_title(text)
     assert displayed_title(title) == title and "\n" not in title and "  " not in title
     assert not {unicodedata.category(letter) for letter in title} & {"Cc", "Cs", "Co", "Zl", "Zp"}
@@ -247,7 +247,7 @@ def test_what_is_clean_stays_as_it_is_and_goes_over_the_wire(text):
         assert split_listing_untrusted(listing(CODE, title)) == (CODE, title)
 
 
-def test_it_ends_when_it_says():
+def test_the_lister_stops_after_its_time_limit():
     lan = CodeLan()
     lister = lan.lister(within_s=2.0)
     lan.run(1.9)

@@ -11,7 +11,7 @@ from failover.net.lan import short_code_text
 
 
 @given(st.binary(min_size=5, max_size=5), st.data())
-def test_a_code_survives_what_people_do_to_it(random, data):
+def test_parsing_tolerates_case_lookalikes_spacing_and_quotes(random, data):
     code = short_code_text.from_entropy(random)
     assert len(code) == 9 and code[4] == "-" and not set(code) & set("ILOU")
     typed = "".join(data.draw(st.sampled_from([sign, sign.lower()])) for sign in code)
@@ -22,7 +22,7 @@ def test_a_code_survives_what_people_do_to_it(random, data):
     assert short_code_text.parse(typed) == code
 
 
-def test_all_forty_bits_count():
+def test_all_forty_bits_affect_the_code():
     codes = {short_code_text.from_entropy((1 << bit).to_bytes(5, "big")) for bit in range(40)}
     assert len(codes) == 40
     assert short_code_text.from_entropy(bytes(5)) == "0000-0000"
@@ -30,7 +30,7 @@ def test_all_forty_bits_count():
 
 
 @pytest.mark.parametrize("typed", ["9XQF-3MD", "9XQF-3MDAA", "9XQF-3MDU", "9XQF-3MD!", "héllo wörld", "--"])
-def test_what_is_no_code_gets_a_line_without_it(typed):
+def test_an_invalid_code_raises_a_one_line_error_that_does_not_echo_it(typed):
     assert short_code_text.is_code(typed)
     with pytest.raises(BadTicket) as caught:
         short_code_text.parse(typed)

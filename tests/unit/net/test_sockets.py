@@ -66,7 +66,7 @@ async def test_two_members_talk_over_real_sockets():
         transport.close()
 
 
-async def test_an_empty_datagram_is_a_datagram():
+async def test_an_empty_datagram_is_delivered():
     receiver, sender = UdpTransport("127.0.0.1"), UdpTransport("127.0.0.1")
     sender.send(b"", receiver.address)
     sender.send(b"x", receiver.address)
@@ -79,7 +79,7 @@ async def test_an_empty_datagram_is_a_datagram():
     sender.close()
 
 
-def test_errors_of_the_network_are_counted_not_raised():
+def test_network_errors_are_counted_not_raised():
     transport = UdpTransport("127.0.0.1")
     transport.send(bytes(70_000), transport.address)
     transport.send(b"x", Address("192.0.2.1", 0))
@@ -113,7 +113,7 @@ def test_errors_on_receiving_do_not_end_the_loop():
     transport.close()
 
 
-def test_a_port_in_use_gets_one_clear_line():
+def test_a_port_in_use_raises_a_clear_error():
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as taken:
         taken.bind(("127.0.0.1", 0))
         with pytest.raises(PortInUse, match="in use; choose another"):
@@ -130,7 +130,7 @@ NOT_ON_WINE = pytest.mark.skipif(
     ("bind", "port"),
     [("example.org", 0), pytest.param("192.0.2.77", 0, marks=NOT_ON_WINE), ("", 0), ("127.0.0.1", 70_000)],
 )
-def test_a_bad_address_gets_one_clear_line(bind, port):
+def test_a_bad_bind_address_raises_a_one_line_error(bind, port):
     with pytest.raises(BadAddress) as caught:
         UdpTransport(bind, port)
     assert "\n" not in str(caught.value)
@@ -181,7 +181,7 @@ def test_a_helper_process_that_outlives_the_game_does_not_keep_the_port():
 
 
 @pytest.mark.parametrize("error", [OSError(6, "Device not configured"), RuntimeError("GetAdaptersAddresses()")])
-def test_a_failed_look_at_the_interfaces_ends_nothing(monkeypatch, error):
+def test_a_failure_to_list_interfaces_is_not_fatal(monkeypatch, error):
     """Listing can fail while a VPN connects or disconnects, or if the system forbids it."""
 
     def fail():
@@ -196,7 +196,7 @@ def test_a_failed_look_at_the_interfaces_ends_nothing(monkeypatch, error):
     unseen.close()
 
 
-def test_two_laptops_on_one_cable_have_link_local_addresses_alone(monkeypatch):
+def test_link_local_addresses_are_used_only_if_there_are_no_others(monkeypatch):
     entry, stats = namedtuple("entry", "family address"), namedtuple("stats", "isup")
     cable = {"lo": [entry(socket.AF_INET, "127.0.0.1")], "eth0": [entry(socket.AF_INET, "169.254.7.7")]}
     monkeypatch.setattr("psutil.net_if_stats", lambda: dict.fromkeys((*cable, "wlan0"), stats(True)))

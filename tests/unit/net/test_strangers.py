@@ -80,7 +80,7 @@ def test_a_stranger_gets_not_a_single_byte_for_ten_thousand_varied_datagrams():
     assert bob.received() == [notice(1)] and {data[0] for data, _, _ in network.log} == {4}
 
 
-def test_a_holder_of_the_gate_that_is_no_member_gets_no_answer():
+def test_a_non_member_with_the_entry_key_gets_no_reply():
     network = Network()
     _, bob = pair(network)
     network.log.clear()
@@ -89,7 +89,7 @@ def test_a_holder_of_the_gate_that_is_no_member_gets_no_answer():
     assert network.log == [] and bob.peers.counters["initiation: not a member"] == 1
 
 
-def test_a_member_with_another_gate_is_not_even_computed_for():
+def test_an_initiation_with_the_wrong_entry_key_fails_at_mac1():
     network = Network()
     _, bob = pair(network)
     _, datagram = initiation_to(bob, secrets=Secrets(1, SECRETS.psk, b"x" * 32))
@@ -161,7 +161,7 @@ def test_guests_are_bounded():
     assert not bob.peers._responder.guests
 
 
-def test_a_version_that_we_do_not_speak_is_counted():
+def test_an_unsupported_protocol_version_is_counted():
     network = Network()
     _, bob = pair(network)
     _, datagram = initiation_to(bob, version=9)
@@ -169,7 +169,7 @@ def test_a_version_that_we_do_not_speak_is_counted():
     assert bob.peers.counters["initiation: no common version"] == 1
 
 
-def test_a_member_that_speaks_garbage_keeps_its_channel_and_is_counted():
+def test_a_member_that_sends_garbage_keeps_its_channel_and_is_counted():
     network = Network()
     alice, bob = pair(network)
     peer = alice.peers._members[bob.member]
@@ -188,7 +188,7 @@ def test_a_member_that_speaks_garbage_keeps_its_channel_and_is_counted():
 
 @settings(max_examples=200, deadline=None)
 @given(st.lists(st.binary(max_size=1100), max_size=8))
-def test_any_content_of_a_member_raises_nothing(contents):
+def test_arbitrary_frames_from_a_member_raise_nothing(contents):
     network = Network()
     alice, bob = pair(network)
     for content in contents:
@@ -224,7 +224,7 @@ def test_no_secret_shows_in_a_repr():
     assert "pppp" not in repr(alice.peers._context.secrets)
 
 
-def test_append_entries_to_a_removed_member_stop_in_the_middle():
+def test_a_transfer_stops_when_its_recipient_is_removed():
     network = Network(delay_s=0.05)
     alice, bob = pair(network)
     alice.peers.send(bob.member, append(500, 1000), network.now)

@@ -43,7 +43,7 @@ SAMPLE = Ticket(
 
 
 @given(tickets)
-def test_a_ticket_comes_back_whole(ticket):
+def test_a_ticket_round_trips(ticket):
     assert Ticket.parse(ticket.text()) == ticket
 
 
@@ -78,46 +78,46 @@ def test_every_change_of_one_character_of_a_sample_is_noticed():
 @pytest.mark.parametrize(
     "around", ['"{}"', "'{}'", "\u201c{}\u201d", "\u00ab{}\u00bb", "<{}>", "\ufeff{}", "{}\u200b"]
 )
-def test_a_ticket_in_quotes_or_from_an_editor_is_a_ticket(around):
+def test_quotes_and_invisible_characters_around_a_ticket_are_ignored(around):
     text = SAMPLE.text()
     assert Ticket.parse(around.format(text[:60] + "\u200b\n" + text[60:])) == SAMPLE
 
 
 @settings(max_examples=20)
 @given(tickets)
-def test_every_cut_is_called_a_cut(ticket):
+def test_every_truncation_is_reported_as_cut_off(ticket):
     text = ticket.text()
     for size in range(1, len(text)):
         with pytest.raises(BadTicket, match="cut off"):
             Ticket.parse(text[:size])
 
 
-def test_what_follows_a_ticket_is_noticed():
+def test_trailing_characters_are_rejected():
     for more in ("a", "aaaaaaaa", "-"):
         with pytest.raises(BadTicket):
             Ticket.parse(SAMPLE.text() + more)
 
 
 @given(st.text(max_size=300))
-def test_any_text_gets_one_short_line_that_shows_none_of_it(text):
+def test_any_invalid_string_raises_a_short_one_line_error(text):
     for candidate in (text, PREFIX + text):
         with pytest.raises(BadTicket) as caught:
             Ticket.parse(candidate)
         assert len(str(caught.value)) < 120 and "\n" not in str(caught.value)
 
 
-def test_a_very_long_text_is_refused_at_once():
+def test_a_very_long_string_is_rejected_up_front():
     with pytest.raises(BadTicket, match="it is too long"):
         Ticket.parse(PREFIX + "a" * 1_000_000)
 
 
 @pytest.mark.parametrize("text", ["failover2-abcdef", "failover10-abcdef"])
-def test_another_version_in_the_prefix_is_named(text):
+def test_a_different_version_in_the_prefix_is_reported(text):
     with pytest.raises(BadTicket, match="different version"):
         Ticket.parse(text)
 
 
-def test_another_version_inside_is_named():
+def test_a_different_version_in_the_payload_is_reported():
     raw = b"\x02\x0a\x00ab"
     with pytest.raises(BadTicket, match="different version"):
         Ticket.parse(PREFIX + _to_base32(raw + _checksum(raw)))

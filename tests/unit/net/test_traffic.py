@@ -13,7 +13,7 @@ from failover.net.peer import rate_limited_log as complaints
 from failover.net.peer.rate_limited_log import RateLimitedLog
 
 
-def test_datagrams_and_bytes_are_those_on_the_wire():
+def test_datagram_and_byte_counts_match_the_wire():
     network = Network(1)
     alice, bob = pair(network)
     for number in range(50):
@@ -29,7 +29,7 @@ def test_datagrams_and_bytes_are_those_on_the_wire():
     assert alice.link().handshakes == 1
 
 
-def test_a_rekey_loses_no_count_and_is_one_handshake_more():
+def test_a_rekey_preserves_the_counts_and_adds_one_handshake():
     network = Network(2)
     alice, bob = pair(network)
     for number in range(400):
@@ -43,7 +43,7 @@ def test_a_rekey_loses_no_count_and_is_one_handshake_more():
 
 
 @pytest.mark.parametrize("loss", [0.0, 0.02, 0.2])
-def test_loss_is_what_the_network_loses(loss):
+def test_measured_loss_matches_the_networks_loss(loss):
     network = Network(3, loss=loss, duplicates=0.1, jitter_s=0.02)
     alice, bob = pair(network)
     for number in range(1500):
@@ -55,13 +55,13 @@ def test_loss_is_what_the_network_loses(loss):
         assert measured == 0.0
 
 
-def test_loss_is_not_told_from_a_few_datagrams():
+def test_loss_is_not_estimated_from_too_few_datagrams():
     network = Network(4)
     alice, _bob = pair(network)
     assert alice.link().datagrams_in < 32 and alice.link().loss is None
 
 
-def test_the_arrived_are_counted_as_a_slow_count_does():
+def test_delivery_counts_agree_with_a_simple_model():
     dice, window, seen, highest = random.Random(5), ReplayWindow(), set(), 0
     assert window.delivery_counts() == (0, 0)
     for _ in range(6000):
@@ -76,7 +76,7 @@ def test_the_arrived_are_counted_as_a_slow_count_does():
         assert marked == sum(1 for each in range(oldest, highest + 1) if each in seen)
 
 
-def test_round_trips_have_a_middle_a_shortest_and_a_spread():
+def test_round_trip_times_have_a_mean_a_minimum_and_a_deviation():
     network = Network(6, delay_s=0.020, jitter_s=0.010)
     alice, _ = pair(network)
     network.run(300)  # each keepalive, every 15 s, yields a sample
@@ -85,7 +85,7 @@ def test_round_trips_have_a_middle_a_shortest_and_a_spread():
     assert 0 < status.round_trip_deviation_ms < 10
 
 
-def test_before_the_first_round_trip_there_is_none():
+def test_round_trip_times_are_none_before_the_first_sample():
     network = Network(7)
     alice, bob = network.player(1), network.player(2)
     alice.peers.set_members({bob.member: (bob.address,)})
@@ -100,7 +100,7 @@ def warnings(caplog):
     return [record.getMessage() for record in caplog.records if record.name == "failover"]
 
 
-def test_a_member_that_sends_nonsense_is_named_once_a_minute(caplog):
+def test_a_member_that_sends_garbage_is_logged_once_a_minute(caplog):
     network = Network(8)
     alice, bob = pair(network)
     channel = bob.peers._members[alice.member].channels
@@ -119,7 +119,7 @@ def test_a_member_that_sends_nonsense_is_named_once_a_minute(caplog):
     assert all("(239 similar warnings suppressed)" in line for line in lines[1:])
 
 
-def test_a_stranger_writes_nothing_into_the_log(caplog):
+def test_a_strangers_datagrams_are_never_logged(caplog):
     network = Network(9)
     alice, bob = pair(network)
     real = network.log[-1][0]
@@ -129,14 +129,14 @@ def test_a_stranger_writes_nothing_into_the_log(caplog):
     assert warnings(caplog) == []
 
 
-def test_what_a_peer_wrote_cannot_forge_or_flood_the_log(caplog):
+def test_text_from_a_peer_cannot_forge_or_flood_the_log(caplog):
     noted = RateLimitedLog()
     noted.warn(MemberId(b"a" * 32), 0.0, "bad\nERROR forged \x1b[2Jé" + "x" * 10_000)
     (line,) = warnings(caplog)
     assert "\n" not in line and "\x1b" not in line and line.isascii() and len(line) < 250
 
 
-def test_guests_with_ever_new_keys_fill_neither_log_nor_memory(caplog):
+def test_guests_that_keep_changing_keys_fill_neither_the_log_nor_memory(caplog):
     noted = RateLimitedLog()
     for number in range(5_000):
         noted.warn(MemberId(number.to_bytes(32, "big")), number / 100, "x")
@@ -147,6 +147,6 @@ def test_guests_with_ever_new_keys_fill_neither_log_nor_memory(caplog):
     assert len(noted._noted) <= complaints.PEERS_MAX
 
 
-def test_the_line_is_a_warning(caplog):
+def test_unreadable_data_is_logged_as_a_warning(caplog):
     RateLimitedLog().warn(MemberId(b"a" * 32), 0.0, "x")
     assert [record.levelno for record in caplog.records] == [logging.WARNING]

@@ -28,7 +28,7 @@ def snapshot(network, alice, bob, size, seconds):
 
 
 @pytest.mark.parametrize("seed", range(8))
-def test_batches_cross_a_network_that_loses_doubles_and_reorders(seed):
+def test_batches_survive_loss_duplication_and_reordering(seed):
     network = Network(seed, loss=0.1, duplicates=0.1, jitter_s=0.02)
     alice, bob = pair(network)
     sent = [append(20, 2000 + 100 * n, start=1 + 100 * n) for n in range(10)]
@@ -59,7 +59,7 @@ def test_a_snapshot_of_any_size_arrives_whole(size):
     assert bob.peers._context.budget.used == 0
 
 
-def test_a_snapshot_that_makes_way_for_another_is_no_failure():
+def test_a_superseded_snapshot_is_not_reported_as_failed():
     """The failure would be attributed to the new snapshot, which would then be resent and supersede itself."""
     network = Network(1, delay_s=0.01)
     alice, bob = pair(network)
@@ -124,7 +124,7 @@ def test_a_wrong_digest_is_noticed_and_reported():
     assert bob.peers.counters["transfer: wrong digest"] == 1
 
 
-def test_a_snapshot_to_a_silent_member_is_given_up_after_fifteen_seconds():
+def test_a_snapshot_to_an_unresponsive_member_times_out_after_fifteen_seconds():
     network = Network()
     alice, bob = pair(network)
     network.cut.add(bob.address)
@@ -134,7 +134,7 @@ def test_a_snapshot_to_a_silent_member_is_given_up_after_fifteen_seconds():
     assert alice.peers.snapshots_done == [(bob.member, False)]
 
 
-def test_what_a_silent_sender_began_is_forgotten():
+def test_a_partial_batch_from_an_unresponsive_sender_is_discarded():
     network = Network(delay_s=0.01)
     alice, bob = pair(network)
     alice.peers.send(bob.member, append(200, 4000), network.now)
@@ -159,7 +159,7 @@ def test_a_restart_in_the_middle_ends_old_transfers_and_new_ones_work():
     assert bob.received() == [append(20, 1000)]
 
 
-def test_play_goes_on_beside_a_large_snapshot_over_a_slow_line():
+def test_messages_stay_fast_during_a_large_snapshot_on_a_slow_link():
     network = Network(bytes_per_s=1_250_000, delay_s=0.01, buffer_s=0.5)  # 10 Mbit/s
     alice, bob = pair(network)
     size = 8_000_000
@@ -216,7 +216,7 @@ def test_too_large_claims_are_refused():
     assert raw.bob.link().transfers_in == 0
 
 
-def test_odd_chunks_are_dropped():
+def test_chunks_with_an_invalid_size_or_number_are_dropped():
     raw = Raw()
     raw.say(
         frames.open_batch(1, 3000),
@@ -231,7 +231,7 @@ def test_odd_chunks_are_dropped():
     assert raw.budget.used == 0
 
 
-def test_a_chunk_twice_counts_once():
+def test_a_duplicate_chunk_counts_once():
     raw = Raw()
     piece = frames.chunk(1, 1, bytes(1088))
     raw.say(frames.open_batch(1, 3000), piece, piece, piece)
@@ -281,7 +281,7 @@ def test_waiting_batches_are_bounded():
 
 
 @pytest.mark.parametrize("size", [0, 1, 1088, 1089, 10**6])
-def test_the_pieces_of_a_stream_add_up(size):
+def test_chunk_sizes_add_up_to_the_total_size(size):
     assert sum(chunk_size_at(n, size) for n in range(chunk_count(size))) == size
 
 
@@ -298,7 +298,7 @@ def test_timeouts_follow_the_measured_round_trip():
     assert trip.timeout_s == 1.0
 
 
-def test_an_open_that_is_due_while_batches_take_all_credit_does_not_keep_the_loop_spinning():
+def test_an_open_frame_blocked_by_batches_does_not_cause_a_busy_loop():
     """Found by simulation seed 25: the OPEN frame's deadline was in the past, and no tick advanced it."""
     emitted = []
     sender = Sender(
@@ -312,7 +312,7 @@ def test_an_open_that_is_due_while_batches_take_all_credit_does_not_keep_the_loo
     assert sender.deadline > now
 
 
-def test_an_open_that_nobody_answers_is_repeated_less_and_less_often():
+def test_an_unanswered_open_frame_is_retransmitted_with_backoff():
     """Found by fuzzing: with a LAN's round-trip time of a millisecond, it was sent 100 times a second."""
     said = []
     sender = Sender(
@@ -327,7 +327,7 @@ def test_an_open_that_nobody_answers_is_repeated_less_and_less_often():
     assert said[1] <= 0.02
 
 
-def test_batches_that_wait_for_a_silent_member_are_dropped_with_those_under_way():
+def test_queued_batches_are_dropped_when_those_in_flight_time_out():
     """With four batches at a time and a two-second timeout, a full queue would otherwise be sent to an
     unresponsive member for half a minute.
     """

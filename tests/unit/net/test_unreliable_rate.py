@@ -31,7 +31,7 @@ def connected(network, **limits):
     return alice, bob
 
 
-def test_what_one_sends_the_other_hears_with_its_stamp_and_sender():
+def test_a_message_arrives_with_its_sender_generation_and_term():
     network = Network(1)
     alice, bob = connected(network)
     heard = listening(bob)
@@ -41,13 +41,13 @@ def test_what_one_sends_the_other_hears_with_its_stamp_and_sender():
     assert bob.received() == []
 
 
-def test_on_the_wire_it_is_as_the_document_says():
+def test_the_wire_encoding_matches_the_documentation():
     assert frames.unreliable(Direction.FROM_HOST, GENERATION, 3, b"here") == (
         bytes([14, 2]) + GENERATION + struct.pack("<QH", 3, 4) + b"here"
     )
 
 
-def test_it_is_lost_like_any_datagram_and_never_repeated():
+def test_a_lost_message_is_never_retransmitted():
     network = Network(2)
     alice, bob = connected(network)
     heard = listening(bob)
@@ -59,7 +59,7 @@ def test_it_is_lost_like_any_datagram_and_never_repeated():
     assert heard == []
 
 
-def test_a_datagram_that_the_network_doubles_is_heard_once():
+def test_a_duplicated_datagram_is_delivered_once():
     network = Network(3)
     alice, bob = connected(network)
     heard = listening(bob)
@@ -70,7 +70,7 @@ def test_a_datagram_that_the_network_doubles_is_heard_once():
 
 
 @pytest.mark.parametrize("rate", [4_000, 64_000])
-def test_what_is_above_the_rate_is_dropped_and_counted_and_messages_are_not(rate):
+def test_traffic_over_the_rate_limit_is_dropped_without_affecting_other_messages(rate):
     network = Network(4)
     alice, bob = connected(network, peer=rate, all=10 * rate)
     heard, sent, seconds = listening(bob), 0, 10
@@ -86,7 +86,7 @@ def test_what_is_above_the_rate_is_dropped_and_counted_and_messages_are_not(rate
     assert len(bob.received()) == seconds * 60
 
 
-def test_where_there_is_not_enough_for_all_everybody_gets_some():
+def test_the_total_rate_is_shared_fairly_among_peers():
     network = Network(5)
     players = [network.player(number) for number in range(1, 6)]
     meet(*players)
@@ -104,7 +104,7 @@ def test_where_there_is_not_enough_for_all_everybody_gets_some():
     assert sum(counts) < 2 * 10 * 20_000 / (200 + 88)
 
 
-def test_to_somebody_without_a_channel_it_is_lost_but_it_makes_one():
+def test_sending_without_a_channel_drops_the_message_but_starts_a_handshake():
     network = Network(6)
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)
@@ -119,7 +119,7 @@ def test_to_somebody_without_a_channel_it_is_lost_but_it_makes_one():
     assert [item.body for _, item in heard] == [b"second"]
 
 
-def test_to_somebody_who_has_gone_silent_nothing_is_sent_but_initiations():
+def test_an_unresponsive_peer_is_sent_only_initiations():
     network = Network(7)
     alice, bob = connected(network)
     network.cut.add(bob.address)
@@ -139,7 +139,7 @@ def test_to_somebody_who_has_gone_silent_nothing_is_sent_but_initiations():
     assert heard
 
 
-def test_nobody_but_members_is_sent_or_heard_anything():
+def test_only_members_send_or_receive_unreliable_messages():
     network = Network(8)
     alice, bob = connected(network)
     heard = listening(bob)
@@ -151,7 +151,7 @@ def test_nobody_but_members_is_sent_or_heard_anything():
     assert bob.peers.counters["data: unknown channel"] == 1
 
 
-def test_on_a_guests_channel_it_is_not_read():
+def test_unreliable_messages_from_a_guest_are_dropped():
     network = Network(9)
     alice, bob = connected(network)
     heard = listening(bob)
@@ -164,7 +164,7 @@ def test_on_a_guests_channel_it_is_not_read():
     assert bob.peers.counters["guest: frame not allowed"] == 1
 
 
-def test_a_bucket_gives_its_rate_and_at_once_what_was_saved_for_a_moment():
+def test_the_token_bucket_allows_its_rate_plus_a_short_burst():
     bucket = bucket_of(80_000)
     taken = 0
     while bucket.has(100.0, 1_000):
@@ -178,7 +178,7 @@ def test_a_bucket_gives_its_rate_and_at_once_what_was_saved_for_a_moment():
     assert bucket_of(1).has(0.0, 1_152 + 28), "even the lowest rate must allow a full datagram"
 
 
-def test_on_a_slow_link_heartbeats_are_not_late_for_what_the_lane_may_take():
+def test_unreliable_traffic_barely_delays_heartbeats_on_a_slow_link():
     """The uplink has 1 Mbit/s, the unreliable channel may use half of it, and the game sends several times
     more.
     """

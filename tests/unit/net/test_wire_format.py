@@ -153,7 +153,7 @@ class Reader:
 # The contents of the golden datagrams.
 
 
-def test_each_golden_datagram_says_what_it_was_made_to_say():
+def test_each_golden_datagram_decodes_to_its_expected_fields():
     reader = Reader(KEYS)
     for each in GOLDEN["datagrams"]:
         name, said = reader.read(each["from"], bytes.fromhex(each["hex"]))
@@ -161,7 +161,7 @@ def test_each_golden_datagram_says_what_it_was_made_to_say():
     assert reader.alice == public(KEYS["alice"])
 
 
-def test_one_byte_more_or_less_is_not_what_the_page_says():
+def test_an_extra_or_missing_byte_fails_to_decode():
     reader, spoilt = Reader(KEYS), 0
     for each in GOLDEN["datagrams"]:
         datagram = bytes.fromhex(each["hex"])
@@ -178,7 +178,7 @@ def test_one_byte_more_or_less_is_not_what_the_page_says():
     assert spoilt == 2 * sum(each["type"] == "DATA" for each in GOLDEN["datagrams"])
 
 
-def test_the_golden_ticket_says_what_it_was_made_to_say():
+def test_the_golden_ticket_decodes_to_its_expected_fields():
     prefix = re.search(r"^`(failover\d-)` and the bytes below", PAGE.text, re.M)[1]
     text = GOLDEN["ticket"].removeprefix(prefix).upper()
     raw = base64.b32decode(text + "=" * (-len(text) % 8))
@@ -193,7 +193,7 @@ def test_the_golden_ticket_says_what_it_was_made_to_say():
     assert said["checksum"] == blake2s(b"failover ticket" + raw[:-5], digest_size=5).digest()
 
 
-def test_what_members_really_send_can_be_read_by_the_page_alone():
+def test_real_traffic_can_be_decoded_from_the_page_alone():
     """Two `Peers` exchange a handshake, a message and a batch. Their ephemeral keys are captured from the RNG."""
     from memory_network import CLUSTER, SECRETS, Network, append, notice
 
@@ -322,7 +322,7 @@ def test_every_message_and_every_nested_value_is_on_the_page_field_by_field():
 # Tests of the decoder itself.
 
 
-def test_the_reader_of_the_page_knows_nothing_of_the_library():
+def test_the_page_decoder_does_not_import_the_library():
     tree = ast.parse(Path(wire_page.__file__).read_text(encoding="utf-8"))
     modules = {alias.name for node in ast.walk(tree) if isinstance(node, ast.Import) for alias in node.names}
     modules |= {node.module or "" for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)}
@@ -345,7 +345,7 @@ def test_the_reader_of_the_page_knows_nothing_of_the_library():
         ("8: ephemeral 32 · 40: sealed static 48", "8: ephemeral 40 · 48: sealed static 40"),
     ],
 )
-def test_a_wrong_page_is_found(before, after, monkeypatch):
+def test_an_error_in_the_page_is_detected(before, after, monkeypatch):
     assert PAGE.text.count(before) == 1
     monkeypatch.setitem(globals(), "PAGE", wire_page.parse(PAGE.text.replace(before, after)))
     with pytest.raises((wire_page.Wrong, AssertionError, KeyError, ValueError, InvalidTag)):
@@ -360,7 +360,7 @@ def test_a_wrong_page_is_found(before, after, monkeypatch):
         "| 8 END | transfer u32; number u8 | |",
     ],
 )
-def test_a_row_that_only_people_understand_is_refused(row):
+def test_a_row_that_is_not_machine_readable_is_rejected(row):
     with pytest.raises(wire_page.BadPage):
         wire_page.parse(
             PAGE.text.replace("| 8 END | transfer u32, by_sender u8 (0 by the receiver, 1 by the sender) | |", row)

@@ -73,7 +73,7 @@ def text_of(content: dict[str, Any]) -> str:
     return json.dumps(content, indent=1) + "\n"
 
 
-def test_the_golden_conversation_says_what_the_page_says():
+def test_the_golden_exchange_matches_the_page():
     told = json.loads(FILE.read_text(encoding="utf-8"))
     said = {}
     for each in told["datagrams"]:
@@ -94,7 +94,7 @@ def test_the_golden_conversation_says_what_the_page_says():
     assert content[2 : 2 + size].decode() == told["ticket"] and not any(content[2 + size :])
 
 
-def test_the_golden_listing_says_what_the_page_says():
+def test_the_golden_listing_matches_the_page():
     told = json.loads(FILE.read_text(encoding="utf-8"))
     said = {}
     for each in told["listing"]:
@@ -118,7 +118,7 @@ def key_of(told: dict[str, Any], said: dict[str, Any]) -> bytes:
     return key
 
 
-def test_an_announcement_says_what_the_page_says():
+def test_an_announcement_matches_the_page():
     from failover.ids import MemberId
     from failover.net.addresses import Address, pack_list
     from failover.net.lan.announcements import announcement
@@ -141,11 +141,11 @@ def test_an_announcement_says_what_the_page_says():
     assert written.hex() == GOLDEN_ANNOUNCEMENT, "the wire format has changed; review the diff"
 
 
-def test_the_library_still_says_it_so():
+def test_the_library_still_produces_the_golden_exchange():
     assert text_of(golden()) == FILE.read_text(encoding="utf-8"), "the wire format has changed; review the diff"
 
 
-def test_the_page_and_the_library_know_the_same_datagrams():
+def test_the_page_and_the_library_define_the_same_datagrams():
     from failover.net.lan import short_code_exchange
 
     assert {number: size for number, (_, _, size) in PAGE.codes.items()} == short_code_exchange.SIZES
@@ -161,7 +161,7 @@ def test_the_page_and_the_library_know_the_same_datagrams():
         ('`"failover code ticket"`', '`"failover code tickets"`'),
     ],
 )
-def test_a_wrong_page_is_found(before, after, monkeypatch):
+def test_an_error_in_the_page_is_detected(before, after, monkeypatch):
     assert PAGE.text.count(before) == 1
     monkeypatch.setitem(globals(), "PAGE", wire_page.parse(PAGE.text.replace(before, after)))
     with pytest.raises((wire_page.Wrong, AssertionError, IndexError)):

@@ -27,7 +27,7 @@ async def heard(board: ZeroconfMdns, what: bytes) -> None:
             await trio.sleep(0.05)
 
 
-async def test_what_one_posts_the_other_hears_and_later_comers_too() -> None:
+async def test_a_published_record_reaches_current_and_later_listeners() -> None:
     said = os.urandom(40)
     one, other = (ZeroconfMdns("127.0.0.1", os.urandom) for _ in range(2))
     try:
@@ -61,7 +61,7 @@ def test_hostile_records_are_dropped() -> None:
         assert read_untrusted(properties) is None
 
 
-async def test_a_flood_of_notes_is_bounded() -> None:
+async def test_a_flood_of_records_is_bounded() -> None:
     board = ZeroconfMdns("127.0.0.1", os.urandom)
     try:
         board._discovered.extend({"f": bytes([number % 256])} for number in range(10_000))
@@ -70,7 +70,7 @@ async def test_a_flood_of_notes_is_bounded() -> None:
         await board.aclose()
 
 
-async def test_without_a_network_there_is_one_line_and_no_error(
+async def test_a_missing_network_logs_one_line_and_raises_nothing(
     caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def refuse(**options: Any) -> None:
@@ -84,7 +84,7 @@ async def test_without_a_network_there_is_one_line_and_no_error(
     assert sum("LAN discovery" in record.message for record in caplog.records) == 1
 
 
-async def test_a_board_that_was_opened_before_the_network_was_there_hears_and_is_heard_later(
+async def test_mdns_starts_working_when_a_network_appears_later(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     networks: Networks = frozenset()
