@@ -57,7 +57,7 @@ def test_two_members_that_both_continued_alone_stay_separate_until_one_rejoins(o
     for name, member in (("first", first), ("second", second)):
         assert not events_of(member, "Stopped"), "both continued alone, so only the application may choose"
         assert member.ask("look")["is_host"]
-        assert member.ask("counts")["counts"] == {"shared": 1, "the histories were merged": 1}, "never mixed"
+        assert member.ask("counts")["counts"] == {"shared": 1, f"{name} alone": 1}, "the histories were merged"
     second.ask("rejoin", generation=events_of(second, "GenerationMet")[-1]["generation"])
     wait_for_event(second, "Stopped")
     second.kill()
