@@ -76,7 +76,7 @@ def test_a_copy_of_a_running_members_file_is_refused(open_cluster, tmp_path, kno
     for suffix in ("", "-wal") if with_log else ("",):
         shutil.copyfile(f"{original}{suffix}", tmp_path / f"copy.db{suffix}")
     assert "StorageCopied" in last_words(tmp_path / "copy.db", tmp_path)
-    cluster.members[0].ask("request", body="play goes on")
+    cluster.members[0].ask("request", body="still running")
 
 
 def test_a_copy_of_a_closed_members_file_is_refused_and_the_original_is_not(open_cluster, tmp_path, knows_copies):
@@ -95,7 +95,7 @@ def test_a_restored_backup_is_detected_by_the_running_members(open_cluster, tmp_
     victim.kill()
     put_back(backup, storage_of(cluster, victim))
     check_found_out(cluster, cluster.bring_back(victim), tmp_path)
-    cluster.members[0].ask("request", body="play goes on")
+    cluster.members[0].ask("request", body="still running")
     check_exactly_once(cluster, tmp_path)
 
 

@@ -125,7 +125,7 @@ class Worker:
         """Run background work while the member is open. Subclasses override this."""
 
     def storage(self) -> failover.Storage | str | None:
-        """Return the storage path, or with the option `dies_at`, a storage that crashes before that SQL
+        """Return the storage path, or with `dies_at`, an open file that crashes before that SQL
         statement.
         """
         path, dies_at = self.options.get("storage"), self.options.get("dies_at")
