@@ -1,4 +1,4 @@
-"""What every storage promises (failover/storage/contract.py), asked of each of them."""
+"""The `Storage` contract (failover/storage/contract.py), tested against every implementation."""
 
 from __future__ import annotations
 
@@ -66,7 +66,9 @@ def test_one_write_truncates_and_then_appends(kept, samples):
 
 
 def test_a_place_overwritten_twice_holds_the_last_entry(kept, samples):
-    """The ABA of raft-bugs 67 and 68: (3, term 1), then (3, term 2), then (3, term 3), in one batch and in two."""
+    """The ABA problem of raft-bugs 67 and 68: index 3 is written in terms 1, 2 and 3, within and across
+    batches.
+    """
     kept.storage.write(samples.append(1, 3))
     there = Write(2, truncate_from=LogIndex(3), entries=samples.entries(3, 3, term=2))
     back = Write(3, truncate_from=LogIndex(3), entries=samples.entries(3, 4, term=3))
@@ -157,7 +159,7 @@ def test_what_a_snapshot_covers_is_not_truncated(kept, samples):
 
 
 def test_a_snapshot_from_another_member_replaces_a_log_that_differs(kept, samples):
-    """Both in one transaction: raft-bugs 80."""
+    """Saving the snapshot and discarding the log must be one transaction (raft-bugs 80)."""
     kept.storage.write(samples.append(1, 10))
     kept.storage.save_snapshot(samples.meta(6, last_term=2), [b"theirs"], replaces_log=True)
     storage = kept.reopen()
@@ -190,7 +192,7 @@ def test_a_snapshot_far_ahead_starts_the_log_anew(kept, samples):
 
 
 def test_ones_own_snapshot_never_takes_the_place_of_a_newer_one(kept, samples):
-    """raft-bugs 84: a snapshot still being taken when a newer one arrived."""
+    """A newer snapshot arrives while a local one is still being written (raft-bugs 84)."""
     storage = kept.storage
     storage.write(samples.append(1, 4))
     storage.save_snapshot(samples.meta(9, last_term=2), [b"newer"], replaces_log=True)

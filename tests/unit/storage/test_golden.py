@@ -1,6 +1,6 @@
-"""A storage that was written once is read by every later version, exactly as it was.
+"""Every later version must read an existing storage file exactly as it was written.
 
-`data/golden.db` is written by make_golden.py. If this fails, players who update lose their games.
+make_golden.py writes `data/golden.db`. A failure here means that players who update would lose their games.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parents[3]))  # pytest's importlib mode leaves `sys.path` alone
+sys.path.insert(0, str(Path(__file__).parents[3]))  # pytest's importlib mode does not extend `sys.path`
 
 import failover
 from failover.net.secrets import Secrets
@@ -41,7 +41,7 @@ def test_todays_code_finds_what_was_written_then(golden):
 
 
 def test_todays_code_writes_what_it_finds_there(golden, tmp_path):
-    """Else the generator says something else than the file: run it, and read the diff."""
+    """A failure means that the generator no longer matches the file. Run make_golden.py and review the diff."""
     write(tmp_path / "anew.db")
     assert found_in(tmp_path / "anew.db") == found_in(golden)
 
@@ -78,7 +78,7 @@ def test_an_inspection_shows_it(golden):
 
 
 async def test_a_member_resumes_from_it(golden):
-    """It is one of two, and alone: it knows everything, and hosts nothing."""
+    """The member is one of two voters and runs alone, so it loads its state but cannot become host."""
     async with failover.open_member(Sayings(), storage=golden, bind="127.0.0.1") as member:
         status = member.status()
         assert (status.last_log_index, status.snapshot_index, status.term) == (23, 17, 7)

@@ -1,4 +1,4 @@
-"""Looking into a storage changes nothing, whatever state it is in."""
+"""Inspecting a storage file never modifies it, whatever state it is in."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""SqliteStorage against a model that is too simple to be wrong: a dict of entries, reopened at any time."""
+"""Compares `SqliteStorage` with a simple in-memory model, under random operations and reopens."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ hard_states = strategies.builds(
 
 
 class Model(RuleBasedStateMachine):
-    """Every rule is done to both; every so often both are compared."""
+    """Applies each rule to both the storage and the model, and compares them after every step."""
 
     def __init__(self) -> None:
         super().__init__()

@@ -1,4 +1,4 @@
-"""Records come back as they were, and other bytes are refused with the one exception that is caught."""
+"""Storage records round-trip, and invalid bytes raise only MalformedBytes."""
 
 from __future__ import annotations
 
@@ -80,16 +80,16 @@ A, B = b"a" * 32, b"b" * 32
 @pytest.mark.parametrize(
     "packed",
     [
-        b"\0\0" * 4,  # nobody votes
+        b"\0\0" * 4,  # no voters
         b"\0\2" + b"\0\0" * 3 + B + A,  # out of order
-        b"\0\2" + b"\0\0" * 3 + A + A,  # twice
-        b"\0\1\0\0\0\1\0\0" + A + A,  # voter and learner
-        b"\0\1\0\0\0\0\0\1" + A + B,  # to become a learner, and no outgoing voter
-        b"\0\1" + b"\0\0" * 3 + A + b"x",  # more than it says
-        b"\0\2" + b"\0\0" * 3 + A,  # less than it says
-        b"\0\1" + b"\0\0" * 3 + A + A,  # nobody may host
-        b"\0\1" + b"\0\0" * 3 + A + B,  # a witness that is no member
-        b"\0\2" + b"\0\0" * 3 + A + B + B + B,  # a witness twice
+        b"\0\2" + b"\0\0" * 3 + A + A,  # duplicate id
+        b"\0\1\0\0\0\1\0\0" + A + A,  # both voter and learner
+        b"\0\1\0\0\0\0\0\1" + A + B,  # a future learner that is not an outgoing voter
+        b"\0\1" + b"\0\0" * 3 + A + b"x",  # trailing bytes
+        b"\0\2" + b"\0\0" * 3 + A,  # truncated
+        b"\0\1" + b"\0\0" * 3 + A + A,  # every voter is a witness, so none can be host
+        b"\0\1" + b"\0\0" * 3 + A + B,  # a witness that is not a member
+        b"\0\2" + b"\0\0" * 3 + A + B + B + B,  # duplicate witness
     ],
 )
 def test_each_membership_has_one_form(packed):

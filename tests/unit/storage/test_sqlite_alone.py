@@ -1,4 +1,4 @@
-"""The file of `SqliteStorage`: one process at a time, whole from its birth, for its owner alone."""
+"""The `SqliteStorage` file: exclusive locking, atomic creation, permissions, size limits and unusual paths."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def test_a_second_process_hears_at_once_that_the_storage_is_in_use(path, samples
 
 
 def test_a_second_object_in_the_same_process_is_kept_out_and_does_not_break_the_lock(path, samples):
-    """Closing any descriptor of a file drops all POSIX locks that the process has on it."""
+    """Closing any descriptor of a file releases all of the process's POSIX locks on that file."""
     storage = SqliteStorage(path)
     with pytest.raises(StorageInUse):
         SqliteStorage(path)
@@ -132,7 +132,7 @@ def test_a_compacted_log_makes_room_that_is_used_again(path, samples):
         storage.save_snapshot(samples.meta(first + 99), [b"y" * 500_000], replaces_log=False)
         storage.write((Write(1, compact_to=LogIndex(first + 99)),))
     storage.close()
-    # 9 MB went in; held at once were at most 1 MB of entries and two snapshots of 0.5 MB.
+    # 9 MB were written, but at most 1 MB of entries and two snapshots of 0.5 MB were live at once.
     assert path.stat().st_size < 2_500_000
 
 
@@ -142,7 +142,7 @@ def rows_of_the_log(storage):
 
 @pytest.fixture
 def compacted(path, samples):
-    """64 entries of 64 KiB, of which 60 were just compacted away."""
+    """Yield a storage file with 64 entries of 64 KiB, 60 of which have just been compacted."""
     storage = SqliteStorage(path)
     for index in range(1, 65):
         storage.write((Write(index, entries=(samples.entry(index, 1, b"x" * 65_536),)),))
@@ -153,7 +153,7 @@ def compacted(path, samples):
 
 
 def test_no_write_deletes_all_that_was_compacted(compacted, samples):
-    """All members compact at the same index: the next commit would wait for it everywhere."""
+    """All members compact at the same index, so one large deletion would delay the next commit on all of them."""
     left = [rows_of_the_log(compacted)[1]]
     while rows_of_the_log(compacted)[0] <= 60:
         index = 65 + len(left) - 1
@@ -238,7 +238,7 @@ def test_a_name_of_ten_thousand_characters_gets_one_clear_line(tmp_path):
 
 
 def test_pieces_of_a_snapshot_are_synced_now_and_then_and_all_else_at_once(tmp_path, samples):
-    """A piece that power takes back is of no use anyway; a vote that it takes back elects two leaders."""
+    """A chunk lost to a power failure does no harm, but a lost vote could elect two leaders."""
     storage = SqliteStorage(tmp_path / "game.db")
     connection, full, normal = storage._connection(), 2, 1
     level, levels = full, []
@@ -265,9 +265,9 @@ def test_pieces_of_a_snapshot_are_synced_now_and_then_and_all_else_at_once(tmp_p
 
 @pytest.mark.long
 def test_two_hundred_thousand_small_writes_with_snapshots_leave_file_and_memory_flat(path, samples):
-    """As a game of some hours does it: small writes, now and then a snapshot, and what it covers is compacted."""
+    """Mimics a game of several hours: small writes, with occasional snapshots and compaction."""
     storage = SqliteStorage(path)
-    storage._connection().execute("PRAGMA synchronous = OFF")  # the disk's speed is not the question here
+    storage._connection().execute("PRAGMA synchronous = OFF")  # disk speed is irrelevant here
     sizes, held = [], []
     for number in range(1, 200_001):
         storage.write((Write(number, entries=(samples.entry(number, command=b"%0100d" % number),)),))
@@ -295,7 +295,9 @@ os._exit(1)
 
 
 def test_a_game_that_reads_its_own_file_lets_nobody_else_in(tmp_path):
-    """Whatever closes the file in this process ends SQLite's lock: a copy, a zip, a checksum."""
+    """Copying, zipping or hashing the file in this process closes a descriptor, which releases SQLite's own
+    lock.
+    """
     path = tmp_path / "a.db"
     with closing(SqliteStorage(path)):
         shutil.copy2(path, tmp_path / "copy.db")
@@ -348,7 +350,7 @@ def test_a_storage_that_everybody_could_read_is_for_its_owner_alone_from_now_on(
 
 
 def test_a_storage_whose_mode_cannot_be_changed_opens_all_the_same(tmp_path, monkeypatch):
-    """A USB stick knows no modes."""
+    """The file systems on USB sticks often do not support modes."""
     path = tmp_path / "a.db"
     SqliteStorage(path).close()
     path.chmod(0o644)
@@ -370,6 +372,6 @@ def test_a_storage_whose_mode_cannot_be_changed_opens_all_the_same(tmp_path, mon
 )
 @pytest.mark.filterwarnings("ignore:pathlib.PurePath.as_uri:DeprecationWarning")  # the library passes a Path
 def test_a_folder_on_a_server_is_part_of_the_path(path, as_sqlite_takes_it):
-    """SQLite refuses a URI with an authority, and the storage was called damaged."""
+    """SQLite rejects a URI with an authority, and that error would be reported as corruption."""
     uri = urlsplit(uri_of(PureWindowsPath(path)))
     assert (uri.netloc, unquote(uri.path)) == ("", as_sqlite_takes_it)

@@ -1,4 +1,6 @@
-"""A copy of a file on the same machine is known at once; what may have been moved there is not refused."""
+"""A copy of a storage file on the same computer is detected on opening. A file that may have been moved is
+accepted.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +43,7 @@ def open_here(path: Path) -> SqliteStorage:
 
 @pytest.fixture
 def original(path, samples, monkeypatch):
-    """A closed storage on a file system with lasting numbers."""
+    """Return the path of a closed storage file, on a file system that appears to have stable inode numbers."""
     monkeypatch.setattr(place, "file_system_name", lambda path: "ext4")
     storage = open_here(path)
     storage.found(samples.identity, samples.hard_state)
@@ -51,7 +53,7 @@ def original(path, samples, monkeypatch):
 
 
 def refused(path: Path) -> str:
-    """Opening it fails, and changes nothing; what is said."""
+    """Check that opening `path` fails without modifying it, and return the error message."""
     before = path.read_bytes()
     with pytest.raises(StorageCopied) as caught:
         open_here(path)
@@ -86,7 +88,7 @@ def test_a_copy_of_an_open_storage_with_its_log_is_refused(original, samples):
 
 
 def test_a_new_storage_has_its_note_before_it_has_an_identity(path, samples, monkeypatch):
-    """Whatever a crash leaves: who copies a file with an identity copies the note, too."""
+    """Even after a crash, any copy of the file that has an identity also has the location record."""
     monkeypatch.setattr(place, "file_system_name", lambda path: "ext4")
     storage = open_here(path)
     storage.found(samples.identity, samples.hard_state)
@@ -97,7 +99,7 @@ def test_a_new_storage_has_its_note_before_it_has_an_identity(path, samples, mon
 
 
 def test_a_backup_in_the_place_of_the_original_is_the_same_file(original, samples):
-    """Nobody can tell here; the peers can."""
+    """This case cannot be detected locally. The peers detect it instead."""
     backup = original.read_bytes()
     storage = open_here(original)
     storage.write(samples.append(11, 20))
@@ -173,7 +175,7 @@ def test_a_copy_of_a_real_file_by_a_real_program_is_refused(path, samples, requi
     script = "import sys; from failover.storage.sqlite import SqliteStorage; SqliteStorage(sys.argv[1])"
     ran = subprocess.run([sys.executable, "-c", script, copy], capture_output=True, text=True, check=False)
     assert ran.returncode == 1 and "StorageCopied" in ran.stderr.splitlines()[-1]
-    os.replace(copy, path)  # the original is gone, and this is another file still
+    os.replace(copy, path)  # the copy has the original's name but still a different inode
     with pytest.raises(StorageCopied):
         SqliteStorage(path)
 

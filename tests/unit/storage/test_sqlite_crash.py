@@ -1,4 +1,4 @@
-"""A process is killed at any moment: what it acknowledged is there afterwards, and nothing is torn."""
+"""Killing a process at any moment loses no acknowledged write and leaves no partial one."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from demo_game.showcase.process_end import interpreter, interpreter_environment
 from failover.storage.sqlite import SqliteStorage
 from tests.tiers import by_tier
 
-# Each round truncates, appends, moves the hard state, and at times snapshots and compacts. The entries of a round
-# carry its number as term and the hard state carries it too, so a half-done round would show. The number goes
-# down the pipe once `write` has returned.
+# Each round truncates, appends and updates the hard state, and some also snapshot and compact. Both the entries
+# and the hard state use the round number as their term, so a partial round would be visible. The writer prints the
+# number once `write` has returned.
 WRITER = """
 import os, sys
 from failover.ids import ClusterId, LogIndex, MemberId, Term
@@ -58,12 +58,12 @@ def start(script: str, path) -> subprocess.Popen[bytes]:
 
 
 def run_until_killed(path, dice: random.Random) -> list[tuple[int, int]]:
-    """Run the writer for a random while, kill it, and return what it acknowledged."""
+    """Run the writer for a random time, kill it, and return the (round, last index) pairs that it acknowledged."""
     with start(WRITER, path) as child:
         assert child.stdout is not None
         assert child.stdout.readline() == b"ready\n"
-        # Reading a random number of lines and then a random bit more puts the kill anywhere in a round,
-        # whatever the speed of the machine.
+        # Reading a random number of lines and then spinning briefly places the kill anywhere in a round, however
+        # fast the computer is.
         lines = [child.stdout.readline() for _ in range(dice.randint(1, 40))]
         spin = dice.randint(0, 40_000)
         while spin:
@@ -102,7 +102,7 @@ def test_what_was_acknowledged_survives_a_kill_at_any_moment(path, seed):
 
 
 def test_a_kill_while_the_file_is_made_leaves_a_file_or_none(tmp_path):
-    """The name appears when the file is whole, so whatever a kill leaves can be opened."""
+    """The file gets its final name only when it is complete, so any file with that name can be opened."""
     script = "import sys; from failover.storage.sqlite import SqliteStorage\nprint('go', flush=True)\n"
     script += "for number in range(10_000): SqliteStorage(f'{sys.argv[1]}/{number}.db').close()"
     with start(script, tmp_path) as child:

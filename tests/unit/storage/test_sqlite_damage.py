@@ -1,4 +1,4 @@
-"""A damaged or foreign file gets one clear error, and stays as it is, byte for byte."""
+"""Opening a damaged or foreign file raises one clear error and leaves the file unchanged, byte for byte."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def everything(storage: SqliteStorage) -> object:
 
 @pytest.fixture
 def whole(path, samples):
-    """A storage with something of everything, closed; what it holds."""
+    """Create and close a storage file with every kind of content, and return that content."""
     storage = SqliteStorage(path)
     storage.found(samples.identity, samples.hard_state)
     storage.begin_incarnation(1)
@@ -37,7 +37,7 @@ def whole(path, samples):
 
 
 def refused(path) -> StorageCorrupt:
-    """Open and load `path`; return the error, after checking that nothing was changed and nothing left."""
+    """Open and load `path`, and return the error after checking that no file was modified or left behind."""
     before, names = path.read_bytes(), sorted(os.listdir(path.parent))
     with pytest.raises(StorageCorrupt) as caught:
         storage = SqliteStorage(path)
@@ -151,7 +151,7 @@ def test_a_file_that_was_cut_off_is_refused(path, whole, share):
 
 
 def outcome(path, content: bytes, whole: object) -> str:
-    """What comes of opening a file with this content: "refused", or "whole". Nothing else may."""
+    """Open a file with this content and return "refused" or "whole". Any other outcome fails the test."""
     path.write_bytes(content)
     path.with_name(path.name + "-wal").unlink(missing_ok=True)
     try:
@@ -182,7 +182,7 @@ def test_every_byte_of_the_files_header_is_refused_or_means_nothing(path, whole,
 
 @pytest.mark.parametrize("way", ["a byte at its start", "a byte within", "zeros", "rubbish", "another page"])
 def test_every_page_is_refused_or_means_nothing(path, whole, way):
-    """Of some pages nothing is in use but what the checks look at; most are full."""
+    """Most pages are full, but some are almost unused, so damage to them can be harmless."""
     content, dice = path.read_bytes(), random.Random(way)
     size = int.from_bytes(content[16:18], "big")
     pages = [content[start : start + size] for start in range(0, len(content), size)]
@@ -203,7 +203,7 @@ def test_every_page_is_refused_or_means_nothing(path, whole, way):
 
 @pytest.mark.parametrize("seed", range(12))
 def test_a_flipped_bit_is_refused_or_means_nothing(path, whole, seed):
-    """Every bit belongs to a checked value, to SQLite's own structure, or to nothing."""
+    """Every bit is part of a checksummed value, part of SQLite's own structure, or unused."""
     dice = random.Random(seed)
     content = path.read_bytes()
     found = 0

@@ -1,4 +1,4 @@
-"""A disk that is full, or refuses: one clear line, nothing half done, and on it goes when there is room."""
+"""A full or read-only disk causes a one-line error and no partial write. Writing resumes once space is freed."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from failover.storage.sqlite import SqliteStorage
 
 @pytest.fixture
 def small_disk(tmp_path: Path, require) -> Iterator[Path]:
-    """A file system of 2 MiB."""
+    """Mount a 2 MiB file system and yield its path."""
     if sys.platform != "linux":
         pytest.skip("only Linux can mount a tmpfs")
     require(os.geteuid() == 0, "mounting a small disk needs root")
@@ -98,7 +98,7 @@ def test_a_disk_that_turned_read_only_is_named(small_disk, samples):
 
 
 def test_a_limit_on_the_size_of_files_is_like_a_full_disk(path):
-    """The same story without root: a process whose files may not grow."""
+    """Covers the full-disk case without root, by limiting the size of a child process's files."""
     pytest.importorskip("resource")
     script = """
 import resource, signal, sys

@@ -1,6 +1,7 @@
-"""A whole life, ended at every step: by a kill before each statement, and by a power failure that tears writes.
+"""Interrupts a sequence of operations at every step, with a kill before each statement or a power failure that
+tears writes.
 
-What a call acknowledged is there afterwards; a call that was under way has happened or not, never by half.
+Every acknowledged call must survive, and the interrupted call must take effect completely or not at all.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from tests.tiers import by_tier
 SECTOR = 512
 WAL_HEADER_SIZE = 32
 TEARS = 4
-"""Ways of tearing that are tried at each step."""
+"""The number of random torn writes tried at each step."""
 
 
 def looked_at(path: Path) -> tuple[object, ...]:
@@ -33,7 +34,7 @@ def looked_at(path: Path) -> tuple[object, ...]:
 
 @pytest.fixture
 def held(tmp_path):
-    """What is held before the first step and after each."""
+    """Return the expected contents before the first step and after each step."""
     storage = SqliteStorage(tmp_path / "whole.db")
     found = [held_by(storage)]
     for step in steps():
@@ -43,23 +44,25 @@ def held(tmp_path):
     return found
 
 
-# --- killed ---
+# Kills.
 
 
 def live_until_statement(path: Path, number: int, told: int) -> None:
-    """In a process of its own: live, tell each step that is done, and die before this statement."""
+    """Run the steps in a child process, report each finished one to the pipe `told`, and die before statement
+    `number`.
+    """
     count, before = 0, ""
 
     def about_to(statement: str) -> None:
         nonlocal count, before
         kind = statement[:15]
-        count += kind != before  # of a hundred rows alike, the first
+        count += kind != before  # a run of similar statements counts as one
         before = kind
         if count == number:
             os.kill(os.getpid(), signal.SIGKILL)
 
     storage = SqliteStorage(path)
-    storage._connection().execute("PRAGMA synchronous = OFF")  # a kill takes nothing from the system's cache
+    storage._connection().execute("PRAGMA synchronous = OFF")  # a kill does not lose the operating system's cache
     storage._connection().set_trace_callback(about_to)
     for step in steps():
         step(storage)
@@ -68,7 +71,7 @@ def live_until_statement(path: Path, number: int, told: int) -> None:
 
 
 def lives(path: Path, number: int) -> bytes:
-    """What the process told before it died: a dot for each step, "!" if it came to the end."""
+    """Run the child and return its output: a dot for each finished step, and "!" if it finished all of them."""
     reads, writes = os.pipe()
     child = os.fork()
     if child == 0:
@@ -99,11 +102,11 @@ def test_a_kill_before_any_statement_leaves_what_was_acknowledged(tmp_path, held
     assert torn < number / 4, "before its COMMIT nothing of a step is there"
 
 
-# --- without power ---
+# Power failures.
 
 
 def torn(before: bytes, after: bytes, dice: random.Random) -> bytes:
-    """A file of which some sectors were written and some were not, in any order; and it ends somewhere."""
+    """Simulate a torn write: return a file with a random mix of old and new sectors, possibly truncated."""
     size = len(after) if dice.random() < 0.5 else dice.randint(min(len(before), len(after)), len(after))
     share = dice.random()
     mixed = bytearray(after[:size])
@@ -115,7 +118,7 @@ def torn(before: bytes, after: bytes, dice: random.Random) -> bytes:
 
 
 def torn_log(before: bytes, after: bytes, dice: random.Random) -> bytes:
-    """The same for a write-ahead log: when it starts over, its new header is synced before anything behind it."""
+    """Like `torn`, but for a write-ahead log, which syncs its new header first when it restarts."""
     if before[:WAL_HEADER_SIZE] != after[:WAL_HEADER_SIZE]:
         if dice.random() < 0.2:
             return before
@@ -124,7 +127,7 @@ def torn_log(before: bytes, after: bytes, dice: random.Random) -> bytes:
 
 
 class Files:
-    """The two files of a storage as they are on the disk."""
+    """A copy of the on-disk bytes of a database and its write-ahead log."""
 
     def __init__(self, path: Path) -> None:
         log = path.with_name(path.name + "-wal")
@@ -138,7 +141,9 @@ class Files:
 @pytest.mark.parametrize("checkpoint_every", by_tier(1, [1000, 5]), ids=["one log", "many checkpoints"])
 @pytest.mark.parametrize("seed", by_tier(1, range(3)))
 def test_a_power_failure_loses_nothing_that_was_acknowledged(tmp_path, held, seed, checkpoint_every):
-    """Within a call the log is written and synced first; then maybe the main file; so one of them is torn."""
+    """A call writes and syncs the write-ahead log before any checkpoint, so only one of the two files can be
+    torn.
+    """
     dice, path, crashed = random.Random(seed), tmp_path / "live.db", tmp_path / "crashed.db"
     life = steps()
     storage = SqliteStorage(path)
@@ -153,7 +158,7 @@ def test_a_power_failure_loses_nothing_that_was_acknowledged(tmp_path, held, see
             after.lie_at(crashed, main=torn(synced.main, after.main, dice).ljust(len(synced.main), b"\0"))
             assert looked_at(crashed) == held[number]
             tears += after.log != synced.log
-        if step not in unsynced or after.main != synced.main:  # what went to the main file was synced before
+        if step not in unsynced or after.main != synced.main:  # A checkpoint syncs the write-ahead log first.
             synced = after
     assert tears > 20
     storage.close()

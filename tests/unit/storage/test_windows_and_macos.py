@@ -1,4 +1,4 @@
-"""What a storage does for drives of Macs and for virus scanners on Windows; stand-ins take the systems' places."""
+"""Workarounds for drive caches on macOS and virus scanners on Windows, tested with fakes of both systems."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ REFUSALS = 3
 
 
 def test_after_each_commit_apples_sqlite_is_helped_to_empty_the_drives_cache(path, samples, monkeypatch):
-    """A piece of a snapshot may wait there for the next commit."""
+    """Snapshot chunks are exempt: they may stay in the cache until the next commit."""
     asked = []
     monkeypatch.setattr(sqlite_file, "is_apple_build", lambda connection: True)
     storage = SqliteStorage(path)
@@ -48,7 +48,9 @@ def test_apples_build_is_known_by_the_id_of_its_source():
 
 
 class Scanner:
-    """Refuses the first tries to link, rename or delete each new file, as Windows does while somebody reads it."""
+    """Fails the first attempts to link, rename or delete each new file, as Windows does while a scanner has it
+    open.
+    """
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch, refusals: int = REFUSALS) -> None:
         self.tries: dict[tuple[str, str], int] = {}
