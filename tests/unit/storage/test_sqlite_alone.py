@@ -340,7 +340,7 @@ def test_a_storage_that_is_taken_away_says_so(tmp_path, what):
             assert storage.get_note("a") == b"3"
 
 
-@pytest.mark.skipif(os.name != "posix", reason="modes say nothing there")
+@pytest.mark.skipif(os.name != "posix", reason="file modes apply only on POSIX systems")
 def test_a_storage_that_everybody_could_read_is_for_its_owner_alone_from_now_on(tmp_path):
     path = tmp_path / "a.db"
     SqliteStorage(path).close()

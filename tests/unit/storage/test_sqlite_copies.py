@@ -94,7 +94,7 @@ def test_a_new_storage_has_its_note_before_it_has_an_identity(path, samples, mon
     storage.found(samples.identity, samples.hard_state)
     with closing(sqlite3.connect(f"file:{path}?mode=ro&immutable=1", uri=True)) as alone:
         names = {name for (name,) in alone.execute("SELECT name FROM record")}
-    assert names == {"place"}, "it is in the main file, not only in the log"
+    assert names == {"place"}, "the location must be in the main file, not only in the write-ahead log"
     storage.close()
 
 
@@ -160,12 +160,12 @@ def test_nothing_in_the_file_names_the_machine(path):
     content = [path.with_name(name).read_bytes() for name in ("a.db", "b.db")]
     assert not any(found in each or found.hex().encode() in each for each in content)
     first, second = (location_of(path.with_name(name), found) for name in ("a.db", "b.db"))
-    assert first.machine != second.machine, "nobody can tell that both are of one machine"
+    assert first.machine != second.machine, "two files must not be linkable to one computer"
 
 
 def test_a_copy_of_a_real_file_by_a_real_program_is_refused(path, samples, require):
-    require(machine_id() is not None, "this machine has no id")
-    require(file_system_name(path.parent) in STABLE_INODE_FILE_SYSTEMS, "this file system has no lasting numbers")
+    require(machine_id() is not None, "this computer has no machine id")
+    require(file_system_name(path.parent) in STABLE_INODE_FILE_SYSTEMS, "inode numbers are not stable here")
     storage = SqliteStorage(path)
     storage.found(samples.identity, samples.hard_state)
     storage.close()

@@ -78,9 +78,9 @@ def check(path, acknowledged: list[tuple[int, int]]) -> None:
     stored = storage.load()
     round_ = stored.hard_state.term
     last_acknowledged, last_index = acknowledged[-1]
-    assert round_ in (last_acknowledged, last_acknowledged + 1), "a round is there or not"
+    assert round_ in (last_acknowledged, last_acknowledged + 1), "only the unacknowledged round may be in doubt"
     if stored.entries:
-        assert stored.entries[-1].term == round_, "hard state and entries are of one round"
+        assert stored.entries[-1].term == round_, "the hard state and the entries must be from the same round"
         for entry in stored.entries:
             assert entry.command == b"%d" % entry.term * (entry.term % 700)
     if round_ == last_acknowledged:

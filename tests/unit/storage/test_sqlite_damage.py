@@ -176,7 +176,7 @@ def test_every_byte_of_the_files_header_is_refused_or_means_nothing(path, whole,
         damaged = bytearray(content)
         damaged[where] ^= mask
         found.append(outcome(path, bytes(damaged), whole))
-    assert found[:16] == ["refused"] * 16, "the magic word"
+    assert found[:16] == ["refused"] * 16, "damage to the magic string must be detected"
     assert found.count("refused") >= 24
 
 
@@ -225,4 +225,4 @@ def test_a_flipped_bit_is_refused_or_means_nothing(path, whole, seed):
             finally:
                 storage.close()
         assert path.read_bytes() == damaged
-    assert found, "no flip did anything: this test tests nothing"
+    assert found, "no flip was detected, so the test is vacuous"

@@ -42,7 +42,7 @@ def test_a_full_disk_refuses_a_write_whole_and_goes_on_when_there_is_room(small_
     text = str(caught.value)
     assert str(path) in text and "free some space" in text and "\n" not in text
     assert last > 2
-    assert len(storage.load().entries) == last, "still readable, and only what was accepted is there"
+    assert len(storage.load().entries) == last, "exactly the successful writes must be readable"
     with pytest.raises(StorageFailed):
         storage.save_snapshot(samples.meta(2), [b"s" * 2_000_000], replaces_log=False)
     ballast.unlink()

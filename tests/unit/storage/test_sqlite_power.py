@@ -86,7 +86,7 @@ def lives(path: Path, number: int) -> bytes:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(sys.platform == "win32", reason="fork and SIGKILL are of POSIX")
+@pytest.mark.skipif(sys.platform == "win32", reason="fork and SIGKILL require POSIX")
 def test_a_kill_before_any_statement_leaves_what_was_acknowledged(tmp_path, held):
     number, told, torn = 0, b"", 0
     while not told.endswith(b"!"):
@@ -99,7 +99,7 @@ def test_a_kill_before_any_statement_leaves_what_was_acknowledged(tmp_path, held
         torn += found != held[done]
         path.unlink()
     assert number > 3 * len(held), "most steps have several statements"
-    assert torn < number / 4, "before its COMMIT nothing of a step is there"
+    assert torn < number / 4, "a step must not be visible before its COMMIT"
 
 
 # Power failures.

@@ -13,7 +13,7 @@ from failover.errors import StorageFailed
 from failover.storage import drive_cache, scanned_files, sqlite_file
 from failover.storage.sqlite import CHUNK_SIZE, SqliteStorage
 
-fcntl = pytest.importorskip("fcntl", reason="Windows has none, and needs none")
+fcntl = pytest.importorskip("fcntl", reason="Windows neither has nor needs fcntl")
 REFUSALS = 3
 
 
