@@ -10,7 +10,7 @@ from failover.raft.effects import HardState, Write
 from failover.raft.messages import Entry
 
 
-def test_a_new_storage_is_nobody_and_holds_nothing(kept):
+def test_new_storage_has_no_identity_and_is_empty(kept):
     storage = kept.storage
     assert storage.identity() is None
     assert storage.snapshot_meta() is None
@@ -30,14 +30,14 @@ def test_an_identity_is_written_once_and_kept(kept, samples):
     assert storage.load().hard_state == samples.hard_state
 
 
-def test_incarnations_rise_with_every_run_and_never_fall(kept):
+def test_incarnations_increase_with_every_start(kept):
     assert kept.storage.begin_incarnation(1) == (0, 1)
     assert kept.reopen().begin_incarnation(1) == (1, 2)
     assert kept.reopen().begin_incarnation(1000) == (2, 1000)
     assert kept.reopen().begin_incarnation(5) == (1000, 1001)
 
 
-def test_hard_state_and_entries_come_back_as_they_were(kept, samples):
+def test_hard_state_and_entries_round_trip(kept, samples):
     joint = Entry(LogIndex(3), Term(2), b"", samples.membership)
     no_op = Entry(LogIndex(4), Term(2))
     entries = (*samples.entries(1, 2), joint, no_op, samples.entry(5, 2, b"x" * 70_000))
@@ -47,7 +47,7 @@ def test_hard_state_and_entries_come_back_as_they_were(kept, samples):
     assert stored.entries == entries
 
 
-def test_the_last_hard_state_of_a_batch_counts(kept):
+def test_the_last_hard_state_in_a_batch_wins(kept):
     states = [HardState(Term(number)) for number in range(1, 4)]
     kept.storage.write(tuple(Write(number, hard_state=state) for number, state in enumerate(states)))
     assert kept.reopen().load().hard_state == states[-1]
@@ -65,7 +65,7 @@ def test_one_write_truncates_and_then_appends(kept, samples):
     assert kept.reopen().load().entries == samples.entries(1, 2) + samples.entries(3, 4, term=2)
 
 
-def test_a_place_overwritten_twice_holds_the_last_entry(kept, samples):
+def test_an_index_overwritten_twice_holds_the_last_entry(kept, samples):
     """The ABA problem of raft-bugs 67 and 68: index 3 is written in terms 1, 2 and 3, within and across
     batches.
     """
@@ -93,7 +93,7 @@ def test_a_log_may_be_truncated_to_nothing_and_grow_again(kept, samples):
 
 
 @pytest.mark.parametrize("first", [1, 3, 5])
-def test_entries_that_do_not_follow_on_are_refused_whole(kept, samples, first):
+def test_non_contiguous_entries_are_rejected_atomically(kept, samples, first):
     kept.storage.write(samples.append(1, 3))
     with pytest.raises(AssertionError):
         kept.storage.write((Write(2, hard_state=samples.hard_state), *samples.append(first, first)))
@@ -102,7 +102,7 @@ def test_entries_that_do_not_follow_on_are_refused_whole(kept, samples, first):
     assert stored.hard_state == HardState()
 
 
-def test_a_batch_with_a_wrong_write_does_nothing_of_the_right_ones(kept, samples):
+def test_one_invalid_write_rolls_back_the_whole_batch(kept, samples):
     with pytest.raises(AssertionError):
         kept.storage.write((*samples.append(1, 2), *samples.append(4, 4)))
     assert kept.storage.load().entries == ()
@@ -110,7 +110,7 @@ def test_a_batch_with_a_wrong_write_does_nothing_of_the_right_ones(kept, samples
     assert kept.reopen().load().entries == samples.entries(1, 1)
 
 
-def test_a_snapshot_of_ones_own_leaves_the_log_until_it_is_compacted(kept, samples):
+def test_a_local_snapshot_keeps_the_log_until_compaction(kept, samples):
     storage = kept.storage
     storage.write(samples.append(1, 10))
     storage.save_snapshot(samples.meta(6), [b"the ", b"", b"state"], replaces_log=False)
@@ -130,7 +130,7 @@ def test_compaction_comes_after_the_appends_of_its_write(kept, samples):
     assert kept.reopen().load().entries == samples.entries(5, 6)
 
 
-def test_a_fully_compacted_log_goes_on_after_the_snapshot(kept, samples):
+def test_a_fully_compacted_log_continues_after_the_snapshot(kept, samples):
     kept.storage.write(samples.append(1, 4))
     kept.storage.save_snapshot(samples.meta(4), [b"s"], replaces_log=False)
     kept.storage.write((Write(2, compact_to=LogIndex(4)),))
@@ -142,7 +142,7 @@ def test_a_fully_compacted_log_goes_on_after_the_snapshot(kept, samples):
     assert kept.reopen().load().entries == samples.entries(5, 5)
 
 
-def test_what_no_snapshot_covers_is_not_compacted(kept, samples):
+def test_entries_beyond_the_snapshot_cannot_be_compacted(kept, samples):
     kept.storage.write(samples.append(1, 4))
     kept.storage.save_snapshot(samples.meta(2), [b"s"], replaces_log=False)
     with pytest.raises(AssertionError):
@@ -150,7 +150,7 @@ def test_what_no_snapshot_covers_is_not_compacted(kept, samples):
     assert kept.reopen().load().entries == samples.entries(1, 4)
 
 
-def test_what_a_snapshot_covers_is_not_truncated(kept, samples):
+def test_entries_covered_by_the_snapshot_cannot_be_truncated(kept, samples):
     kept.storage.write(samples.append(1, 4))
     kept.storage.save_snapshot(samples.meta(2), [b"s"], replaces_log=False)
     with pytest.raises(AssertionError):
@@ -174,7 +174,7 @@ def test_a_snapshot_from_another_member_keeps_what_follows_a_matching_entry(kept
     assert kept.reopen().load().entries == samples.entries(7, 10)
 
 
-def test_a_snapshot_at_the_place_of_the_stored_one_keeps_what_follows(kept, samples):
+def test_a_snapshot_at_the_same_index_keeps_the_later_entries(kept, samples):
     kept.storage.save_snapshot(samples.meta(6), [b"one"], replaces_log=True)
     kept.storage.write(samples.append(7, 8))
     kept.storage.save_snapshot(samples.meta(6), [b"again"], replaces_log=True)
@@ -183,7 +183,7 @@ def test_a_snapshot_at_the_place_of_the_stored_one_keeps_what_follows(kept, samp
     assert b"".join(storage.read_snapshot()) == b"again"
 
 
-def test_a_snapshot_far_ahead_starts_the_log_anew(kept, samples):
+def test_a_snapshot_far_ahead_resets_the_log(kept, samples):
     kept.storage.write(samples.append(1, 2))
     kept.storage.save_snapshot(samples.meta(1000, last_term=4), [b"s"], replaces_log=True)
     storage = kept.reopen()
@@ -191,7 +191,7 @@ def test_a_snapshot_far_ahead_starts_the_log_anew(kept, samples):
     storage.write(samples.append(1001, 1001, term=4))
 
 
-def test_ones_own_snapshot_never_takes_the_place_of_a_newer_one(kept, samples):
+def test_a_local_snapshot_never_replaces_a_newer_one(kept, samples):
     """A newer snapshot arrives while a local one is still being written (raft-bugs 84)."""
     storage = kept.storage
     storage.write(samples.append(1, 4))
@@ -219,7 +219,7 @@ def test_a_snapshot_that_cannot_be_finished_changes_nothing(kept, samples):
     assert b"".join(storage.read_snapshot()) == b"old"
 
 
-def test_writes_go_on_while_a_snapshot_is_stored_in_pieces(kept, samples):
+def test_writes_continue_while_a_snapshot_is_saved_in_chunks(kept, samples):
     storage = kept.storage
     storage.write(samples.append(1, 2))
     writer = storage.snapshot_writer()
@@ -249,7 +249,7 @@ def test_beginning_a_snapshot_abandons_the_one_before(kept, samples):
     assert b"".join(kept.reopen().read_snapshot()) == b"second"
 
 
-def test_reading_a_snapshot_that_was_replaced_meanwhile_says_so(kept, samples):
+def test_reading_a_snapshot_fails_if_it_is_replaced_midway(kept, samples):
     storage = kept.storage
     storage.write(samples.append(1, 4))
     storage.save_snapshot(samples.meta(2), [b"a" * 300_000, b"b" * 300_000], replaces_log=False)
@@ -262,13 +262,13 @@ def test_reading_a_snapshot_that_was_replaced_meanwhile_says_so(kept, samples):
 
 
 @pytest.mark.parametrize("size", [0, 1, 256 * 1024 - 1, 256 * 1024, 256 * 1024 + 1, 1_000_000])
-def test_snapshots_of_any_size_come_back_whole(kept, samples, size):
+def test_snapshots_of_any_size_round_trip(kept, samples, size):
     state = (b"0123456789" * (size // 10 + 1))[:size]
     kept.storage.save_snapshot(samples.meta(5), [state], replaces_log=True)
     assert b"".join(kept.reopen().read_snapshot()) == state
 
 
-def test_notes_are_kept_by_key(kept):
+def test_metadata_records_are_stored_by_key(kept):
     kept.storage.set_note("address", b"one")
     kept.storage.set_note("secret", b"")
     kept.storage.set_note("address", b"two")
@@ -277,12 +277,12 @@ def test_notes_are_kept_by_key(kept):
     assert storage.get_note("identity") is None
 
 
-def test_a_storage_may_be_closed_twice(kept):
+def test_closing_twice_is_harmless(kept):
     kept.storage.close()
     kept.storage.close()
 
 
-def test_a_storage_that_begins_anew_is_still_who_it_was_and_holds_no_log(kept, samples):
+def test_a_reset_keeps_the_identity_and_clears_the_log(kept, samples):
     kept.storage.found(samples.identity, samples.hard_state)
     kept.storage.begin_incarnation(7)
     kept.storage.write(samples.append(1, 5))

@@ -36,27 +36,27 @@ def found_in(path: Path) -> object:
     return found
 
 
-def test_todays_code_finds_what_was_written_then(golden):
+def test_the_golden_file_still_reads_as_expected(golden):
     assert found_in(golden) == json.loads(SAYS.read_text(encoding="utf-8"))
 
 
-def test_todays_code_writes_what_it_finds_there(golden, tmp_path):
+def test_a_regenerated_file_has_the_same_contents_as_the_golden_file(golden, tmp_path):
     """A failure means that the generator no longer matches the file. Run make_golden.py and review the diff."""
     write(tmp_path / "anew.db")
     assert found_in(tmp_path / "anew.db") == found_in(golden)
 
 
-def test_reading_it_twice_changes_nothing_of_it(golden):
+def test_reading_the_golden_file_twice_gives_the_same_result(golden):
     assert found_in(golden) == found_in(golden)
 
 
-def test_the_incarnation_goes_on_after_it(golden):
+def test_incarnations_continue_from_the_golden_file(golden):
     storage = SqliteStorage(golden, machine=lambda: None)
     assert storage.begin_incarnation(5) == (1_700_000_000_123, 1_700_000_000_124)
     storage.close()
 
 
-def test_it_holds_every_kind_of_record_and_part_of_a_membership():
+def test_the_golden_log_covers_every_record_kind_and_membership_field():
     entries = list(story())
     records = [RECORDS.decode_untrusted(entry.command) for entry in entries if entry.command]
     actions = [ACTIONS.decode_untrusted(each.action) for each in records if isinstance(each, SystemCommand)]
@@ -66,7 +66,7 @@ def test_it_holds_every_kind_of_record_and_part_of_a_membership():
         assert any(entry.membership and getattr(entry.membership, part) for entry in entries), part
 
 
-def test_an_inspection_shows_it(golden):
+def test_the_golden_file_can_be_inspected(golden):
     found = inspect_storage(golden)
     assert (found.first, found.last, found.snapshot.last_index, found.incarnation) == (
         11,
@@ -77,7 +77,7 @@ def test_an_inspection_shows_it(golden):
     assert found.place == "elsewhere" and set(found.notes) == {"cluster", "port", "ticket", "met"}
 
 
-async def test_a_member_resumes_from_it(golden):
+async def test_a_member_resumes_from_the_golden_file(golden):
     """The member is one of two voters and runs alone, so it loads its state but cannot become host."""
     async with failover.open_member(Sayings(), storage=golden, bind="127.0.0.1") as member:
         status = member.status()
@@ -86,6 +86,6 @@ async def test_a_member_resumes_from_it(golden):
         assert not member.is_host
 
 
-def test_what_is_compared_has_names_for_all_fields():
+def test_the_comparison_includes_every_field_by_name():
     assert says(Secrets(1, b"p" * 32, b"g" * 32)) == {"version": 1, "psk": "70" * 32, "entry_key": "67" * 32}
     assert says(PLACE)["file"] == 262_145

@@ -23,7 +23,7 @@ def filled(path, samples):
     return storage
 
 
-def test_it_says_what_is_there(path, filled, samples):
+def test_inspection_reports_the_contents(path, filled, samples):
     filled.close()
     before, names = path.read_bytes(), os.listdir(path.parent)
     seen = inspect_storage(path)
@@ -38,7 +38,7 @@ def test_it_says_what_is_there(path, filled, samples):
     assert os.listdir(path.parent) == names
 
 
-def test_a_storage_in_use_says_so_and_stays_usable(path, filled, samples):
+def test_inspecting_an_open_file_raises_and_leaves_it_usable(path, filled, samples):
     with pytest.raises(StorageInUse):
         inspect_storage(path)
     filled.write(samples.append(21, 21))
@@ -46,7 +46,7 @@ def test_a_storage_in_use_says_so_and_stays_usable(path, filled, samples):
     assert inspect_storage(path).last == 21
 
 
-def test_what_a_crash_left_in_the_log_is_seen_and_stays_there(path):
+def test_inspection_reads_a_write_ahead_log_left_by_a_crash_without_changing_it(path):
     script = """
 import os, sys
 from failover.ids import LogIndex, Term
@@ -67,13 +67,13 @@ os._exit(1)
     assert os.listdir(path.parent) == [path.name]
 
 
-def test_a_new_storage_is_nobodys(path):
+def test_a_new_file_has_no_identity(path):
     SqliteStorage(path).close()
     seen = inspect_storage(path)
     assert (seen.member, seen.snapshot, seen.membership, seen.last) == (None, None, None, 0)
 
 
-def test_nothing_is_made_where_nothing_is(path):
+def test_inspecting_a_missing_file_does_not_create_it(path):
     with pytest.raises(StorageFailed, match="no such file"):
         inspect_storage(path)
     assert not path.exists()

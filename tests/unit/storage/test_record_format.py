@@ -34,18 +34,18 @@ def memberships(draw) -> Membership:
 
 
 @given(memberships())
-def test_memberships_come_back(membership):
+def test_memberships_round_trip(membership):
     packed = records.pack_membership(membership)
     assert records.unpack_membership_untrusted(packed) == membership
 
 
 @given(st.builds(HardState, numbers.map(Term), st.none() | ids, st.floats(0, 10)))
-def test_hard_states_come_back(state):
+def test_hard_states_round_trip(state):
     assert records.unpack_hard_state_untrusted(records.pack_hard_state(state)) == state
 
 
 @given(memberships(), st.tuples(numbers, numbers), numbers, numbers, numbers)
-def test_snapshots_come_back(membership, indexes, term, first, count):
+def test_snapshot_records_round_trip(membership, indexes, term, first, count):
     lower, upper = sorted(indexes)
     meta = SnapshotMeta(LogIndex(upper), Term(term), membership, LogIndex(lower))
     packed = records.pack_snapshot(meta, first, count)
@@ -53,7 +53,7 @@ def test_snapshots_come_back(membership, indexes, term, first, count):
 
 
 @given(ids, ids, st.binary(min_size=16, max_size=16))
-def test_identities_come_back(member, key, cluster):
+def test_identities_round_trip(member, key, cluster):
     identity = Identity(member, key, ClusterId(cluster))
     assert records.unpack_identity_untrusted(records.pack_identity(identity)) == identity
 
@@ -69,7 +69,7 @@ def test_identities_come_back(member, key, cluster):
     ],
 )
 @given(data=st.binary(max_size=200))
-def test_any_bytes_are_read_or_refused_with_the_one_exception(unpack, data):
+def test_arbitrary_bytes_raise_nothing_but_malformed_bytes(unpack, data):
     with suppress(MalformedBytes):
         unpack(data)
 
@@ -92,13 +92,13 @@ A, B = b"a" * 32, b"b" * 32
         b"\0\2" + b"\0\0" * 3 + A + B + B + B,  # duplicate witness
     ],
 )
-def test_each_membership_has_one_form(packed):
+def test_invalid_or_non_canonical_memberships_are_rejected(packed):
     with pytest.raises(MalformedBytes):
         records.unpack_membership_untrusted(packed)
 
 
 @given(st.binary(max_size=60), st.data())
-def test_a_sealed_record_fits_its_name_and_no_changed_bit(record, data):
+def test_the_record_checksum_detects_a_wrong_name_or_a_flipped_bit(record, data):
     sealed = records.seal(record, "name")
     assert records.unseal_untrusted(sealed, "name") == record
     bit = data.draw(st.integers(0, len(sealed) * 8 - 1))

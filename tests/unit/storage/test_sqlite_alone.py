@@ -40,7 +40,7 @@ def in_second_process(path) -> str:
     return done.stdout
 
 
-def test_a_second_process_hears_at_once_that_the_storage_is_in_use(path, samples):
+def test_a_second_process_fails_immediately_with_storage_in_use(path, samples):
     storage = SqliteStorage(path)
     storage.write(samples.append(1, 3))
     text = in_second_process(path)
@@ -61,7 +61,7 @@ def test_a_second_object_in_the_same_process_is_kept_out_and_does_not_break_the_
     storage.close()
 
 
-def test_directories_are_made_and_the_file_is_for_its_owner_alone(tmp_path):
+def test_directories_are_created_and_the_file_is_owner_only(tmp_path):
     folder = "games #2?" if os.name == "posix" else "games #2"  # Windows does not allow "?" in names
     path = tmp_path / "player one" / folder / "50% ö.db"
     storage = SqliteStorage(path)
@@ -77,13 +77,13 @@ def test_directories_are_made_and_the_file_is_for_its_owner_alone(tmp_path):
     assert os.listdir(path.parent) == ["50% ö.db"]
 
 
-def test_a_path_may_be_text(tmp_path, samples):
+def test_the_path_may_be_a_string(tmp_path, samples):
     storage = SqliteStorage(str(tmp_path / "game.db"))
     storage.write(samples.append(1, 1))
     storage.close()
 
 
-def test_a_relative_path_is_one_file_wherever_the_process_goes_later(tmp_path, samples, monkeypatch):
+def test_a_relative_path_survives_a_change_of_working_directory(tmp_path, samples, monkeypatch):
     monkeypatch.chdir(tmp_path)
     storage = SqliteStorage("game.db")
     monkeypatch.chdir("/")
@@ -94,7 +94,7 @@ def test_a_relative_path_is_one_file_wherever_the_process_goes_later(tmp_path, s
     storage.close()
 
 
-def test_a_closed_storage_says_so(path, samples):
+def test_using_closed_storage_raises_closed(path, samples):
     storage = SqliteStorage(path)
     storage.close()
     for call in (storage.load, storage.identity, lambda: storage.write(samples.append(1, 1))):
@@ -102,7 +102,7 @@ def test_a_closed_storage_says_so(path, samples):
             call()
 
 
-def test_it_may_be_used_from_one_thread_after_another(path, samples):
+def test_storage_can_be_used_from_different_threads_in_turn(path, samples):
     storage = SqliteStorage(path)
     for index in range(1, 4):
         thread = threading.Thread(target=storage.write, args=(samples.append(index, index),))
@@ -123,7 +123,7 @@ def test_the_write_ahead_log_stays_bounded(path, samples):
     assert largest < 6 * 1024 * 1024
 
 
-def test_a_compacted_log_makes_room_that_is_used_again(path, samples):
+def test_space_freed_by_compaction_is_reused(path, samples):
     storage = SqliteStorage(path)
     for round_ in range(6):
         first = round_ * 100 + 1
@@ -152,7 +152,7 @@ def compacted(path, samples):
     storage.close()
 
 
-def test_no_write_deletes_all_that_was_compacted(compacted, samples):
+def test_compacted_entries_are_deleted_incrementally(compacted, samples):
     """All members compact at the same index, so one large deletion would delay the next commit on all of them."""
     left = [rows_of_the_log(compacted)[1]]
     while rows_of_the_log(compacted)[0] <= 60:
@@ -172,12 +172,12 @@ def test_a_write_of_any_size_stores_each_entry_once(path, samples, count):
         assert tuple(storage.load().entries) == entries
 
 
-def test_who_writes_much_deletes_more_than_he_writes(compacted, samples):
+def test_a_large_write_deletes_more_compacted_entries_than_it_adds(compacted, samples):
     compacted.write((Write(1, entries=tuple(samples.entry(index, 1, b"x" * 65_536) for index in range(65, 75))),))
     assert rows_of_the_log(compacted) == (25, 74 - 24)
 
 
-def test_what_is_compacted_and_not_deleted_yet_is_in_no_log(compacted, path, samples):
+def test_compacted_entries_awaiting_deletion_are_not_loaded(compacted, path, samples):
     compacted.close()
     storage = SqliteStorage(path)
     assert [entry.index for entry in storage.load().entries] == [61, 62, 63, 64]
@@ -189,7 +189,7 @@ def test_what_is_compacted_and_not_deleted_yet_is_in_no_log(compacted, path, sam
     storage.close()
 
 
-def test_a_snapshot_of_another_member_takes_the_place_of_a_log_that_was_not_deleted_yet(compacted, path, samples):
+def test_a_received_snapshot_replaces_a_log_with_pending_deletions(compacted, path, samples):
     compacted.save_snapshot(samples.meta(100), [b"z"], replaces_log=True)
     compacted.write((Write(1, entries=samples.entries(101, 102)),))
     compacted.close()
@@ -198,7 +198,7 @@ def test_a_snapshot_of_another_member_takes_the_place_of_a_log_that_was_not_dele
     storage.close()
 
 
-def test_pieces_of_an_unfinished_snapshot_are_removed_at_the_next_load(path, samples):
+def test_chunks_of_an_unfinished_snapshot_are_removed_at_the_next_load(path, samples):
     storage = SqliteStorage(path)
     storage.write(samples.append(1, 3))
     storage.save_snapshot(samples.meta(2), [b"good" * 100_000], replaces_log=False)
@@ -216,7 +216,7 @@ def test_pieces_of_an_unfinished_snapshot_are_removed_at_the_next_load(path, sam
 
 
 @pytest.mark.parametrize("suffix", ["-wal", "-journal"])
-def test_a_log_without_its_file_is_not_taken_for_the_log_of_a_new_one(path, suffix):
+def test_a_leftover_journal_is_not_applied_to_a_new_file(path, suffix):
     left_over = path.with_name(path.name + suffix)
     left_over.write_bytes(b"something")
     with pytest.raises(StorageCorrupt, match="missing"):
@@ -225,19 +225,19 @@ def test_a_log_without_its_file_is_not_taken_for_the_log_of_a_new_one(path, suff
     assert not path.exists()
 
 
-def test_a_directory_that_cannot_be_made_is_named(tmp_path):
+def test_a_directory_that_cannot_be_created_is_reported(tmp_path):
     (tmp_path / "file").write_text("no directory")
     with pytest.raises(StorageFailed, match="file"):
         SqliteStorage(tmp_path / "file" / "game.db")
 
 
-def test_a_name_of_ten_thousand_characters_gets_one_clear_line(tmp_path):
+def test_an_overlong_file_name_raises_a_one_line_error(tmp_path):
     with pytest.raises(StorageFailed) as caught:
         SqliteStorage(tmp_path / ("x" * 10_000))
     assert "\n" not in str(caught.value)
 
 
-def test_pieces_of_a_snapshot_are_synced_now_and_then_and_all_else_at_once(tmp_path, samples):
+def test_snapshot_chunks_are_synced_periodically_and_other_writes_immediately(tmp_path, samples):
     """A chunk lost to a power failure does no harm, but a lost vote could elect two leaders."""
     storage = SqliteStorage(tmp_path / "game.db")
     connection, full, normal = storage._connection(), 2, 1
@@ -294,7 +294,7 @@ os._exit(1)
 """
 
 
-def test_a_game_that_reads_its_own_file_lets_nobody_else_in(tmp_path):
+def test_the_lock_survives_when_the_game_reads_its_own_file(tmp_path):
     """Copying, zipping or hashing the file in this process closes a descriptor, which releases SQLite's own
     lock.
     """
@@ -308,7 +308,7 @@ def test_a_game_that_reads_its_own_file_lets_nobody_else_in(tmp_path):
 
 
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="this system does not fork")
-def test_a_helper_process_that_outlives_the_game_does_not_keep_the_storage(tmp_path):
+def test_a_helper_process_that_outlives_the_game_does_not_keep_the_lock(tmp_path):
     path = tmp_path / "a.db"
     program = [sys.executable, "-c", OPENS_AND_FORKS, str(path)]
     with subprocess.Popen(program, stdout=subprocess.PIPE, text=True, start_new_session=True) as game:
@@ -321,7 +321,7 @@ def test_a_helper_process_that_outlives_the_game_does_not_keep_the_storage(tmp_p
 
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows does not let an open file be deleted or moved")
 @pytest.mark.parametrize("what", ["deleted", "moved", "replaced"])
-def test_a_storage_that_is_taken_away_says_so(tmp_path, what):
+def test_a_write_fails_if_the_file_was_deleted_moved_or_replaced(tmp_path, what):
     path, elsewhere = tmp_path / "a.db", tmp_path / "elsewhere.db"
     with closing(SqliteStorage(path)) as storage:
         storage.set_note("a", b"1")
@@ -341,7 +341,7 @@ def test_a_storage_that_is_taken_away_says_so(tmp_path, what):
 
 
 @pytest.mark.skipif(os.name != "posix", reason="file modes apply only on POSIX systems")
-def test_a_storage_that_everybody_could_read_is_for_its_owner_alone_from_now_on(tmp_path):
+def test_opening_a_world_readable_file_makes_it_owner_only(tmp_path):
     path = tmp_path / "a.db"
     SqliteStorage(path).close()
     path.chmod(0o644)
@@ -349,7 +349,7 @@ def test_a_storage_that_everybody_could_read_is_for_its_owner_alone_from_now_on(
     assert stat.S_IMODE(path.stat().st_mode) == 0o600
 
 
-def test_a_storage_whose_mode_cannot_be_changed_opens_all_the_same(tmp_path, monkeypatch):
+def test_a_file_opens_even_if_its_mode_cannot_be_changed(tmp_path, monkeypatch):
     """The file systems on USB sticks often do not support modes."""
     path = tmp_path / "a.db"
     SqliteStorage(path).close()
@@ -371,7 +371,7 @@ def test_a_storage_whose_mode_cannot_be_changed_opens_all_the_same(tmp_path, mon
     ],
 )
 @pytest.mark.filterwarnings("ignore:pathlib.PurePath.as_uri:DeprecationWarning")  # the library passes a Path
-def test_a_folder_on_a_server_is_part_of_the_path(path, as_sqlite_takes_it):
+def test_the_server_of_a_unc_path_goes_in_the_uri_path(path, as_sqlite_takes_it):
     """SQLite rejects a URI with an authority, and that error would be reported as corruption."""
     uri = urlsplit(uri_of(PureWindowsPath(path)))
     assert (uri.netloc, unquote(uri.path)) == ("", as_sqlite_takes_it)

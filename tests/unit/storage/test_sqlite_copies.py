@@ -61,14 +61,14 @@ def refused(path: Path) -> str:
     return str(caught.value)
 
 
-def test_a_copy_of_a_closed_storage_is_refused_and_says_what_to_do(original):
+def test_a_copy_of_a_closed_file_is_rejected_with_a_remedy(original):
     copy = original.with_name("copy.db")
     shutil.copy2(original, copy)
     assert "join again with a ticket and a new file" in refused(copy)
     open_here(original).close()
 
 
-def test_a_copy_of_an_open_storage_without_its_log_is_refused(original, samples):
+def test_a_copy_of_an_open_file_without_its_write_ahead_log_is_rejected(original, samples):
     storage = open_here(original)
     storage.write(samples.append(11, 20))
     copy = original.with_name("copy.db")
@@ -77,7 +77,7 @@ def test_a_copy_of_an_open_storage_without_its_log_is_refused(original, samples)
     storage.close()
 
 
-def test_a_copy_of_an_open_storage_with_its_log_is_refused(original, samples):
+def test_a_copy_of_an_open_file_with_its_write_ahead_log_is_rejected(original, samples):
     storage = open_here(original)
     storage.write(samples.append(11, 20))
     for suffix in ("", "-wal"):
@@ -87,7 +87,7 @@ def test_a_copy_of_an_open_storage_with_its_log_is_refused(original, samples):
     storage.close()
 
 
-def test_a_new_storage_has_its_note_before_it_has_an_identity(path, samples, monkeypatch):
+def test_a_new_file_records_its_location_before_its_identity(path, samples, monkeypatch):
     """Even after a crash, any copy of the file that has an identity also has the location record."""
     monkeypatch.setattr(place, "file_system_name", lambda path: "ext4")
     storage = open_here(path)
@@ -98,7 +98,7 @@ def test_a_new_storage_has_its_note_before_it_has_an_identity(path, samples, mon
     storage.close()
 
 
-def test_a_backup_in_the_place_of_the_original_is_the_same_file(original, samples):
+def test_a_backup_restored_in_place_is_accepted(original, samples):
     """This case cannot be detected locally. The peers detect it instead."""
     backup = original.read_bytes()
     storage = open_here(original)
@@ -108,14 +108,14 @@ def test_a_backup_in_the_place_of_the_original_is_the_same_file(original, sample
     open_here(original).close()
 
 
-def test_a_moved_or_renamed_file_is_the_same(original):
+def test_a_moved_or_renamed_file_is_accepted(original):
     elsewhere = original.parent / "somewhere" / "else.db"
     elsewhere.parent.mkdir()
     original.rename(elsewhere)
     open_here(elsewhere).close()
 
 
-def test_on_another_machine_it_runs_and_from_then_on_belongs_there(original):
+def test_a_copy_on_another_computer_is_accepted_and_records_its_new_location(original):
     copy = original.with_name("copy.db")
     shutil.copyfile(original, copy)
     SqliteStorage(copy, machine=another_machine).close()
@@ -126,7 +126,7 @@ def test_on_another_machine_it_runs_and_from_then_on_belongs_there(original):
 
 
 @pytest.mark.parametrize("change", ["device", "file_system"])
-def test_on_another_file_system_it_runs(original, monkeypatch, change):
+def test_a_copy_on_another_file_system_is_accepted(original, monkeypatch, change):
     copy = original.with_name("copy.db")
     shutil.copyfile(original, copy)
     real = location_of
@@ -140,20 +140,20 @@ def test_on_another_file_system_it_runs(original, monkeypatch, change):
 
 
 @pytest.mark.parametrize("kind", ["vfat", "fuse.sshfs", "overlay", "cifs", "9p", ""])
-def test_where_files_have_no_lasting_numbers_it_runs(original, monkeypatch, kind):
+def test_a_copy_is_accepted_without_stable_inode_numbers(original, monkeypatch, kind):
     copy = original.with_name("copy.db")
     shutil.copyfile(original, copy)
     monkeypatch.setattr(place, "file_system_name", lambda path: kind)
     open_here(copy).close()
 
 
-def test_without_an_id_of_the_machine_it_runs(original):
+def test_a_copy_is_accepted_without_a_machine_id(original):
     copy = original.with_name("copy.db")
     shutil.copyfile(original, copy)
     SqliteStorage(copy, machine=lambda: None).close()
 
 
-def test_nothing_in_the_file_names_the_machine(path):
+def test_the_file_does_not_reveal_the_machine_id(path):
     found = b"the id of this machine"
     for name in ("a.db", "b.db"):
         SqliteStorage(path.with_name(name), machine=lambda: found).close()
@@ -163,7 +163,7 @@ def test_nothing_in_the_file_names_the_machine(path):
     assert first.machine != second.machine, "two files must not be linkable to one computer"
 
 
-def test_a_copy_of_a_real_file_by_a_real_program_is_refused(path, samples, require):
+def test_a_copy_made_with_the_system_copy_command_is_rejected(path, samples, require):
     require(machine_id() is not None, "this computer has no machine id")
     require(file_system_name(path.parent) in STABLE_INODE_FILE_SYSTEMS, "inode numbers are not stable here")
     storage = SqliteStorage(path)
@@ -180,7 +180,7 @@ def test_a_copy_of_a_real_file_by_a_real_program_is_refused(path, samples, requi
         SqliteStorage(path)
 
 
-def test_an_inspection_says_whether_it_is_where_it_was(path, samples):
+def test_inspection_reports_whether_the_file_is_a_copy(path, samples):
     storage = SqliteStorage(path)
     storage.found(samples.identity, samples.hard_state)
     storage.set_note("met", b"")
@@ -192,7 +192,7 @@ def test_an_inspection_says_whether_it_is_where_it_was(path, samples):
     assert inspect_storage(copy).place == ("copied" if known else "elsewhere")
 
 
-def test_a_place_comes_back_as_it_was(path):
+def test_a_file_location_round_trips(path):
     path.write_bytes(b"")
     found = replace(location_of(path, b"x"), file=2**127, device=2**64 - 1)
     assert unpack_location_untrusted(pack_location(found)) == found

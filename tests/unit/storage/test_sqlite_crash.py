@@ -94,14 +94,14 @@ def check(path, acknowledged: list[tuple[int, int]]) -> None:
 
 
 @pytest.mark.parametrize("seed", by_tier(1, range(6)))
-def test_what_was_acknowledged_survives_a_kill_at_any_moment(path, seed):
+def test_acknowledged_writes_survive_a_kill_at_any_moment(path, seed):
     dice = random.Random(seed)
     for _ in range(3):
         acknowledged = run_until_killed(path, dice)
         check(path, acknowledged)
 
 
-def test_a_kill_while_the_file_is_made_leaves_a_file_or_none(tmp_path):
+def test_a_kill_during_creation_leaves_a_valid_file_or_none(tmp_path):
     """The file gets its final name only when it is complete, so any file with that name can be opened."""
     script = "import sys; from failover.storage.sqlite import SqliteStorage\nprint('go', flush=True)\n"
     script += "for number in range(10_000): SqliteStorage(f'{sys.argv[1]}/{number}.db').close()"

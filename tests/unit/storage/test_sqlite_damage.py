@@ -58,7 +58,7 @@ def change(path, statement: str) -> None:
 
 
 @pytest.mark.parametrize("first", [1, 100, 102])
-def test_a_log_that_does_not_begin_where_it_was_said_to_is_refused(path, samples, whole, first):
+def test_a_log_that_does_not_start_at_its_recorded_index_is_rejected(path, samples, whole, first):
     sealed = records.seal(records.pack_number(first), "log_first").hex()
     change(path, f"UPDATE record SET sealed = x'{sealed}' WHERE name = 'log_first'")
     change(path, "DELETE FROM entry WHERE log_index <= 100")
@@ -68,7 +68,7 @@ def test_a_log_that_does_not_begin_where_it_was_said_to_is_refused(path, samples
 
 
 @pytest.mark.parametrize("content", [b"", b"x", b"My shopping list\n" * 300, b"SQLite format 3\0" + b"\0" * 84])
-def test_what_is_no_database_is_refused(path, content):
+def test_a_file_that_is_not_a_database_is_rejected(path, content):
     path.write_bytes(content)
     assert "move it away and join again with a ticket (the file was not modified)" in str(refused(path))
 
@@ -81,7 +81,7 @@ def test_a_directory_is_refused(path):
 
 
 @pytest.mark.skipif(not hasattr(os, "mkfifo"), reason="Windows has no named pipes in the file system")
-def test_a_pipe_is_refused_and_not_waited_for(path):
+def test_a_named_pipe_is_rejected_without_blocking(path):
     os.mkfifo(path)
     with pytest.raises(StorageCorrupt, match="not a regular file"):
         SqliteStorage(path)
@@ -92,7 +92,7 @@ def test_a_database_of_another_program_is_refused(path):
     assert "another program" in str(refused(path))
 
 
-def test_a_database_of_another_program_keeps_its_unfinished_log(path):
+def test_another_programs_write_ahead_log_is_left_untouched(path):
     with closing(sqlite3.connect(path)) as other:
         other.execute("PRAGMA journal_mode = WAL")
         with other:
@@ -103,7 +103,7 @@ def test_a_database_of_another_program_keeps_its_unfinished_log(path):
         assert log.read_bytes() == before
 
 
-def test_a_file_of_a_newer_version_says_update(path, whole):
+def test_a_file_from_a_newer_version_asks_for_an_update(path, whole):
     change(path, "PRAGMA user_version = 99")
     assert "update the game" in str(refused(path))
 
@@ -169,7 +169,7 @@ def outcome(path, content: bytes, whole: object) -> str:
 
 
 @pytest.mark.parametrize("mask", [0x01, 0x80, 0xFF])
-def test_every_byte_of_the_files_header_is_refused_or_means_nothing(path, whole, mask):
+def test_damage_to_any_header_byte_is_detected_or_harmless(path, whole, mask):
     content = path.read_bytes()
     found = []
     for where in range(100):
@@ -181,7 +181,7 @@ def test_every_byte_of_the_files_header_is_refused_or_means_nothing(path, whole,
 
 
 @pytest.mark.parametrize("way", ["a byte at its start", "a byte within", "zeros", "rubbish", "another page"])
-def test_every_page_is_refused_or_means_nothing(path, whole, way):
+def test_damage_to_any_page_is_detected_or_harmless(path, whole, way):
     """Most pages are full, but some are almost unused, so damage to them can be harmless."""
     content, dice = path.read_bytes(), random.Random(way)
     size = int.from_bytes(content[16:18], "big")
@@ -202,7 +202,7 @@ def test_every_page_is_refused_or_means_nothing(path, whole, way):
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_a_flipped_bit_is_refused_or_means_nothing(path, whole, seed):
+def test_a_flipped_bit_is_detected_or_harmless(path, whole, seed):
     """Every bit is part of a checksummed value, part of SQLite's own structure, or unused."""
     dice = random.Random(seed)
     content = path.read_bytes()

@@ -28,7 +28,7 @@ def small_disk(tmp_path: Path, require) -> Iterator[Path]:
     subprocess.run(["umount", str(tmp_path)], check=True)
 
 
-def test_a_full_disk_refuses_a_write_whole_and_goes_on_when_there_is_room(small_disk, samples):
+def test_a_write_to_a_full_disk_fails_atomically_and_succeeds_once_space_is_freed(small_disk, samples):
     path = small_disk / "game.db"
     ballast = small_disk / "ballast"
     ballast.write_bytes(b"b" * 1_000_000)
@@ -54,7 +54,7 @@ def test_a_full_disk_refuses_a_write_whole_and_goes_on_when_there_is_room(small_
     storage.close()
 
 
-def test_a_piece_of_a_snapshot_that_the_disk_refused_is_added_again(small_disk, samples):
+def test_a_snapshot_chunk_can_be_retried_after_the_disk_was_full(small_disk, samples):
     ballast = small_disk / "ballast"
     ballast.write_bytes(b"b" * 1_000_000)
     storage = SqliteStorage(small_disk / "game.db")
@@ -75,14 +75,14 @@ def test_a_piece_of_a_snapshot_that_the_disk_refused_is_added_again(small_disk, 
     storage.close()
 
 
-def test_a_disk_without_room_for_a_new_storage_is_left_clean(small_disk):
+def test_a_failed_creation_on_a_full_disk_leaves_no_files_behind(small_disk):
     (small_disk / "ballast").write_bytes(b"b" * 2_093_056)
     with pytest.raises(StorageFailed, match="the disk is full"):
         SqliteStorage(small_disk / "game.db")
     assert os.listdir(small_disk) == ["ballast"]
 
 
-def test_a_disk_that_turned_read_only_is_named(small_disk, samples):
+def test_a_read_only_disk_is_reported(small_disk, samples):
     path = small_disk / "game.db"
     storage = SqliteStorage(path)
     storage.write(samples.append(1, 1))
@@ -97,7 +97,7 @@ def test_a_disk_that_turned_read_only_is_named(small_disk, samples):
         subprocess.run(["mount", "-o", "remount,rw", str(small_disk)], check=True)
 
 
-def test_a_limit_on_the_size_of_files_is_like_a_full_disk(path):
+def test_a_file_size_limit_behaves_like_a_full_disk(path):
     """Covers the full-disk case without root, by limiting the size of a child process's files."""
     pytest.importorskip("resource")
     script = """

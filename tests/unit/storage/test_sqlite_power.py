@@ -87,7 +87,7 @@ def lives(path: Path, number: int) -> bytes:
 
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="fork and SIGKILL require POSIX")
-def test_a_kill_before_any_statement_leaves_what_was_acknowledged(tmp_path, held):
+def test_a_kill_before_any_statement_loses_no_acknowledged_write(tmp_path, held):
     number, told, torn = 0, b"", 0
     while not told.endswith(b"!"):
         number += 1

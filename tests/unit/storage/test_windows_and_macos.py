@@ -17,7 +17,7 @@ fcntl = pytest.importorskip("fcntl", reason="Windows neither has nor needs fcntl
 REFUSALS = 3
 
 
-def test_after_each_commit_apples_sqlite_is_helped_to_empty_the_drives_cache(path, samples, monkeypatch):
+def test_with_apples_sqlite_each_commit_flushes_the_drive_cache(path, samples, monkeypatch):
     """Snapshot chunks are exempt: they may stay in the cache until the next commit."""
     asked = []
     monkeypatch.setattr(sqlite_file, "is_apple_build", lambda connection: True)
@@ -31,14 +31,14 @@ def test_after_each_commit_apples_sqlite_is_helped_to_empty_the_drives_cache(pat
     storage.close()
 
 
-def test_any_other_sqlite_needs_no_help(path, samples, monkeypatch):
+def test_other_sqlite_builds_need_no_extra_flush(path, samples, monkeypatch):
     monkeypatch.setattr(fcntl, "fcntl", lambda *_: pytest.fail("asked"))
     storage = SqliteStorage(path)
     storage.write(samples.append(1, 4))
     storage.close()
 
 
-def test_apples_build_is_known_by_the_id_of_its_source():
+def test_apples_build_is_recognized_by_its_source_id():
     connection = sqlite3.connect(":memory:")
     assert not drive_cache.is_apple_build(connection)
     source = "2025-06-12 13:14:41 f0ca7bba1c5e232e5d279fad6338121ab55af0c8c68c84cdfb18ba5114dcaapl"
@@ -71,7 +71,7 @@ class Scanner:
         monkeypatch.setattr(owner, name, guarded)
 
 
-def test_a_virus_scanner_that_reads_the_new_file_delays_the_first_opening_and_no_more(path, monkeypatch):
+def test_a_virus_scanner_only_delays_the_creation_of_the_file(path, monkeypatch):
     scanner = Scanner(monkeypatch)
     monkeypatch.setattr(scanned_files.time, "sleep", lambda _: None)
     monkeypatch.setattr(scanned_files.sys, "platform", "win32")
@@ -82,7 +82,7 @@ def test_a_virus_scanner_that_reads_the_new_file_delays_the_first_opening_and_no
     SqliteStorage(path).close()
 
 
-def test_a_file_that_stays_locked_is_named_after_a_while(path, monkeypatch):
+def test_a_file_that_stays_locked_is_reported_after_a_timeout(path, monkeypatch):
     Scanner(monkeypatch, refusals=10**9)
     monkeypatch.setattr(scanned_files, "RETRY_TIMEOUT_S", 0.05)
     monkeypatch.setattr(sys, "platform", "win32")
