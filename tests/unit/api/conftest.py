@@ -1,4 +1,4 @@
-"""A world of members for each test."""
+"""Provides each test with an in-memory network (`air`) and a `World` that opens members on it."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parent))  # pytest's importlib mode leaves `sys.path` alone
+sys.path.insert(0, str(Path(__file__).parent))  # pytest's importlib mode does not extend `sys.path`
 
 from world import Air, World
 

@@ -1,6 +1,6 @@
-"""Writes a storage as a game of this version leaves it, to be kept in `data/` for a release.
+"""Writes a sample storage file with this version of the library, for the compatibility tests in `data/`.
 
-`python -m tests.unit.api.make_storage FILE` at the release's commit.
+Run `python -m tests.unit.api.make_storage FILE` at the commit of each release.
 """
 
 from __future__ import annotations
@@ -15,16 +15,16 @@ from failover.machines import open_dictionary
 
 KEYS = 40
 ROUNDS = 6
-"""The last ones stand in the log, behind a snapshot."""
+"""How often each key is written. The earlier writes end up in a snapshot, and the last ones only in the log."""
 CONTENT = {f"key {key}": {"round": ROUNDS - 1, "text": "öß"} for key in range(KEYS)} | {
     "all": [1, 2.5, None, b"raw"]
 }
 
 
 async def write(path: str) -> None:
-    """Found a cluster of one, which plays, invites and closes."""
+    """Create a one-member cluster at `path`, write `CONTENT`, open an invite, and close the member."""
     timing = replace(failover.Timing(), snapshot_entries=100, kept_entries=5)
-    storage = failover.SqliteStorage(path, machine=lambda: None)  # to be opened on any machine
+    storage = failover.SqliteStorage(path, machine=lambda: None)  # not tied to this computer
     async with open_dictionary(
         storage=storage, found=True, name="Ada", settings=failover.Settings(timing=timing), bind="127.0.0.1"
     ) as board:

@@ -1,6 +1,6 @@
-"""Describes what programs may use: public names with their arguments, and the commands with their options.
+"""Describes the public API: exported names with their parameters, and commands with their options.
 
-`python -m tests.unit.api.public_api` prints it; kept for each release in `data/`.
+`python -m tests.unit.api.public_api` prints the description as JSON. `data/` holds a copy for each release.
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ PACKAGES = ("failover", "failover.machines", "failover.testing", "failover.servi
 COMMANDS = {"failover": "failover.cli.main", "demo-game": "demo_game.cli"}
 
 GIVEN = {"Member"}
-"""Classes whose objects come from the library alone, so that nobody calls them."""
+"""Classes that only the library instantiates, so their constructors are not part of the public API."""
 
 
 def arguments(function: Any) -> str | None:
-    """What a function takes: `a, b=, -c=` are a needed argument, one that may be left out, one by name only.
+    """Return a function's parameters in a compact notation, or None if it has no signature.
 
-    None if Python cannot tell.
+    In `a, b=, -c=`, `a` is required, `b` is optional, and `c` is optional and keyword-only.
     """
     try:
         parameters = inspect.signature(function).parameters.values()
@@ -38,7 +38,9 @@ def arguments(function: Any) -> str | None:
 
 
 def described(value: Any) -> Any:
-    """A function's arguments; of a class those of its making, and its public attributes."""
+    """Describe an exported value: a function by its parameters, a class by its constructor and public
+    attributes.
+    """
     if not inspect.isclass(value):
         return arguments(value) if callable(value) else None
     names = {name for base in value.__mro__ for name in vars(base) if base is not object and name[0] != "_"}
@@ -53,7 +55,7 @@ def described(value: Any) -> Any:
 
 
 def options(command: click.Command) -> Any:
-    """The options of a command, and those of the commands below it."""
+    """Return the options of a command and of its subcommands."""
     taken = sorted(name for each in command.params for name in (*each.opts, *each.secondary_opts))
     if not isinstance(command, click.Group):
         return taken
@@ -63,7 +65,7 @@ def options(command: click.Command) -> Any:
 
 
 def public_api() -> dict[str, Any]:
-    """All of it, as JSON has it."""
+    """Return the description of the whole public API, using only JSON types."""
     packages = {name: importlib.import_module(name) for name in PACKAGES}
     names = {
         name: {each: described(getattr(p, each)) for each in sorted(p.__all__)} for name, p in packages.items()

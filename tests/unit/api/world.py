@@ -1,4 +1,4 @@
-"""Members in one trio loop on a network in memory. Time is trio's, and virtual."""
+"""Runs several members in one trio event loop, on an in-memory network and in virtual time."""
 
 from __future__ import annotations
 
@@ -17,15 +17,18 @@ from failover.node.runtime.disk_writer import Failed, InlineWriter, OnStorageErr
 from failover.node.runtime.fitness import Computer
 
 DELAY_S = 0.0005
+"""The minimum one-way latency, in seconds. Each datagram takes between one and two times this long."""
 
 
 def in_virtual_time(main: Callable[..., Any], *, clock: object = None, instruments: Any = ()) -> Any:
-    """For `pytest.mark.trio(run=...)`: time jumps to the next deadline as soon as nobody has anything to do."""
+    """Run `main` with a clock that jumps ahead when all tasks are blocked. Pass this to
+    `pytest.mark.trio(run=...)`.
+    """
     return trio.run(main, clock=MockClock(autojump_threshold=0), instruments=instruments)
 
 
 class Ledger:
-    """Remembers all commands in their order, who sent them, and when."""
+    """A state machine that records every command and its context, in the order applied."""
 
     def __init__(self) -> None:
         self.commands: list[bytes] = []
@@ -35,23 +38,23 @@ class Ledger:
         self.apply_hook: Callable[[bytes], None] = lambda command: None
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
-        """The reply says how many there were before."""
+        """Record the command, and reply with the number of commands that preceded it."""
         self.apply_hook(command)
         self.commands.append(command)
         self.contexts.append(context)
         return b"%d" % (len(self.commands) - 1)
 
     def view(self) -> tuple[bytes, ...]:
-        """All of them."""
+        """Return all commands applied so far."""
         return tuple(self.commands)
 
     def snapshot(self) -> Iterator[bytes]:
-        """One piece for each."""
+        """Return one length-prefixed chunk per command."""
         self.snapshots += 1
         return iter([len(command).to_bytes(4, "big") + command for command in self.commands])
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """See `snapshot`."""
+        """Replace the commands with those in a snapshot."""
         self.restored += 1
         raw, self.commands = b"".join(chunks), []
         while raw:
@@ -60,12 +63,16 @@ class Ledger:
             raw = raw[4 + size :]
 
     def digest(self) -> bytes:
-        """Of the commands in their order."""
+        """Return a hash of the commands that depends on their order."""
         return hashlib.sha256(b"".join(len(c).to_bytes(4, "big") + c for c in self.commands)).digest()
 
 
 class Air:
-    """Carries datagrams between made-up addresses; may lose and double them, and cut somebody off."""
+    """An in-memory datagram network with fake addresses.
+
+    `loss` and `doubled` are the probabilities that a datagram is dropped or duplicated. To disconnect an address,
+    add it to `cut`.
+    """
 
     def __init__(self, loss: float = 0.0, doubled: float = 0.0) -> None:
         self.loss, self.doubled = loss, doubled
@@ -77,20 +84,20 @@ class Air:
         self._numbers = iter(range(1, 1000))
 
     def transport(self, at: Address | None = None) -> AirTransport:
-        """A new place on this network, or one where somebody was before."""
+        """Create a transport at a new address, or reconnect the address `at` with a new transport."""
         end = self.kind(self, at or Address(f"10.0.0.{next(self._numbers)}", 1))
         self.cut.discard(end.address)
         self._ends[end.address] = end
         return end
 
     def lose(self, address: Address) -> None:
-        """Cut somebody off, and lose what it has said last, too."""
+        """Disconnect `address`, and also drop the datagrams from it that are still in flight."""
         self.cut.add(address)
         for end in self._ends.values():
             end.forget_from(address)
 
     def carry(self, data: bytes, source: Address, target: Address) -> None:
-        """Deliver after a moment, or not."""
+        """Deliver a datagram after a short delay, unless it is lost or either end is disconnected."""
         assert len(data) <= 1200
         end = self._ends.get(target)
         if end is None or {source, target} & self.cut or self._dice.random() < self.loss:
@@ -101,7 +108,7 @@ class Air:
 
 
 class AirTransport:
-    """A game's own `failover.Transport`."""
+    """A custom `failover.Transport` that is attached to an `Air` network."""
 
     def __init__(self, air: Air, address: Address) -> None:
         self.address = address
@@ -114,12 +121,12 @@ class AirTransport:
         self._air.carry(data, self.address, address)
 
     def arrive(self, at: float, data: bytes, source: Address) -> None:
-        """Something is under way to here."""
+        """Queue a datagram that becomes readable at time `at`."""
         self._queue.append((at, data, source))
         self._arrived.set()
 
     def forget_from(self, source: Address) -> None:
-        """What is under way from there does not arrive."""
+        """Drop the queued datagrams that came from `source`."""
         self._queue = deque(each for each in self._queue if each[2] != source)
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
@@ -137,17 +144,17 @@ class AirTransport:
         await trio.sleep(max(0.0, self._queue[0][0] - trio.current_time()))
 
     def close(self) -> None:
-        """Nobody is here any more."""
+        """Disconnect this transport from the network."""
         self._air.cut.add(self.address)
 
     @property
     def local_addresses(self) -> tuple[Address, ...]:
-        """The made-up one."""
+        """The transport's single fake address."""
         return (self.address,)
 
 
 class Player:
-    """One member in its own task."""
+    """A test's handle on one member, which runs in its own task."""
 
     def __init__(self, member: Any, machine: Ledger, address: Address) -> None:
         self.member = member
@@ -158,29 +165,29 @@ class Player:
         self.closed = trio.Event()
 
     def events(self, *kinds: type) -> list[Any]:
-        """What it has heard up to now, of these kinds."""
+        """Return the events that the member has emitted so far, filtered by `kinds` if any are given."""
         self.heard += self.member.poll()
         return [event for event in self.heard if not kinds or isinstance(event, kinds)]
 
     async def close(self) -> None:
-        """Leave the block."""
+        """Close the member and wait until it has shut down."""
         self.closing.set()
         await self.closed.wait()
 
 
 def calendar() -> float:
-    """Seconds since 1970, as virtual as all others."""
+    """Return a Unix time that advances with trio's virtual clock."""
     return 1.8e9 + trio.current_time()
 
 
 async def idle_computer() -> Computer:
-    """One that has nothing to do."""
+    """Return the system load sample of an idle computer."""
     await trio.lowlevel.checkpoint()
     return Computer(busy_s=0.0, total_s=trio.current_time())
 
 
 def write_at_once(storage: failover.Storage, stored: Stored, failed: Failed, troubled: OnStorageError) -> Writer:
-    """A file, too: while a thread writes, virtual time would run away."""
+    """Return a writer that uses no thread, even for a storage file. Virtual time would race ahead of a thread."""
     return InlineWriter(storage, stored)
 
 
@@ -198,14 +205,16 @@ def virtual_surroundings(**replaced: Any) -> failover.Surroundings:
 
 
 class World:
-    """Opens members and waits for what they come to."""
+    """Opens members and whole clusters on an `Air` network."""
 
     def __init__(self, nursery: trio.Nursery, air: Air) -> None:
         self.air = air
         self._nursery = nursery
 
     async def open(self, *, is_witness: bool = False, **options: Any) -> Player:
-        """Open a member, or a witness, on a new address if none is given; raises what `open_member` raises."""
+        """Open a member or witness at the address `at`, or at a new one. Raises the same errors as
+        `open_member`.
+        """
         outcome: list[Player | BaseException] = []
         done = trio.Event()
 
@@ -238,7 +247,9 @@ class World:
         return outcome[0]
 
     async def cluster(self, size: int, **options: Any) -> list[Player]:
-        """A cluster in which as many vote as shall; the founder comes first and hosts."""
+        """Open a cluster and wait until it has its full number of voters. The first player created it and is the
+        host.
+        """
         founder = await self.open(found=True, name="member 1", **options)
         await until(lambda: founder.member.is_host)
         ticket = await founder.member.invite(uses=size) if size > 1 else None
@@ -251,26 +262,26 @@ class World:
 
 
 def voters(player: Player) -> int:
-    """How many vote, as this one knows."""
+    """Return the number of voters according to this player's status."""
     return sum(info.kind == "voter" for info in player.member.status().members)
 
 
 def host_of(players: Iterable[Player]) -> Player | None:
-    """The one that hosts; never two."""
+    """Return the player that is the host, or None. Asserts that there is at most one."""
     hosts = [player for player in players if player.member.is_host]
     assert len(hosts) <= 1, "two hosts at once"
     return hosts[0] if hosts else None
 
 
 async def until(condition: Callable[[], object], seconds: float = 20.0) -> None:
-    """Wait for it, so long at most; `seconds` are the clock's."""
+    """Poll until `condition` holds. Raises trio.TooSlowError after `seconds` on trio's clock."""
     with trio.fail_after(seconds):
         while not condition():  # noqa: ASYNC110  # whatever it is, nobody tells of it
             await trio.sleep(0.01)
 
 
 async def settled(players: list[Player]) -> None:
-    """All have applied the same, agree on the host, and no change of membership is in progress."""
+    """Wait until the players have the same state and host, and no membership change is in progress."""
 
     def is_settled() -> bool:
         statuses = [player.member.status() for player in players]
@@ -278,5 +289,5 @@ async def settled(players: list[Player]) -> None:
         return len(same) == 1 and statuses[0].host is not None
 
     await until(is_settled)
-    await trio.sleep(0.2)  # voters are counted as soon as a joint membership begins
+    await trio.sleep(0.2)  # the voter count changes as soon as joint consensus begins, so let it finish
     await until(is_settled)

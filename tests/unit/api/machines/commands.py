@@ -1,4 +1,4 @@
-"""Commands without a cluster around them: contexts that rise, and the machine's own state put to the test."""
+"""Helpers that drive a state machine without a cluster: they apply commands and copy it through a snapshot."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ SPOILING: tuple[Callable[[bytes], bytes], ...] = (
     lambda data: data + b"x",
     lambda data: b"X" + data[1:],
 )
-"""What may become of a snapshot on its way."""
+"""Ways to corrupt a snapshot: truncate it, append a byte, or change the first byte."""
 
 
 class Log:
-    """Gives a machine one command after the other."""
+    """Applies commands to a state machine at consecutive log indexes."""
 
     def __init__(self, machine: failover.StateMachine) -> None:
         self.machine = machine
@@ -31,7 +31,7 @@ class Log:
 
 
 def copied(machine: failover.StateMachine, make: Callable[[], failover.StateMachine], cut: int = 7) -> object:
-    """What its snapshot makes of a new machine, cut anew on the way."""
+    """Return a new state machine restored from a snapshot of `machine`, re-split into chunks of `cut` bytes."""
     data = b"".join(machine.snapshot())
     other = make()
     other.restore(data[at : at + cut] for at in range(0, len(data), cut))

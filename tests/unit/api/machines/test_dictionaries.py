@@ -1,4 +1,4 @@
-"""Dictionaries on whole members, in virtual time: through losses, changes of host, snapshots and restarts."""
+"""Tests `Dictionary` on full members in virtual time, through packet loss, host migration and restarts."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
 async def boards(world: World, size: int, **options) -> tuple[list, list[Dictionary]]:
-    """A cluster whose members have a dictionary each."""
+    """Open a cluster, and return its players and a `Dictionary` for each."""
     make = options.pop("make", DictionaryMachine)
     founder = await world.open(found=True, machine=make(), **options)
     await until(lambda: founder.member.is_host)
@@ -38,7 +38,7 @@ async def boards(world: World, size: int, **options) -> tuple[list, list[Diction
 
 
 async def cut_host_off(world: World, players: list) -> object:
-    """The host is heard no more; returns it when another one hosts."""
+    """Disconnect the host, wait until another member takes over, and return the former host."""
     host = host_of(players)
     world.air.cut.add(host.address)
     others = [player for player in players if player is not host]
@@ -157,14 +157,14 @@ async def test_an_update_that_somebody_came_before_runs_again(world):
 
     await board.set("n", 10)
     await other.latest()
-    other._source = Stale(other.member, stale)  # as if this member had not heard of it yet
+    other._source = Stale(other.member, stale)  # as if this member had not applied the write yet
     await other.update(double)
     assert values == [1, 10]
     assert (await board.latest())["n"] == 20
 
 
 class Stale:
-    """A member whose picture is old at the first look."""
+    """A fake member that returns a stale view on the first read."""
 
     def __init__(self, member, picture):
         self._member, self._picture = member, picture
@@ -259,7 +259,7 @@ async def test_what_was_accepted_is_no_error_though_the_member_ends_before_it_sa
     _, (board,) = await boards(world, 1)
 
     class Ending:
-        """A member that has the host's answer, and never comes to apply the entry."""
+        """A fake member that receives the host's reply but closes before it applies the entry."""
 
         state = board.view
 

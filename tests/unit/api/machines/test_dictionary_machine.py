@@ -1,4 +1,4 @@
-"""The dictionary's state machine: against a plain dict, and against bytes that nobody should send."""
+"""Tests `DictionaryMachine` against a plain dict as a reference model, and with malformed input."""
 
 from contextlib import suppress
 

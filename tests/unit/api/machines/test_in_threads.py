@@ -1,4 +1,4 @@
-"""The handles for programs with their own loop. Real time, real sockets, a real disk."""
+"""Tests the thread-based dictionary and queue handles in real time, with real sockets and a real disk."""
 
 import threading
 
@@ -29,7 +29,8 @@ def test_a_plain_program_reads_writes_watches_and_resumes(tmp_path):
             assert "c" not in second
             with pytest.raises(failover.UsageError):
                 second.set("a", object()).result(DEADLINE_S)
-            second.member.leave().result(DEADLINE_S)  # so that the first one needs nobody when it is back
+            # So that the first member is a quorum by itself when it restarts.
+            second.member.leave().result(DEADLINE_S)
     with start_dictionary(storage=tmp_path / "one.db", bind="127.0.0.1") as again:
         assert dict(again.latest().result(DEADLINE_S)) == {"b": 2}
     with pytest.raises(failover.Closed):
@@ -53,7 +54,7 @@ def test_a_plain_program_puts_takes_and_finishes(tmp_path):
             first.done(again).result(DEADLINE_S)
             first.put("jobs", "dust").result(DEADLINE_S)
             assert second.get("jobs").result(DEADLINE_S).value == "dust"
-        # Closing returns the item, long before `hold_s` would.
+        # Closing the queue requeues its item long before `hold_s` expires.
         assert first.get("jobs").result(DEADLINE_S).value == "dust"
         assert (first.view.ready_count, first.view.held_count) == (0, 1)
 

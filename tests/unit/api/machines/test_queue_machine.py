@@ -1,4 +1,4 @@
-"""The queue's state machine: against plain lists, and against bytes that nobody should send."""
+"""Tests `QueueMachine` against plain lists as a reference model, and with malformed input."""
 
 import pytest
 from commands import ANN, BEN, SPOILING, Log, copied
@@ -33,7 +33,7 @@ def raw(**options):
 
 
 class Asker:
-    """Speaks the machine's language."""
+    """Encodes queue commands, applies them and decodes the replies."""
 
     def __init__(self, machine):
         self.log = Log(machine)
@@ -59,7 +59,7 @@ class Asker:
 
 
 class Lists:
-    """What the queue should be, in the plainest way."""
+    """The reference model of the queue, built from plain lists."""
 
     def __init__(self):
         self.ready = []  # (topic, number, body)
@@ -86,7 +86,7 @@ class Lists:
 
 
 class Both:
-    """The machine and the lists, asked the same."""
+    """Runs each operation on both the state machine and the reference model."""
 
     def __init__(self):
         self.machine, self.lists = raw(), Lists()

@@ -1,4 +1,4 @@
-"""Queues on whole members, in virtual time: given once, through losses, changes of host and restarts of takers."""
+"""Tests `Queue` on full members in virtual time, through packet loss, host migration and consumer restarts."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ HOLD_S = 6.0
 
 
 class Desk:
-    """A queue in its own task, so that it can be left, or lost with its process."""
+    """Keeps a `Queue` open in its own task, so that a test can close it at any time."""
 
     def __init__(self, nursery: trio.Nursery, player: Player) -> None:
         self._nursery = nursery
@@ -44,7 +44,7 @@ class Desk:
 async def desks(
     world: World, nursery: trio.Nursery, size: int, **options: Any
 ) -> tuple[list[Player], list[Queue]]:
-    """A cluster whose members have a queue each."""
+    """Open a cluster, and return its players and a `Queue` for each."""
     players = [await world.open(found=True, machine=QueueMachine(), **options)]
     await until(lambda: players[0].member.is_host)
     for _ in range(size - 1):
@@ -261,7 +261,7 @@ async def test_a_taker_that_restarts_has_what_it_held_given_out_again_at_once(wo
     async with AsyncExitStack() as stack:
         queue = await stack.enter_async_context(use_queue(third.member, hold_s=3_600))
         item = await queue.get("jobs")
-        world.air.cut.add(third.address)  # it says no goodbye
+        world.air.cut.add(third.address)  # so that the consumer cannot unregister
         await third.close()
     await until(lambda: one.view.holds(item._consumer, item.number))
     again = await world.open(machine=QueueMachine(), storage=stored)

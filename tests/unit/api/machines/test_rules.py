@@ -1,4 +1,4 @@
-"""`Rules`: who writes only what a move does gets a state machine that keeps every promise."""
+"""Tests that a `Rules` subclass, which defines only the first state and the moves, is a complete state machine."""
 
 import pytest
 from world import in_virtual_time, settled

@@ -1,4 +1,4 @@
-"""The immutable sorted map, against a plain dict."""
+"""Tests the immutable sorted map against a plain dict."""
 
 from hypothesis import given
 from hypothesis import strategies as st
