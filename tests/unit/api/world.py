@@ -236,7 +236,7 @@ class World:
                     await player.closing.wait()
                 player.closed.set()
             except failover.FailoverError as error:
-                assert not outcome, "it failed after it was open"
+                assert not outcome, "the member raised an error after it had opened"
                 outcome.append(error)
                 done.set()
 
@@ -276,7 +276,7 @@ def host_of(players: Iterable[Player]) -> Player | None:
 async def until(condition: Callable[[], object], seconds: float = 20.0) -> None:
     """Poll until `condition` holds. Raises trio.TooSlowError after `seconds` on trio's clock."""
     with trio.fail_after(seconds):
-        while not condition():  # noqa: ASYNC110  # whatever it is, nobody tells of it
+        while not condition():  # noqa: ASYNC110  # no event signals an arbitrary condition
             await trio.sleep(0.01)
 
 

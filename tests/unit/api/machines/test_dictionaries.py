@@ -231,7 +231,7 @@ async def test_a_watch_begins_where_it_is_told_and_misses_nothing(world):
     with trio.move_on_after(1):
         assert await anext(watch) == Change("a", 1, 2)
         await anext(watch)
-        pytest.fail("b came and went between two looks")
+        pytest.fail("b was added and deleted between two polls, so it must not be reported")
     await other.set("c", 1)
     await other.delete("a")
     await board.latest()
