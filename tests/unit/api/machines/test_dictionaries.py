@@ -46,7 +46,7 @@ async def cut_host_off(world: World, players: list) -> object:
     return host
 
 
-async def test_who_writes_and_then_reads_sees_what_he_wrote(world):
+async def test_a_member_reads_its_own_writes(world):
     _, (_, board, other) = await boards(world, 3)
     for number in range(20):
         await board.set("a", number)
@@ -57,7 +57,7 @@ async def test_who_writes_and_then_reads_sees_what_he_wrote(world):
     await board.delete("a")
 
 
-async def test_a_comparison_decides_and_nothing_is_not_none(world):
+async def test_compare_and_set_distinguishes_absent_from_none(world):
     _, (board, other) = await boards(world, 2)
     assert await board.compare_and_set("lock", ABSENT, None)
     assert not await other.compare_and_set("lock", ABSENT, "other")
@@ -67,7 +67,7 @@ async def test_a_comparison_decides_and_nothing_is_not_none(world):
     assert "lock" not in board
 
 
-async def test_a_transaction_is_done_whole_or_not_at_all(world):
+async def test_a_transaction_is_atomic(world):
     _, (board, other) = await boards(world, 2)
     await board.transact({}, {"ann": 5, "bob": 0})
     assert not await other.transact({"ann": 5, "bob": 1}, {"ann": 0, "bob": 5})
@@ -76,7 +76,7 @@ async def test_a_transaction_is_done_whole_or_not_at_all(world):
     assert dict(other.view) == {"bob": 5}
 
 
-async def test_updates_of_many_at_once_lose_nothing(world):
+async def test_concurrent_updates_are_not_lost(world):
     _, all_boards = await boards(world, 3)
     await all_boards[0].set("n", 0)
     for board in all_boards:
@@ -99,7 +99,7 @@ async def test_updates_of_many_at_once_lose_nothing(world):
     assert sorted(seen) == list(range(1, 31))
 
 
-async def test_an_update_depends_on_what_was_not_there_too(world):
+async def test_an_update_is_retried_if_a_key_it_saw_as_absent_was_added(world):
     _, (board, other) = await boards(world, 2)
     empty, calls = other.view, []
 
@@ -118,7 +118,7 @@ async def test_an_update_depends_on_what_was_not_there_too(world):
     assert other["seat"] == "taken"
 
 
-async def test_an_update_does_not_fail_for_what_is_no_longer_so(world):
+async def test_an_update_that_raises_on_a_stale_view_is_retried(world):
     _, (board, other) = await boards(world, 2)
     empty = other.view
     await board.set("n", 1)
@@ -146,7 +146,7 @@ async def test_a_draft_is_read_and_written_like_a_dict(world):
     assert dict(board.view) == {"b": 2}
 
 
-async def test_an_update_that_somebody_came_before_runs_again(world):
+async def test_an_update_is_retried_after_a_conflicting_write(world):
     _, (board, other) = await boards(world, 2)
     await other.set("n", 1)
     stale, values = other.view, []
@@ -175,7 +175,7 @@ class Stale:
         return self._member.state if picture is None else picture
 
 
-async def test_what_is_too_large_or_does_not_fit_is_said_before_or_after(world):
+async def test_invalid_or_oversized_writes_raise_and_a_full_dictionary_raises_full(world):
     _, (board,) = await boards(world, 1, make=lambda: DictionaryMachine(TEXT, RAW, size_max=200_000))
     for key, value in (("k" * 1_025, b""), ("k", bytes(60_001)), ("k", "text"), (7, b"")):
         with pytest.raises(failover.UsageError):
@@ -192,7 +192,7 @@ async def test_what_is_too_large_or_does_not_fit_is_said_before_or_after(world):
     await board.set("3", bytes(60_000))
 
 
-async def test_a_watch_sees_each_change_through_a_change_of_host(nursery):
+async def test_a_watch_yields_changes_in_order_across_a_host_migration(nursery):
     world = World(nursery, Air(doubled=0.1))
     players, all_boards = await boards(world, 3)
     values: dict[int, list[int]] = {number: [] for number in range(3)}
@@ -220,7 +220,7 @@ async def test_a_watch_sees_each_change_through_a_change_of_host(nursery):
     nursery.cancel_scope.cancel()
 
 
-async def test_a_watch_begins_where_it_is_told_and_misses_nothing(world):
+async def test_a_watch_reports_the_net_changes_since_the_given_view(world):
     _, (board, other) = await boards(world, 2)
     await board.set("a", 1)
     picture = board.view
@@ -239,7 +239,7 @@ async def test_a_watch_begins_where_it_is_told_and_misses_nothing(world):
     assert watch.poll() == []
 
 
-async def test_waiting_ends_when_the_member_does(world):
+async def test_a_waiting_watch_raises_closed_when_the_member_closes(world):
     players, (_, other) = await boards(world, 2)
     ended = []
 
@@ -255,7 +255,7 @@ async def test_waiting_ends_when_the_member_does(world):
     assert ended == [1]
 
 
-async def test_what_was_accepted_is_no_error_though_the_member_ends_before_it_saw_it(world):
+async def test_a_committed_write_succeeds_even_if_the_member_closes_before_applying_it(world):
     _, (board,) = await boards(world, 1)
 
     class Ending:
@@ -275,7 +275,7 @@ async def test_what_was_accepted_is_no_error_though_the_member_ends_before_it_sa
 
 
 @pytest.mark.slow
-async def test_a_restarted_member_and_a_newcomer_have_all_of_it(world):
+async def test_restarted_and_newly_joined_members_have_the_full_dictionary(world):
     settings = failover.Settings(timing=failover.Timing(snapshot_entries=30, kept_entries=5))
     stored = failover.MemoryStorage()
     players, all_boards = await boards(world, 3, settings=settings)
@@ -298,7 +298,7 @@ async def test_a_restarted_member_and_a_newcomer_have_all_of_it(world):
     await settled([*players, again, new])
 
 
-async def test_a_handle_needs_its_own_machine(world):
+async def test_a_handle_requires_the_matching_state_machine(world):
     players, (board,) = await boards(world, 1)
     with pytest.raises(failover.UsageError):
         async with use_queue(players[0].member):

@@ -32,7 +32,7 @@ def asked(log, conditions, writes):
 
 
 @given(transactions)
-def test_transactions_do_what_they_do_to_a_plain_dict(steps):
+def test_transactions_behave_like_a_plain_dict(steps):
     machine, plain = raw(), {}
     log = Log(machine)
     for conditions, writes in steps:
@@ -63,7 +63,7 @@ def test_digests_are_equal_exactly_when_the_contents_are(first, second):
     st.binary(max_size=200) | transactions.map(lambda steps: command(*steps[0]).encode() if steps else b""),
     st.data(),
 )
-def test_any_bytes_get_a_reply_and_what_is_no_command_changes_nothing(data, draw):
+def test_arbitrary_bytes_get_a_reply_and_malformed_commands_change_nothing(data, draw):
     if data and draw.draw(st.booleans()):
         data = data[: draw.draw(st.integers(0, len(data)))] + draw.draw(st.binary(max_size=3))
     machine = raw()
@@ -80,7 +80,7 @@ def test_any_bytes_get_a_reply_and_what_is_no_command_changes_nothing(data, draw
         assert reply[0] in (DONE, UNMET)
 
 
-def test_what_does_not_fit_is_refused_whole_and_deleting_makes_room():
+def test_a_transaction_over_the_size_limit_is_rejected_and_deleting_frees_space():
     machine = raw(size_max=3 * (ENTRY_COST + 11))
     log = Log(machine)
     assert asked(log, {}, {b"a": b"x" * 10, b"b": b"x" * 10}) == DONE
@@ -98,7 +98,7 @@ def copied_log(machine, log):
     return other
 
 
-def test_a_snapshot_is_frozen_when_it_is_asked_for():
+def test_a_snapshot_is_unaffected_by_later_commands():
     machine = raw()
     log = Log(machine)
     for number in range(2_000):
@@ -115,7 +115,7 @@ def test_a_snapshot_is_frozen_when_it_is_asked_for():
 
 
 @pytest.mark.parametrize("spoil", SPOILING)
-def test_a_spoilt_snapshot_is_refused_and_changes_nothing(spoil):
+def test_a_corrupt_snapshot_is_rejected_and_changes_nothing(spoil):
     machine = raw()
     asked(Log(machine), {}, {b"a": b"1"})
     spoilt = spoil(b"".join(machine.snapshot()))
@@ -127,7 +127,7 @@ def test_a_spoilt_snapshot_is_refused_and_changes_nothing(spoil):
     assert other.digest() == before
 
 
-def test_a_picture_never_changes_and_gives_values_of_its_own():
+def test_a_view_is_immutable_and_returns_copies_of_its_values():
     machine = DictionaryMachine(TEXT, PLAIN)
     log = Log(machine)
     picture = machine.view()
@@ -143,7 +143,7 @@ def test_a_picture_never_changes_and_gives_values_of_its_own():
         newer["b"]
 
 
-def test_what_another_codec_wrote_is_refused_where_it_is_looked_at():
+def test_data_written_with_another_codec_raises_when_it_is_read():
     machine = DictionaryMachine(TEXT, PLAIN)
     log = Log(machine)
     log(Command((), ((b"\xff", b"\xff"), (b"a", b"\xff"))).encode())
@@ -167,24 +167,24 @@ plain_values = st.recursive(
 
 @pytest.mark.slow
 @given(plain_values)
-def test_plain_values_come_back_and_have_one_coding(value):
+def test_plain_values_round_trip_and_have_a_canonical_encoding(value):
     data = PLAIN.encode(value)
     assert PLAIN.decode(data) == value
     assert PLAIN.encode(PLAIN.decode(data)) == data
 
 
-def test_the_order_of_a_dict_does_not_count():
+def test_the_encoding_of_a_dict_does_not_depend_on_key_order():
     assert PLAIN.encode({"a": 1, "b": 2}) == PLAIN.encode({"b": 2, "a": 1})
     assert len({PLAIN.encode(value) for value in (1, 1.0, True)}) == 3
 
 
 @pytest.mark.parametrize("value", [{1, 2}, object(), 2**64, Exception, [[[...]]], "\ud800"])
-def test_what_is_not_plain_cannot_be_stored(value):
+def test_values_that_are_not_plain_data_are_rejected(value):
     with pytest.raises(failover.UsageError):
         PLAIN.encode(value)
 
 
-def test_what_goes_too_deep_or_round_cannot_be_stored():
+def test_cyclic_or_deeply_nested_values_are_rejected():
     round_and_round: list[object] = []
     round_and_round.append(round_and_round)
     deep: list[object] = []
@@ -196,6 +196,6 @@ def test_what_goes_too_deep_or_round_cannot_be_stored():
 
 
 @given(st.binary(max_size=60))
-def test_any_bytes_are_plain_or_malformed(data):
+def test_arbitrary_bytes_decode_or_raise_malformed_bytes(data):
     with suppress(failover.MalformedBytes):
         PLAIN.decode(data)

@@ -9,7 +9,7 @@ from failover.machines import ABSENT, Change, NotHeld, start_dictionary, start_q
 from tests.waiting import DEADLINE_S
 
 
-def test_a_plain_program_reads_writes_watches_and_resumes(tmp_path):
+def test_a_synchronous_program_reads_writes_watches_and_resumes_a_dictionary(tmp_path):
     with start_dictionary(storage=tmp_path / "one.db", found=True, bind="127.0.0.1") as first:
         first.set("a", 1).result(DEADLINE_S)
         assert first["a"] == 1
@@ -37,7 +37,7 @@ def test_a_plain_program_reads_writes_watches_and_resumes(tmp_path):
         again.set("a", 1).result(DEADLINE_S)
 
 
-def test_a_plain_program_puts_takes_and_finishes(tmp_path):
+def test_a_synchronous_program_puts_gets_and_acknowledges_queue_items(tmp_path):
     with start_queue(storage=tmp_path / "one.db", found=True, bind="127.0.0.1", hold_s=600) as first:
         ticket = first.member.invite().result(DEADLINE_S)
         with start_queue(ticket=ticket, bind="127.0.0.1", hold_s=600) as second:
@@ -59,6 +59,6 @@ def test_a_plain_program_puts_takes_and_finishes(tmp_path):
         assert (first.view.ready_count, first.view.held_count) == (0, 1)
 
 
-def test_what_is_wrong_with_a_queues_options_is_said_where_it_is_opened():
+def test_start_queue_raises_for_invalid_options():
     with pytest.raises(failover.UsageError, match="hold_s"), start_queue(found=True, bind="127.0.0.1", hold_s=0.1):
         pytest.fail("it opened")

@@ -173,7 +173,7 @@ steps = st.lists(
 
 
 @given(steps)
-def test_it_does_what_plain_lists_do(script):
+def test_the_queue_behaves_like_the_reference_model(script):
     both = Both()
     for step in script:
         both.step(*step)
@@ -185,7 +185,7 @@ def test_it_does_what_plain_lists_do(script):
 
 
 @given(steps)
-def test_a_copy_goes_on_as_the_original_does(script):
+def test_a_restored_copy_behaves_like_the_original(script):
     machine = raw()
     asker = Asker(machine)
     taker = asker.hello()
@@ -203,7 +203,7 @@ def test_a_copy_goes_on_as_the_original_does(script):
 
 
 @given(st.binary(max_size=80), st.integers(0, 10))
-def test_any_bytes_get_a_reply(data, kind):
+def test_arbitrary_bytes_get_a_reply(data, kind):
     machine = raw()
     asker = Asker(machine)
     asker.put(b"t", b"1")
@@ -213,7 +213,7 @@ def test_any_bytes_get_a_reply(data, kind):
     assert copied(machine, raw).digest() == machine.digest()
 
 
-def test_bytes_after_a_command_make_it_none():
+def test_a_command_with_trailing_bytes_or_an_oversized_body_is_malformed():
     machine = raw()
     asker = Asker(machine)
     assert asker.log(encode(PUT, sized(b"t", 1), sized(b"x"), b"!"))[0] == MALFORMED
@@ -224,7 +224,7 @@ def test_bytes_after_a_command_make_it_none():
     assert machine.view().ready_count == 0
 
 
-def test_an_item_of_a_silent_taker_is_given_out_again_at_its_old_place():
+def test_an_item_of_an_expired_consumer_is_redelivered_in_its_original_position():
     machine = raw()
     asker = Asker(machine)
     ann, ben = asker.hello(ANN), asker.hello(BEN)
@@ -240,7 +240,7 @@ def test_an_item_of_a_silent_taker_is_given_out_again_at_its_old_place():
     assert asker.take(ben, b"t", BEN) == (third, b"3")
 
 
-def test_nobody_finishes_what_somebody_else_holds():
+def test_a_member_cannot_acknowledge_another_members_item():
     asker = Asker(raw())
     ann = asker.hello(ANN)
     item = asker.put(b"t")
@@ -251,7 +251,7 @@ def test_nobody_finishes_what_somebody_else_holds():
     assert asker.let_go(FINISH, ann, item, ANN) == DONE
 
 
-def test_a_new_process_of_a_member_succeeds_the_old_one():
+def test_a_members_new_consumer_replaces_its_old_one():
     asker = Asker(raw())
     old = asker.hello()
     item = asker.put(b"t", b"1")
@@ -261,7 +261,7 @@ def test_a_new_process_of_a_member_succeeds_the_old_one():
     assert asker.take(new, b"t") == (item, b"1")
 
 
-def test_what_does_not_fit_is_refused_until_something_is_finished():
+def test_a_full_queue_rejects_items_until_one_is_acknowledged():
     machine = raw(size_max=2 * (ITEM_COST + 11))
     asker = Asker(machine)
     items = [asker.put(b"t", bytes(10)) for _ in range(3)]
@@ -273,7 +273,7 @@ def test_what_does_not_fit_is_refused_until_something_is_finished():
     assert asker.put(b"t", bytes(10)) is not None
 
 
-def test_takers_are_bounded_and_time_makes_room():
+def test_the_number_of_consumers_is_bounded_and_expiry_frees_slots():
     asker = Asker(raw())
     for each in range(CONSUMERS_MAX):
         asker.hello(number(each, 32))
@@ -282,7 +282,7 @@ def test_takers_are_bounded_and_time_makes_room():
     assert asker.ask(ANN, HELLO, number(10**6))[0] == DONE
 
 
-def test_a_snapshot_is_frozen_when_it_is_asked_for():
+def test_a_snapshot_is_unaffected_by_later_commands():
     machine = raw()
     asker = Asker(machine)
     taker = asker.hello()
@@ -301,7 +301,7 @@ def test_a_snapshot_is_frozen_when_it_is_asked_for():
 
 
 @pytest.mark.parametrize("spoil", SPOILING)
-def test_a_spoilt_snapshot_is_refused_and_changes_nothing(spoil):
+def test_a_corrupt_snapshot_is_rejected_and_changes_nothing(spoil):
     machine, other = raw(), raw()
     Asker(machine).put(b"t", b"1")
     Asker(other).put(b"t", b"2")

@@ -55,7 +55,7 @@ async def desks(
     return players, [await Desk(nursery, player).open() for player in players]
 
 
-async def test_items_come_in_order_each_to_one_taker(world, nursery):
+async def test_items_are_numbered_in_order_and_each_is_delivered_to_one_consumer(world, nursery):
     players, queues = await desks(world, nursery, 3)
     got: list[int] = []
 
@@ -75,7 +75,7 @@ async def test_items_come_in_order_each_to_one_taker(world, nursery):
     nursery.cancel_scope.cancel()
 
 
-async def test_one_taker_gets_a_topic_in_the_order_in_which_it_was_put(world, nursery):
+async def test_a_single_consumer_receives_a_topic_in_fifo_order(world, nursery):
     _, (one, two) = await desks(world, nursery, 2)
     for turn in range(10):
         await one.put("a", turn)
@@ -85,7 +85,7 @@ async def test_one_taker_gets_a_topic_in_the_order_in_which_it_was_put(world, nu
     nursery.cancel_scope.cancel()
 
 
-async def test_a_get_waits_through_a_change_of_host(nursery):
+async def test_get_keeps_waiting_across_a_host_migration(nursery):
     world = World(nursery, Air(doubled=0.1))
     players, queues = await desks(world, nursery, 3)
     got = []
@@ -107,7 +107,7 @@ async def test_a_get_waits_through_a_change_of_host(nursery):
 
 
 @pytest.mark.slow
-async def test_nothing_is_given_twice_or_lost_while_hosts_are_cut_off(nursery):
+async def test_no_item_is_duplicated_or_lost_while_hosts_are_disconnected(nursery):
     world = World(nursery, Air(loss=0.05, doubled=0.1))
     players, queues = await desks(world, nursery, 3)
     got: list[int] = []
@@ -143,7 +143,7 @@ async def test_nothing_is_given_twice_or_lost_while_hosts_are_cut_off(nursery):
     nursery.cancel_scope.cancel()
 
 
-async def test_a_get_that_is_cancelled_at_any_moment_loses_nothing(world, nursery):
+async def test_cancelling_get_at_any_moment_loses_no_item(world, nursery):
     _, (one, two) = await desks(world, nursery, 2)
     got = []
     for number in range(60):
@@ -161,7 +161,7 @@ async def test_a_get_that_is_cancelled_at_any_moment_loses_nothing(world, nurser
 
 
 @pytest.mark.slow
-async def test_what_a_process_holds_is_its_own_for_as_long_as_it_lives(world, nursery):
+async def test_a_running_consumer_keeps_its_item_beyond_hold_s(world, nursery):
     _, (one, two) = await desks(world, nursery, 2)
     await one.put("jobs", "slow")
     item = await two.get("jobs")
@@ -176,7 +176,7 @@ async def test_what_a_process_holds_is_its_own_for_as_long_as_it_lives(world, nu
     nursery.cancel_scope.cancel()
 
 
-async def test_what_a_process_held_that_fell_silent_is_given_out_again_and_it_hears_so(world, nursery):
+async def test_an_item_of_an_unresponsive_consumer_is_redelivered_and_its_ack_fails(world, nursery):
     players, (one, two, three) = await desks(world, nursery, 3)
     await one.put("jobs", 1)
     item = await three.get("jobs")
@@ -195,7 +195,7 @@ async def test_what_a_process_held_that_fell_silent_is_given_out_again_and_it_he
     nursery.cancel_scope.cancel()
 
 
-async def test_what_a_member_held_that_was_removed_is_given_out_at_once(world, nursery):
+async def test_an_item_of_a_removed_member_is_redelivered_immediately(world, nursery):
     players, (one, two, three) = await desks(world, nursery, 3)
     await one.put("jobs", 1)
     await three.get("jobs")
@@ -206,7 +206,7 @@ async def test_what_a_member_held_that_was_removed_is_given_out_at_once(world, n
     nursery.cancel_scope.cancel()
 
 
-async def test_what_a_process_held_that_left_its_queue_is_given_out_at_once(world, nursery):
+async def test_closing_a_queue_requeues_its_items_and_ends_pending_gets(world, nursery):
     players, _ = await desks(world, nursery, 1)
     one = players[0].member
     with pytest.raises(failover.UsageError, match="already has an open Queue"):
@@ -234,7 +234,7 @@ async def test_what_a_process_held_that_left_its_queue_is_given_out_at_once(worl
     nursery.cancel_scope.cancel()
 
 
-async def test_a_get_that_waits_for_an_answer_when_its_member_closes_is_told(world, nursery):
+async def test_a_get_in_flight_raises_closed_when_its_member_closes(world, nursery):
     players, (one, two) = await desks(world, nursery, 2)
     await one.put("jobs", 1)
     await until(lambda: two.view.waiting("jobs"))
@@ -253,7 +253,7 @@ async def test_a_get_that_waits_for_an_answer_when_its_member_closes_is_told(wor
     nursery.cancel_scope.cancel()
 
 
-async def test_a_taker_that_restarts_has_what_it_held_given_out_again_at_once(world, nursery):
+async def test_an_item_of_a_restarted_consumer_is_redelivered_immediately(world, nursery):
     players, (one, _) = await desks(world, nursery, 2)
     stored = failover.MemoryStorage()
     third = await world.open(ticket=await players[0].member.invite(), machine=QueueMachine(), storage=stored)
@@ -272,7 +272,7 @@ async def test_a_taker_that_restarts_has_what_it_held_given_out_again_at_once(wo
     nursery.cancel_scope.cancel()
 
 
-async def test_a_block_that_raises_gives_its_item_back(world, nursery):
+async def test_an_exception_in_the_with_block_requeues_the_item(world, nursery):
     _, (one,) = await desks(world, nursery, 1)
     await one.put("jobs", 1)
     with pytest.raises(ValueError, match="broken"):
@@ -288,7 +288,7 @@ async def test_a_block_that_raises_gives_its_item_back(world, nursery):
     nursery.cancel_scope.cancel()
 
 
-async def test_a_give_back_that_is_cancelled_happens_all_the_same(world, nursery):
+async def test_a_cancelled_nack_still_requeues_the_item(world, nursery):
     _, (one, two) = await desks(world, nursery, 2)
     for number in range(10):
         await one.put("jobs", number)
@@ -299,7 +299,7 @@ async def test_a_give_back_that_is_cancelled_happens_all_the_same(world, nursery
     nursery.cancel_scope.cancel()
 
 
-async def test_what_is_too_large_or_does_not_fit_is_said(world, nursery):
+async def test_invalid_or_oversized_items_raise_and_a_full_queue_raises_full(world, nursery):
     player = await world.open(found=True, machine=QueueMachine(size_max=130_000))
     async with use_queue(player.member) as queue:
         for topic, value in (("t" * 256, 1), (1, 1), ("t", bytes(60_001)), ("t", {1, 2}), ("\ud800", 1)):

@@ -26,7 +26,7 @@ async def asked(player, move):
 
 
 @in_virtual
-async def test_a_game_of_rules_alone_is_played_and_restored(world):
+async def test_rules_replicate_moves_and_return_exceptions_as_error_replies(world):
     first = await world.open(found=True, machine=Coins())
     second = await world.open(ticket=await first.member.invite(), machine=Coins())
     assert await asked(second, {"take": 3}) == 7
@@ -50,7 +50,7 @@ def moves(chance):
         assert reply
 
 
-def test_any_bytes_are_taken():
+def test_a_malformed_move_gets_an_error_reply_and_changes_nothing():
     machine = Coins()
     before = machine.view()
     assert "error" in PLAIN.decode(machine.apply(b"\xff\xff", None))
@@ -58,5 +58,5 @@ def test_any_bytes_are_taken():
 
 
 @pytest.mark.slow
-def test_rules_are_the_same_in_every_process():
+def test_rules_are_deterministic_across_processes():
     check_deterministic(Coins, moves)

@@ -21,7 +21,7 @@ def carried_out(tree, plain, steps):
 
 
 @given(changes, changes, keys)
-def test_it_holds_what_a_dict_holds_and_differs_where_dicts_differ(first, second, start):
+def test_the_tree_matches_a_dict_in_contents_and_differences(first, second, start):
     plain = {}
     before = carried_out(Tree(), plain, first)
     plain_before = dict(plain)
@@ -38,7 +38,7 @@ def test_it_holds_what_a_dict_holds_and_differs_where_dicts_differ(first, second
     assert list(Tree.from_sorted(after.items()).items()) == list(after.items())
 
 
-def test_a_difference_is_found_without_a_look_at_what_is_shared():
+def test_computing_differences_skips_shared_subtrees():
     looked = []
 
     class Value:
@@ -54,7 +54,7 @@ def test_a_difference_is_found_without_a_look_at_what_is_shared():
     assert len(looked) < 10 * FANOUT_MAX
 
 
-def test_nodes_are_joined_when_most_of_their_keys_are_gone():
+def test_sparse_nodes_are_merged_after_deletions():
     tree = Tree.from_sorted((b"%06d" % number, 1) for number in range(10_000))
     for number in range(10_000):
         if number % 100:
