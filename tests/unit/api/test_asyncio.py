@@ -1,4 +1,4 @@
-"""A member in an asyncio program: its calls are awaited, and nothing of it stops that loop."""
+"""Tests a member in an asyncio program: its calls can be awaited, and it never blocks the asyncio loop."""
 
 import asyncio
 

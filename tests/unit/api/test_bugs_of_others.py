@@ -1,4 +1,4 @@
-"""Bugs of others in the layers above the core, through the front door (docs/internals/bugs-of-others.md)."""
+"""Checks through the public API for bugs seen in other projects (docs/internals/bugs-of-others.md)."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 @pytest.mark.parametrize("where", ["tick", "receive", "take_effects", "on_stored", "on_applied"])
 async def test_a_mistake_in_the_core_stops_its_member_and_another_hosts(world, where, monkeypatch):
-    """Symptom: a thread dies on one assertion and the member is a zombie (bakwc/PySyncObj#189, #190)."""
+    """In bakwc/PySyncObj#189 and #190, a failed assertion kills one thread and leaves a zombie member."""
     players = await world.cluster(3)
     broken, *others = players
 
@@ -22,7 +22,7 @@ async def test_a_mistake_in_the_core_stops_its_member_and_another_hosts(world, w
         raise AssertionError("planted")
 
     monkeypatch.setattr(broken.member._parts.engine._core, where, mistake)
-    with suppress(failover.OutcomeUnknown, failover.Closed):  # it may have been answered just before
+    with suppress(failover.OutcomeUnknown, failover.Closed):  # the request may succeed just before the failure
         await broken.member.request(b"x", timeout=2)
     await until(lambda: host_of(others))
     stopped = broken.events()[-1]
@@ -34,7 +34,7 @@ async def test_a_mistake_in_the_core_stops_its_member_and_another_hosts(world, w
 
 
 async def test_who_looks_late_at_the_events_hears_the_present_role(world):
-    """Symptom: missed notifications of leadership (hashicorp/raft#384, vault#8547): a slow reader lost one."""
+    """In hashicorp/raft#384 and vault#8547, a slow reader misses a leadership notification."""
     players = await world.cluster(2)
     for player in players:
         player.events()
@@ -49,7 +49,7 @@ async def test_who_looks_late_at_the_events_hears_the_present_role(world):
 
 
 async def test_a_learner_with_another_name_and_address_is_a_learner_still(world):
-    """Symptom: an update of the address drops the learner's flag (etcd-io/etcd#21694)."""
+    """In etcd-io/etcd#21694, an address update clears the learner flag."""
     storage = failover.MemoryStorage()
     players = await world.cluster(5)
     learner = await world.open(ticket=await players[0].member.invite(), storage=storage, name="before")

@@ -1,4 +1,4 @@
-"""A storage that is a copy or an old backup is found out before it takes part in anything."""
+"""Tests that a copied storage or an old backup is detected before it takes part in the cluster."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
 class Trio:
-    """Three members, their storages, and a backup of the third that its later runs know nothing of."""
+    """Three members, their storages, and a backup of the third member's storage that has become stale."""
 
     def __init__(self, world: World) -> None:
         self.world = world
@@ -26,7 +26,7 @@ class Trio:
         self.backup = MemoryStorage()
 
     async def begin(self) -> None:
-        """Found, join, settle; a backup is made of the third; it runs again, and something more is accepted."""
+        """Start the cluster, back up the third member, then restart that member and commit another command."""
         founder = await self.world.open(found=True, name="0", storage=self.storages[0])
         await until(lambda: founder.member.is_host)
         ticket = await founder.member.invite(uses=2)
@@ -44,17 +44,17 @@ class Trio:
         await settled(self.players)
 
     async def open(self, number: int) -> Player:
-        """The next run of a member."""
+        """Restart a member at its previous address."""
         address = self.players[number].address
         return await self.world.open(name=str(number), storage=self.storages[number], at=address)
 
     async def close(self, *numbers: int) -> None:
-        """End these runs."""
+        """Close these members, in order."""
         for number in numbers:
             await self.players[number].close()
 
     async def find_out(self) -> failover.StorageCopied:
-        """Open the backup; it takes part in nothing, and its last event says why."""
+        """Open the backup, check that its only event is `Stopped`, and return the error."""
         backup = await self.world.open(name="backup", storage=self.backup)
         await until(lambda: backup.events(failover.Stopped))
         (stopped,) = backup.events(failover.Stopped)
@@ -75,7 +75,7 @@ async def three(world):
 
 @pytest.fixture
 def heard_of(monkeypatch):
-    """Whose messages reached any core."""
+    """Record a (receiver, sender) pair for each message that reaches any Raft core."""
     senders = []
     receive = Core.receive
 
@@ -89,7 +89,7 @@ def heard_of(monkeypatch):
 
 async def test_a_backup_is_stopped_by_those_who_play_and_marked(three, heard_of):
     await three.close(2)
-    await trio.sleep(0.1)  # its farewell
+    await trio.sleep(0.1)  # let its last messages arrive
     heard_of.clear()
     error = await three.find_out()
     await trio.sleep(1)
@@ -113,7 +113,7 @@ async def test_a_backup_is_found_out_when_all_peers_have_restarted(three, heard_
 
 
 async def test_one_peer_that_met_the_later_run_and_restarted_is_enough(three, heard_of):
-    """With one other it would be a quorum, and could lead with a log that lacks what was accepted."""
+    """Otherwise the two would form a quorum, and the backup could lead with a log that lacks committed entries."""
     await three.close(2, 1, 0)
     three.players[1] = await three.open(1)
     heard_of.clear()
@@ -148,7 +148,7 @@ async def test_a_backup_that_is_alone_with_what_it_knows_accepts_nothing(three):
 
 
 async def test_the_original_runs_on_and_its_copy_joins_anew(three):
-    """Two files with one key, at once: whoever is met first plays, the other one stops."""
+    """When two storages have the same key, the one that peers see first keeps running and the other stops."""
     await three.find_out()
     await three.players[2].member.request(b"the original is unharmed")
     await settled(three.players)
@@ -170,7 +170,7 @@ async def test_a_copy_of_the_newest_state_takes_the_place_of_the_original_which_
 
 
 async def test_a_backup_with_a_new_ticket_is_refused_while_it_opens_or_after(three):
-    """A ticket gives new secrets to the member that it is, which is one that must not run."""
+    """A ticket only refreshes the secrets of an existing member, and this member must not run."""
     await three.close(2)
     player, error = None, None
     try:

@@ -1,4 +1,4 @@
-"""Friends who play now and then: who has to come so that the game of the last evening goes on."""
+"""Tests which members must return to resume a game that a group of friends plays on separate evenings."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ BEGINS_WITHIN_S = 5.0
 
 
 class Friends:
-    """People with a storage each, and what was ever accepted of them."""
+    """A group of players with one storage each, and the list of all commands committed so far."""
 
     def __init__(self, world: World, settings: failover.Settings) -> None:
         self.world = world
@@ -35,7 +35,9 @@ class Friends:
         self.accepted: list[bytes] = []
 
     async def come(self, name: str, **options: Any) -> Player:
-        """Open the game: as a member if there is a storage, else with a ticket of somebody who is here."""
+        """Open a player's member: resume from its storage if it has one, and otherwise join or create the
+        cluster.
+        """
         if name not in self.storages:
             self.storages[name] = MemoryStorage()
             ticket = await next(iter(self.here.values())).member.invite() if self.here else None
@@ -47,43 +49,43 @@ class Friends:
         return self.here[name]
 
     async def play(self, what: str) -> None:
-        """One move of each who is here."""
+        """Commit one command from each running member."""
         for name, player in self.here.items():
             move = f"{what}: {name}".encode()
             await player.member.request(move)
             self.accepted.append(move)
 
     async def check(self) -> None:
-        """Everybody has all that was ever accepted, once."""
+        """Assert that every running member has applied each committed command exactly once."""
         for player in self.here.values():
             await player.member.read_barrier()
             assert Counter(player.member.state) == Counter(self.accepted)
 
     async def go(self, *names: str) -> None:
-        """Close the game, one after another."""
+        """Close these members, one after another."""
         for name in names:
             await self.here.pop(name).close()
 
     async def crash(self, name: str) -> None:
-        """Nothing that it would say on closing is heard."""
+        """Close a member without letting its final messages reach the others."""
         player = self.here.pop(name)
         self.world.air.lose(player.address)
         await player.close()
 
     async def has_host(self) -> bool:
-        """Whether there is one soon."""
+        """Return whether a host is elected within `BEGINS_WITHIN_S`."""
         with trio.move_on_after(BEGINS_WITHIN_S):
             await until(lambda: host_of(list(self.here.values())))
         return host_of(list(self.here.values())) is not None
 
     def voters(self) -> set[str]:
-        """Who votes, as those who are here know."""
+        """Return the names of the voters, according to a running member."""
         status = next(iter(self.here.values())).member.status()
         return {info.name for info in status.members if info.kind == "voter"}
 
 
 async def first_evening(world: World, settings: failover.Settings, order: tuple[str, ...]) -> Friends:
-    """Three play, then close one after another, in this order; whoever is not named stays."""
+    """Let three members play, then close those named in `order`, one after another."""
     friends = Friends(world, settings)
     for name in "abc":
         await friends.come(name)
@@ -127,19 +129,20 @@ async def test_by_default_the_last_one_goes_on_alone_and_the_others_hear_whom_th
 @pytest.mark.parametrize("evenings", [4, *long(12, 40)])
 async def test_a_season_of_evenings_with_crashes_new_laptops_and_visitors(world, evenings):
     dice, friends, names = random.Random(evenings), Friends(world, ANY_TWO), list("abcdef")
-    needed = set()  # who voted when the last evening ended: two of three of them, or three of five
+    needed = set()  # the voters at the end of the last evening; a majority of them must return
     for evening in range(evenings):
         coming = dice.sample(names, dice.randint(2, 6))
         while needed and len(needed & set(coming)) <= len(needed) // 2:
             coming = dice.sample(names, dice.randint(2, 6))
-        coming.sort(key=lambda name: name not in needed)  # a new laptop needs somebody who is here already
+        # A player without a storage needs a ticket from a running member.
+        coming.sort(key=lambda name: name not in needed)
         for count, name in enumerate(coming, 1):
             await friends.come(name)
             if count > len(needed) // 2:
                 assert await friends.has_host(), f"evening {evening}: {coming[:count]}; needed: {needed}"
         await friends.play(f"evening {evening}")
         await friends.come(f"visitor {evening}")
-        await trio.sleep(1.5)  # the visitor may vote by now
+        await trio.sleep(1.5)  # the visitor may become a voter meanwhile
         crashed = coming.pop(dice.randrange(len(coming))) if len(coming) > 2 and dice.random() < 0.4 else None
         if crashed is not None:
             await friends.crash(crashed)
@@ -156,4 +159,4 @@ async def test_a_season_of_evenings_with_crashes_new_laptops_and_visitors(world,
             await friends.go(name)
             await trio.sleep(dice.uniform(0.0, 1.0))
         if crashed is not None and dice.random() < 0.5 and crashed not in needed:
-            del friends.storages[crashed]  # a new laptop
+            del friends.storages[crashed]  # the player gets a new laptop

@@ -1,4 +1,4 @@
-"""Slips of somebody who writes a first game get one clear line, where they are made or on the terminal."""
+"""Tests that common beginner mistakes produce a clear one-line exception or warning."""
 
 import json
 import logging
@@ -92,7 +92,7 @@ def warnings(caplog):
 
 
 class OwnDictionary(Ledger):
-    """Shows its readers what it works with."""
+    """A state machine whose view exposes its own mutable dict."""
 
     def __init__(self):
         super().__init__()

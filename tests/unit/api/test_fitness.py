@@ -1,4 +1,4 @@
-"""How fit a computer is to host: the score, what it is made of, and what a game may say itself."""
+"""Tests a computer's fitness to host: the score, the measurements behind it, and a game's own override."""
 
 import types
 
@@ -66,7 +66,7 @@ def test_load_is_what_was_worked_between_two_looks(before, after, load):
     assert load_between(before, after) == load
 
 
-# --- looking ---
+# --- sampling the system ---
 
 
 def test_this_computer_can_be_looked_at():
@@ -154,7 +154,7 @@ async def test_the_loop_goes_on_while_the_computer_is_looked_at(monkeypatch):
     assert seen == [Computer(1.0, 2.0)]
 
 
-# --- the watch ---
+# --- periodic scoring ---
 
 
 def watch(hints, *, own=None, looks=(), round_trips=()):

@@ -1,4 +1,6 @@
-"""Going on without a quorum: what is told before, what becomes of both sides, and that they never mix."""
+"""Tests `continue_alone` after quorum loss: the reported data loss, rejoining, and the isolation of
+generations.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,7 @@ pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
 async def pair(world: World, first: failover.Storage | str | None, second: failover.Storage | str) -> list[Player]:
-    """Two members with these storages; the first hosts."""
+    """Open a two-member cluster with these storages. The first member is the host."""
     founder = await world.open(storage=first, found=True, name="A")
     await until(lambda: founder.member.is_host)
     ticket = await founder.member.invite()
@@ -29,18 +31,18 @@ async def pair(world: World, first: failover.Storage | str | None, second: failo
 
 
 async def crash(player: Player) -> None:
-    """Gone without a word."""
+    """Close a member without letting it send anything."""
     player.member._parts.engine._peers._context.transmit = lambda data, address: None
     await player.close()
 
 
 async def lost(player: Player) -> None:
-    """It knows that it has no quorum."""
+    """Wait until the member reports `QuorumLost`."""
     await until(lambda: player.events(QuorumLost))
 
 
 async def go_alone(world: World, player: Player) -> None:
-    """It is cut off, and goes on without the others."""
+    """Disconnect a member and make it continue alone."""
     world.air.cut.add(player.address)
     await lost(player)
     await player.member.continue_alone()
@@ -146,7 +148,7 @@ async def test_what_only_the_crashed_host_had_is_kept_in_a_file_and_never_applie
 
 
 def kept_lines(path: str) -> list[dict[str, object]]:
-    """What the file holds, which is for its owner's eyes."""
+    """Return the saved entries, and check that only the file's owner can read them."""
     if os.name == "posix":  # Windows has no file modes
         assert Path(path).stat().st_mode & 0o077 == 0
     return [json.loads(line) for line in Path(path).read_text().splitlines()]
@@ -231,10 +233,10 @@ async def test_a_crash_right_after_the_decision_leaves_one_generation_or_the_oth
         world.air.cut.add(host.address)
         await lost(other)
         other.member._parts.generations.begin(accept_loss=False)
-        other.member._parts.loop.flush()  # written; nothing of it is applied
+        other.member._parts.loop.flush()  # the entry is stored but not applied
         other.member._parts.engine.stop()
         await crash(other)
-        world.air.cut.clear()  # the old host is back, and would lead the old generation with it
+        world.air.cut.clear()  # the old host returns, and could otherwise continue the old generation
         back = await world.open(storage=storage)
         await until(lambda: back.member.is_host)
         assert back.machine.commands == [b"1"]
@@ -279,7 +281,7 @@ async def test_a_member_that_may_not_rejoin_by_itself_waits_for_the_word() -> No
 
 
 async def test_who_went_alone_cannot_come_back_to_where_its_vote_counts() -> None:
-    """With an empty log and no memory of its votes it would help a second leader in one term."""
+    """With an empty log and no record of its votes, the member could help elect a second leader in one term."""
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         players = await world.cluster(3)
@@ -306,7 +308,7 @@ async def test_a_decision_to_rejoin_is_tried_once_and_gives_up_nothing_that_came
         back = await world.open(storage=storages[1])
         await until(lambda: back.events(Stopped))
         await back.close()
-        world.air.cut.add(host.address)  # whom it wanted to join is away
+        world.air.cut.add(host.address)  # the member to rejoin through is unreachable
         resumed = await world.open(storage=storages[1])
         assert not resumed.events(Rejoined)
         await lost(resumed)

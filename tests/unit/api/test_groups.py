@@ -1,4 +1,4 @@
-"""Machines that are named beforehand: one cluster, however they start."""
+"""Tests static bootstrap with `Group`: the listed computers form one cluster in whatever order they start."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ SECRET = b"s" * 16
 
 
 class GroupAir(AirTransport):
-    """Keeps the group's datagrams apart, as the real socket does."""
+    """Routes bootstrap datagrams to a separate queue, as the real socket does."""
 
     def __init__(self, *arguments):
         super().__init__(*arguments)
@@ -37,11 +37,11 @@ class GroupAir(AirTransport):
 
 
 class Disk(MemoryStorage):
-    """Stands for one that lasts: a member whose storage is the memory alone knows that."""
+    """Stands in for a durable storage. A subclass is needed because members treat `MemoryStorage` as volatile."""
 
 
 class Machines:
-    """Some machines with the same cluster file; each has a storage that survives."""
+    """Several computers that share a cluster file, each with a storage that survives restarts."""
 
     def __init__(self, world: World, count: int, **group) -> None:
         self.world, self.count = world, count
@@ -57,8 +57,8 @@ class Machines:
         )
 
     async def keep(self, number):
-        """Start it, and again with a new storage where the old one is of no use, as `failover run` does."""
-        with suppress(failover.FoundedElsewhere):  # it was interrupted before
+        """Keep a member running, and replace its storage after `FoundedElsewhere`, as `failover run` does."""
+        with suppress(failover.FoundedElsewhere):  # an earlier bootstrap was interrupted
             await self.start(number)
             player = self.running[number]
             async for event in player.member.events():
@@ -101,7 +101,7 @@ async def test_machines_that_start_in_any_order_are_one_cluster(world, count, pa
 
 @pytest.mark.parametrize("seed", by_tier(3, range(50)))
 async def test_a_cold_start_in_disorder_is_one_cluster(world, seed):
-    """Datagrams get lost, machines come when they like, and one starts again, maybe without its disk."""
+    """Datagrams are lost, computers start at random times, and one restarts, possibly without its disk."""
     dice = random.Random(seed)
     machines = Machines(world, dice.choice((2, 3, 3, 5)))
     world.air.loss = dice.choice((0.0, 0.1, 0.3))
@@ -111,7 +111,7 @@ async def test_a_cold_start_in_disorder_is_one_cluster(world, seed):
         await trio.sleep(dice.uniform(0, 3))
         if number == victim:
             with trio.move_on_after(dice.uniform(0, 2)):
-                await machines.start(number)  # which hears nobody any more, but is heard
+                await machines.start(number)  # this instance can still send, but no longer receives
                 await trio.sleep_forever()
             if dice.random() < 0.5:
                 machines.storages[number] = Disk()
@@ -231,7 +231,7 @@ async def test_a_machine_with_another_file_is_left_out_with_one_clear_line(world
             await machines.start(2, group=stranger)
     assert 0 in machines.running and 1 in machines.running and 2 not in machines.running
     lines = [line for line in caplog.messages if "all machines need the same addresses and secret" in line]
-    assert 1 <= len(lines) <= 2 * 2  # each machine says it once of each other
+    assert 1 <= len(lines) <= 2 * 2  # each computer logs this once per mismatched peer
 
 
 async def test_a_founder_that_nobody_heard_says_that_the_others_are_another_cluster(world):
@@ -252,7 +252,7 @@ async def test_a_founder_that_nobody_heard_says_that_the_others_are_another_clus
 
 
 def founded_before(storage):
-    """As a machine leaves it whose word of the founding reached nobody."""
+    """Fill the storage as if its computer had created a cluster without any peer receiving the announcement."""
     from test_joint_founding import KEYS
 
     from failover.ids import ClusterId, Generation, MemberId, SecretKey, Term

@@ -1,4 +1,4 @@
-"""The host: who it is, what it may do, and when it ends."""
+"""Tests the host role: the `Host` methods, hand-over, related events, and the ways in which hosting ends."""
 
 import pytest
 import trio
@@ -10,14 +10,14 @@ pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
 class Tenures:
-    """A server function that keeps each `Host` that it was given."""
+    """Provides a server function that records each `Host` it receives."""
 
     def __init__(self) -> None:
         self.hosts: list[failover.Host] = []
         self.node = 0
 
     async def serve(self, host: failover.Host) -> None:
-        """Propose everything."""
+        """Propose every request, except that `b"raise"` raises and `b"return"` returns."""
         self.hosts.append(host)
         self.node += 1
         assert self.node == 1, "two server functions at once"
@@ -180,7 +180,7 @@ async def test_a_queue_of_events_that_nobody_reads_is_bounded(world):
     for turn in range(300):
         await players[turn % 2].member.hand_over()
         await until(lambda turn=turn: players[(turn + 1) % 2].member.is_host)
-        await trio.sleep(0.05)  # a tenure that ends at once is heard of by few
+        await trio.sleep(0.05)  # give the other member time to notice each host
     await settled(players)
     events = players[0].member.poll()
     assert isinstance(events[0], failover.EventsDropped)
@@ -194,7 +194,7 @@ async def test_a_server_function_that_ends_hands_over_and_says_why(world, body):
     tenures = Tenures()
     players = await world.cluster(3, serve=tenures.serve)
     with trio.move_on_after(2):
-        await players[1].member.request(body)  # asked of each host in turn
+        await players[1].member.request(body)  # each new host receives the request again
     stops = [event for player in players for event in player.events(failover.StopHost)]
     errors = {type(stop.error) for stop in stops}
     assert errors == ({RuntimeError} if body == b"raise" else {failover.ServeReturned})
@@ -237,7 +237,7 @@ async def test_a_host_with_a_quorum_of_its_own_loses_no_tenure_over_a_long_time(
 
 
 async def test_somebody_who_plays_alone_goes_on_at_once_after_the_laptop_was_closed(world):
-    """The member's clock counts the sleep, the server function's own does not."""
+    """The member's clock includes time spent asleep, but the server function's trio clock does not."""
     slept_s = 0.0
 
     async def serve(host):
@@ -259,7 +259,7 @@ async def test_somebody_who_plays_alone_goes_on_at_once_after_the_laptop_was_clo
     )
     async with alone as member:
         await trio.sleep(2.0)
-        for number in range(8):  # at different moments between two signs of life
+        for number in range(8):  # sleep at different points between two `alive` calls
             slept_s += 3600.0
             await trio.sleep(1.13)
             began = trio.current_time()
@@ -277,7 +277,7 @@ async def test_a_host_with_a_full_backlog_is_overloaded_and_stays_the_host(world
     host.propose(b"x" * 200)
     with pytest.raises(failover.Overloaded):
         host.propose(b"too much")
-    with pytest.raises(failover.NotHost):  # what programs for earlier versions catch
+    with pytest.raises(failover.NotHost):  # programs written for earlier versions catch this
         await host.commit(b"too much")
     await trio.sleep(0.5)
     assert await host.commit(b"later") == b"1"

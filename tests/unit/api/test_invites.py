@@ -1,4 +1,4 @@
-"""Whom an invite lets in, and for how long: not who was removed meanwhile, and by one clock alone."""
+"""Tests invites: a removed member cannot learn a valid invite secret, and only the host's clock decides expiry."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ HOUR_S = 3_600.0
 
 
 class Calendar:
-    """What time of day it is, and what clocks show that are wrong by so much."""
+    """A manually advanced wall clock, from which skewed clocks can be derived."""
 
     def __init__(self) -> None:
         self.now = 1_800_000_000.0
@@ -28,14 +28,14 @@ class Calendar:
         return lambda: self.now + wrong_by_s
 
     async def advance(self, seconds: int) -> None:
-        """In small steps: a host whose calendar jumps takes that for a pause, and gives up its role."""
+        """Advance in small steps, because a host treats a wall clock jump as a pause and steps down."""
         for _ in range(16 * seconds):
             await trio.sleep(1 / 16)
             self.now += 1 / 16
 
 
 def note_invites(player) -> set[bytes]:
-    """The secrets of all invites in entries that reach this one from now on."""
+    """Return a set that collects the secret of every invite appended to this member's log from now on."""
     log, secrets = player.member._parts.engine._core.log, set()
     extend = log.extend
 
@@ -52,7 +52,7 @@ def note_invites(player) -> set[bytes]:
 
 
 async def test_who_is_being_removed_reads_no_secret_that_stays_good(world):
-    """A voter gets the log until the change that removes it is complete."""
+    """A voter keeps receiving log entries until the membership change that removes it is complete."""
     host, other, leaving = await world.cluster(3)
     read = note_invites(leaving)
     before = Ticket.parse(await other.member.invite())

@@ -1,4 +1,4 @@
-"""Machines that found a cluster together: one cluster, which never goes on without a majority of all of them."""
+"""Tests a cluster that several members bootstrap together, which needs a majority of them to make progress."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Everybody goes, one after another, in clusters of all sizes; nobody goes for being silent."""
+"""Tests members leaving one by one in clusters of every size. Being unresponsive never gets a member removed."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ ONE_AFTER_ANOTHER_S = 2.0
 
 
 def votes_among(members: int) -> int:
-    """How many of so many vote, once all is well."""
+    """Return the expected number of voters in a healthy cluster of this size."""
     return members if members < 3 else min(5, members - 1 | 1)
 
 
 async def goes(world, player: Player, others: list[Player]) -> None:
-    """It leaves; the others go on, and say who they are."""
+    """Make `player` leave, then check that the others list the right members and can still commit."""
     began = trio.current_time()
     await player.member.leave()
     assert trio.current_time() - began < ONE_AFTER_ANOTHER_S
@@ -95,7 +95,7 @@ async def test_nobody_is_removed_by_silence(world, size):
     players = await world.cluster(size)
     silent = next(player for player in players if player is not host_of(players))
     world.air.cut.add(silent.address)
-    await trio.sleep(20)  # the others have given its vote to somebody else by then
+    await trio.sleep(20)  # long enough for another member to replace it as a voter
     world.air.cut.discard(silent.address)
     await settled(players)
     assert len(players[0].member.status().members) == size

@@ -1,4 +1,4 @@
-"""The log tells what happened: to people at `info`, of elections at `debug`, of every message at `trace`."""
+"""Tests the log levels: `info` for operators, `debug` for elections, and `trace` for every message."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A table that stays open for weeks: whoever closes stays a member, and each visitor has a new storage."""
+"""Tests eviction from a long-running cluster, which fills up because members that close remain members."""
 
 from __future__ import annotations
 
@@ -131,7 +131,7 @@ async def test_after_a_crash_of_all_two_that_never_met_are_introduced_by_a_third
     assert back[0].member.status().applied_index == 0, "it knew of them by its stored log alone"
 
 
-# --- who made room comes back ---
+# --- evicted members return ---
 
 
 @pytest.fixture
@@ -147,7 +147,9 @@ async def visit(world, host, visitors, **options):
 
 
 async def one_made_room(world, visitors=4, **options):
-    """A host; and the id and the storage of its first visitor, who has paid."""
+    """Admit a visitor that commits `b"pay"`, then `visitors` more. Return the host and the first one's id and
+    storage.
+    """
     host, storage = await world.open(found=True, **options), MemoryStorage()
     first = await world.open(ticket=await host.member.invite(), storage=storage)
     await first.member.request(b"pay", key=b"1")

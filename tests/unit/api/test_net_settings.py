@@ -1,4 +1,4 @@
-"""What `settings.net` puts between a member and its transport: faults, a capture, a key log."""
+"""Tests the transport wrappers that `settings.net` enables: fault injection, packet capture and the key log."""
 
 import os
 import stat
@@ -43,9 +43,9 @@ async def test_members_play_on_a_bad_network_that_was_asked_for(world, caplog):
         links = [info.link for player in players for info in player.member.status().members if info.link]
         return [link.round_trip_min_ms for link in links]
 
-    # Followers have little to say to each other: of the few pings of a minute, each comes back four times of five.
+    # Followers exchange only a few pings a minute, and about one in five is lost, so this can take a while.
     await until(lambda: None not in shortest_ms(), seconds=600)
-    assert min(shortest_ms()) > 80  # there and back, 20 ms on each end of each way
+    assert min(shortest_ms()) > 80  # 20 ms at each end, in each direction
     assert all(player.member.status().dropped["faults: lost on demand"] > 10 for player in players)
 
 

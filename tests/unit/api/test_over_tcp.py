@@ -1,4 +1,4 @@
-"""The transport of docs/how-to/bring-your-own-transport.md: real members over real TCP, overheard on the way."""
+"""Tests the TCP transport in docs/how-to/bring-your-own-transport.md with real members and real connections."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ COMMAND = b"the treasure lies under the old oak"
 
 @pytest.fixture
 def tcp():
-    """What the page's first block of code defines."""
+    """Execute the page's first code block and return its definitions."""
     namespace: dict = {}
     code = re.search(r"```python\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)[1]
     exec(code, namespace)
@@ -31,7 +31,7 @@ def tcp():
 
 @pytest.fixture
 def overheard(monkeypatch):
-    """All that any stream of this process sends."""
+    """Record every byte that any TCP stream in this process sends."""
     heard = bytearray()
     send_all = trio.SocketStream.send_all
 
@@ -61,7 +61,7 @@ async def test_members_over_tcp_commit_and_lose_their_host_and_nothing_can_be_re
         members[1].send_unreliable(COMMAND)
         old = next(number for number, member in enumerate(members) if member.is_host)
         others = [member for member in members if member is not members[old]]
-        transports[old]._send = lambda name, data: None  # the host's cable
+        transports[old]._send = lambda name, data: None  # unplug the host
         transports[old].arrived = lambda name, data: None
         await until(lambda: any(member.is_host for member in others))
         assert await others[0].request(COMMAND) == b"3"
@@ -94,7 +94,7 @@ async def test_who_takes_nothing_costs_a_short_queue_and_nobody_waits(tcp):
 
         await until(hears_all)
         assert max(lengths) == tcp.WAITING_MAX
-        with trio.fail_after(DEADLINE_S):  # given up, as soon as the buffers of the system are full
+        with trio.fail_after(DEADLINE_S):  # the connection is dropped once the kernel's buffers are full
             while deaf in ways:
                 transport.send(bytes(1_152), failover_address(deaf))
                 await trio.sleep(0.001)

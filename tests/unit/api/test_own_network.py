@@ -1,4 +1,4 @@
-"""A game with its own network: it moves bytes between names, and knows neither members nor addresses."""
+"""Tests `NamedTransport`, for a game whose own network delivers bytes by name instead of by IP address."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
 class Relay:
-    """All players of this test, by the names that they have here."""
+    """A fake relay that delivers datagrams between named transports."""
 
     def __init__(self) -> None:
         self.ends: dict[bytes, failover.NamedTransport] = {}
@@ -51,7 +51,7 @@ async def test_a_cluster_lives_on_a_network_that_knows_names_only_and_survives_i
         three.send_unreliable(b"here", to=one.id)
         await trio.sleep(1)
         assert [item.body for item in one.poll_unreliable()][-1:] == [b"here"]
-        del relay.ends[b"anna"]  # the store's servers throw the host out
+        del relay.ends[b"anna"]  # the relay disconnects the host
         await until(lambda: two.is_host or three.is_host)
         assert await two.request(b"after") == b"2"
         await two.read_barrier()
@@ -62,7 +62,7 @@ async def test_a_cluster_lives_on_a_network_that_knows_names_only_and_survives_i
 
 
 async def test_who_resumes_under_another_name_is_found_again():
-    """Like a new port: the member says itself where it is."""
+    """The member announces its new name to the others, as it would a new port."""
     relay, storage = Relay(), failover.MemoryStorage()
     async with failover.open_member(Ledger(), found=True, **options(relay.enter(b"anna"))) as one:
         ticket = await one.invite()
