@@ -14,7 +14,7 @@ async def serves(host):
         await request.propose()
 
 
-def test_a_program_on_asyncio_awaits_what_it_asks():
+def test_an_asyncio_program_can_await_a_request():
     async def play():
         async with failover.start_member(Ledger(), found=True, bind="127.0.0.1") as member:
             return await member.request(b"e2e4")
@@ -22,7 +22,7 @@ def test_a_program_on_asyncio_awaits_what_it_asks():
     assert asyncio.run(play()) == b"0"
 
 
-def test_a_member_in_asyncio_needs_a_thread():
+def test_open_member_under_asyncio_raises_and_suggests_start_member():
     async def play():
         async with failover.open_member(Ledger(), found=True):
             pass
@@ -31,7 +31,7 @@ def test_a_member_in_asyncio_needs_a_thread():
         asyncio.run(play())
 
 
-def test_a_server_function_may_end_by_way_of_asyncio():
+def test_a_server_function_can_use_the_asyncio_loop_during_shutdown():
     ended = []
 
     async def play():

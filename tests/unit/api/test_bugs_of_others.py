@@ -13,7 +13,7 @@ pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
 @pytest.mark.parametrize("where", ["tick", "receive", "take_effects", "on_stored", "on_applied"])
-async def test_a_mistake_in_the_core_stops_its_member_and_another_hosts(world, where, monkeypatch):
+async def test_an_exception_in_the_core_stops_its_member_and_another_becomes_host(world, where, monkeypatch):
     """In bakwc/PySyncObj#189 and #190, a failed assertion kills one thread and leaves a zombie member."""
     players = await world.cluster(3)
     broken, *others = players
@@ -33,7 +33,7 @@ async def test_a_mistake_in_the_core_stops_its_member_and_another_hosts(world, w
     assert await others[0].member.request(b"others go on") is not None
 
 
-async def test_who_looks_late_at_the_events_hears_the_present_role(world):
+async def test_a_slow_event_reader_sees_the_current_role(world):
     """In hashicorp/raft#384 and vault#8547, a slow reader misses a leadership notification."""
     players = await world.cluster(2)
     for player in players:
@@ -48,7 +48,7 @@ async def test_who_looks_late_at_the_events_hears_the_present_role(world):
         assert roles[-1].epoch == player.member.epoch or not player.member.is_host
 
 
-async def test_a_learner_with_another_name_and_address_is_a_learner_still(world):
+async def test_a_learner_stays_a_learner_after_changing_its_name_and_address(world):
     """In etcd-io/etcd#21694, an address update clears the learner flag."""
     storage = failover.MemoryStorage()
     players = await world.cluster(5)

@@ -87,7 +87,7 @@ def heard_of(monkeypatch):
     return senders
 
 
-async def test_a_backup_is_stopped_by_those_who_play_and_marked(three, heard_of):
+async def test_running_members_stop_a_backup_and_it_is_marked_as_a_copy(three, heard_of):
     await three.close(2)
     await trio.sleep(0.1)  # let its last messages arrive
     heard_of.clear()
@@ -102,7 +102,7 @@ async def test_a_backup_is_stopped_by_those_who_play_and_marked(three, heard_of)
     await settled(three.players[:2])
 
 
-async def test_a_backup_is_found_out_when_all_peers_have_restarted(three, heard_of):
+async def test_a_backup_is_detected_after_all_peers_have_restarted(three, heard_of):
     await three.close(2, 1, 0)
     three.players[:2] = [await three.open(0), await three.open(1)]
     await settled(three.players[:2])
@@ -112,7 +112,7 @@ async def test_a_backup_is_found_out_when_all_peers_have_restarted(three, heard_
     assert not [pair for pair in heard_of if third in pair]
 
 
-async def test_one_peer_that_met_the_later_run_and_restarted_is_enough(three, heard_of):
+async def test_one_restarted_peer_that_saw_the_later_incarnation_detects_a_backup(three, heard_of):
     """Otherwise the two would form a quorum, and the backup could lead with a log that lacks committed entries."""
     await three.close(2, 1, 0)
     three.players[1] = await three.open(1)
@@ -121,7 +121,7 @@ async def test_one_peer_that_met_the_later_run_and_restarted_is_enough(three, he
     assert heard_of == []
 
 
-async def test_it_is_found_out_though_all_of_them_begin_at_once(three, heard_of):
+async def test_a_backup_is_detected_when_all_members_start_at_once(three, heard_of):
     await three.close(2, 1, 0)
     heard_of.clear()
     found: list[failover.StorageCopied] = []
@@ -139,7 +139,7 @@ async def test_it_is_found_out_though_all_of_them_begin_at_once(three, heard_of)
     assert not [pair for pair in heard_of if third in pair]
 
 
-async def test_a_backup_that_is_alone_with_what_it_knows_accepts_nothing(three):
+async def test_a_backup_without_peers_commits_nothing(three):
     await three.close(2, 1, 0)
     backup = await three.world.open(name="backup", storage=three.backup)
     with pytest.raises(failover.NotHost):
@@ -147,7 +147,7 @@ async def test_a_backup_that_is_alone_with_what_it_knows_accepts_nothing(three):
     assert not backup.events(failover.BecomeHost)
 
 
-async def test_the_original_runs_on_and_its_copy_joins_anew(three):
+async def test_the_original_keeps_running_and_the_copy_must_join_with_a_new_storage(three):
     """When two storages have the same key, the one that peers see first keeps running and the other stops."""
     await three.find_out()
     await three.players[2].member.request(b"the original is unharmed")
@@ -157,7 +157,7 @@ async def test_the_original_runs_on_and_its_copy_joins_anew(three):
     await settled([*three.players, anew])
 
 
-async def test_a_copy_of_the_newest_state_takes_the_place_of_the_original_which_stops(three):
+async def test_an_up_to_date_copy_replaces_the_original_which_then_stops(three):
     copy = deepcopy(three.storages[2])
     taken = await three.world.open(name="copy", storage=copy)
     original = three.players[2]
@@ -169,7 +169,7 @@ async def test_a_copy_of_the_newest_state_takes_the_place_of_the_original_which_
         await three.open(2)
 
 
-async def test_a_backup_with_a_new_ticket_is_refused_while_it_opens_or_after(three):
+async def test_a_backup_is_rejected_even_with_a_new_ticket(three):
     """A ticket only refreshes the secrets of an existing member, and this member must not run."""
     await three.close(2)
     player, error = None, None
@@ -184,7 +184,7 @@ async def test_a_backup_with_a_new_ticket_is_refused_while_it_opens_or_after(thr
     assert three.backup.get_note(NOTE_COPIED) is not None
 
 
-async def test_what_is_noted_of_others_is_their_newest_run(three):
+async def test_a_member_stores_the_latest_incarnation_of_each_peer(three):
     third = three.storages[2].identity().member
     before = read_incarnations(three.storages[0].get_note(NOTE_INCARNATIONS))[third]
     await three.close(2)
@@ -194,7 +194,7 @@ async def test_what_is_noted_of_others_is_their_newest_run(three):
     assert after[third].incarnation > before.incarnation and len(after) == 2
 
 
-async def test_restarts_in_any_order_stop_nobody(three):
+async def test_restarts_in_any_order_are_not_mistaken_for_copies(three):
     for order in ((0, 1, 2), (2, 1, 0), (1, 2, 0)):
         await three.close(*order)
         for number in order[::-1]:
@@ -204,7 +204,7 @@ async def test_restarts_in_any_order_stop_nobody(three):
     assert not [player for player in three.players if player.events(failover.Stopped)]
 
 
-async def test_a_damaged_note_of_runs_is_named(three):
+async def test_a_corrupt_incarnation_record_raises_storage_corrupt(three):
     await three.close(1)
     three.storages[1].set_note(NOTE_INCARNATIONS, b"x" * 65)
     with pytest.raises(failover.StorageCorrupt, match="incarnations is corrupt"):

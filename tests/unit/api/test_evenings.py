@@ -100,7 +100,7 @@ async def first_evening(world: World, settings: failover.Settings, order: tuple[
 
 
 @pytest.mark.parametrize("order", by_tier(1, permutations("abc")))
-async def test_two_of_three_go_on_whoever_closed_last(world, order):
+async def test_with_three_voters_kept_any_two_can_resume_whichever_closed_last(world, order):
     for pair in combinations("abc", 2):
         friends = await first_evening(world, ANY_TWO, order)
         for name in pair:
@@ -111,7 +111,7 @@ async def test_two_of_three_go_on_whoever_closed_last(world, order):
         await friends.go(*pair)
 
 
-async def test_by_default_the_last_one_goes_on_alone_and_the_others_hear_whom_they_wait_for(world):
+async def test_by_default_the_last_member_continues_alone_and_the_others_wait_for_it(world):
     friends = await first_evening(world, failover.Settings(), ("a", "b"))
     await friends.play("c alone")
     await friends.go("c")
@@ -127,7 +127,7 @@ async def test_by_default_the_last_one_goes_on_alone_and_the_others_hear_whom_th
 
 @pytest.mark.slow
 @pytest.mark.parametrize("evenings", [4, *long(12, 40)])
-async def test_a_season_of_evenings_with_crashes_new_laptops_and_visitors(world, evenings):
+async def test_a_game_survives_many_sessions_with_crashes_lost_storages_and_visitors(world, evenings):
     dice, friends, names = random.Random(evenings), Friends(world, ANY_TWO), list("abcdef")
     needed = set()  # the voters at the end of the last evening; a majority of them must return
     for evening in range(evenings):

@@ -59,25 +59,25 @@ async def yields(host):
         (Ledger(), {"name": None}, "name must be a string"),
     ],
 )
-async def test_what_cannot_work_is_refused_with_the_reason(machine, options, says):
+async def test_invalid_arguments_to_open_member_raise_with_an_explanation(machine, options, says):
     with pytest.raises(failover.UsageError, match=says):
         async with failover.open_member(machine, found=True, **options):
             raise AssertionError("it opened")
 
 
-async def test_a_server_function_that_was_called_is_refused():
+async def test_passing_the_result_of_calling_the_server_function_raises():
     with pytest.raises(failover.UsageError, match="without parentheses"):
         async with failover.open_member(Ledger(), found=True, serve=serves(None)):
             raise AssertionError("it opened")
 
 
-async def test_one_address_needs_no_brackets(world):
+async def test_addresses_accepts_a_single_string(world):
     player = await world.open(found=True, addresses="203.0.113.5:7777")
     ticket = Ticket.parse(await player.member.invite())
     assert Address("203.0.113.5", 7777) in ticket.contacts[0].addresses
 
 
-async def test_what_is_sent_says_what_is_wrong_with_it(world):
+async def test_an_invalid_message_body_raises_with_an_explanation(world):
     member = (await world.open(found=True)).member
     with pytest.raises(failover.UsageError, match=r"a request must be bytes, got str; convert it with \.encode"):
         await member.request("e2e4")
@@ -120,14 +120,14 @@ class NoSnapshot(Ledger):
         (NoSnapshot, "snapshot() raises TypeError: Object of type set is not JSON serializable"),
     ],
 )
-async def test_what_would_stop_members_later_is_said_when_they_open(world, caplog, machine, says):
+async def test_state_machine_defects_are_logged_when_the_member_opens(world, caplog, machine, says):
     await world.open(found=True, machine=machine())
     assert [says in record.getMessage() for record in caplog.records if record.levelno >= logging.WARNING] == [
         True
     ]
 
 
-async def test_a_server_function_that_fails_says_where(world, caplog):
+async def test_a_server_function_failure_is_logged_with_its_traceback(world, caplog):
     async def serve(host):
         async for _ in host.requests():
             raise KeyError("no such square")
@@ -140,7 +140,7 @@ async def test_a_server_function_that_fails_says_where(world, caplog):
 
 
 @pytest.mark.parametrize("mistake", ["forgets to propose", "takes none", "is not async"])
-async def test_requests_of_which_nothing_comes_are_told_of(world, caplog, mistake):
+async def test_a_server_function_that_leaves_requests_unanswered_is_logged(world, caplog, mistake):
     async def forgets(host):
         async for _ in host.requests():
             pass
@@ -163,7 +163,7 @@ async def test_requests_of_which_nothing_comes_are_told_of(world, caplog, mistak
     assert says in caplog.text
 
 
-async def test_a_loop_that_stands_still_is_told_of_with_the_line(caplog):
+async def test_a_blocked_event_loop_is_logged_once_with_the_blocking_line(caplog):
     now = [0.0]
     heartbeats = HeartbeatThread(SimpleNamespace(clock=lambda: now[0]), 3600.0, 5.0, print)
     heartbeats.stop()  # the test calls the check itself
@@ -180,7 +180,7 @@ async def test_a_loop_that_stands_still_is_told_of_with_the_line(caplog):
     assert len(warnings(caplog)) == 1
 
 
-async def test_events_are_short_enough_to_read(world):
+async def test_event_reprs_are_short(world):
     player = await world.open(found=True, name="ada")
     await trio.sleep(1)
     assert all(len(repr(event)) < 160 for event in player.events())

@@ -40,7 +40,7 @@ from failover.node.runtime.fitness import (
         (Measures(round_trips_s=(1.0,), load=1.0, charge=0.0), 1),
     ],
 )
-def test_the_score(measures, hint):
+def test_the_score_combines_latency_load_and_battery_charge(measures, hint):
     assert score(measures) == hint
 
 
@@ -48,7 +48,7 @@ def test_cpu_load_alone_never_causes_a_hand_over():
     assert score(Measures()) - score(Measures(load=1.0)) < failover.Timing().fitter_margin
 
 
-def test_one_bad_link_of_another_is_nothing_against_this_one():
+def test_one_slow_peer_does_not_lower_the_score():
     assert score(Measures(round_trips_s=(0.01, 0.01, 5.0))) == score(Measures(round_trips_s=(0.01, 0.01, 0.01)))
 
 
@@ -62,14 +62,14 @@ def test_one_bad_link_of_another_is_nothing_against_this_one():
         (Computer(10.0, 100.0), Computer(20.0, 101.0), 1.0),
     ],
 )
-def test_load_is_what_was_worked_between_two_looks(before, after, load):
+def test_load_is_the_busy_fraction_between_two_samples(before, after, load):
     assert load_between(before, after) == load
 
 
 # --- sampling the system ---
 
 
-def test_this_computer_can_be_looked_at():
+def test_the_real_system_can_be_sampled():
     seen = sample_system()
     assert 0 <= seen.busy_s <= seen.total_s
 
@@ -89,7 +89,7 @@ def test_a_battery_counts_only_while_the_computer_runs_on_it(monkeypatch, batter
 
 
 @pytest.mark.parametrize("error", [NotImplementedError, FileNotFoundError, PermissionError, ValueError])
-def test_a_system_that_tells_nothing_of_its_battery_has_none(monkeypatch, error):
+def test_an_unreadable_battery_counts_as_no_battery(monkeypatch, error):
     def refuse():
         raise error
 
@@ -107,7 +107,7 @@ def test_a_system_that_tells_nothing_of_its_battery_has_none(monkeypatch, error)
         {"user": 6.0, "nice": 1.0, "system": 1.0, "idle": 85.0, "iowait": 7.0, "guest": 5.0, "guest_nice": 1.0},
     ],
 )
-def test_every_systems_processor_times_are_understood(monkeypatch, fields):
+def test_cpu_times_of_every_platform_are_parsed(monkeypatch, fields):
     times = types.SimpleNamespace(**fields)
 
     class Times(tuple):
@@ -122,7 +122,7 @@ def test_every_systems_processor_times_are_understood(monkeypatch, fields):
     assert 8.0 <= seen.busy_s <= 10.0
 
 
-def test_a_system_that_hides_its_processor_times_says_nothing_of_load(monkeypatch):
+def test_unreadable_cpu_times_count_as_no_load(monkeypatch):
     def refuse():
         raise psutil.AccessDenied
 
@@ -131,7 +131,7 @@ def test_a_system_that_hides_its_processor_times_says_nothing_of_load(monkeypatc
 
 
 @pytest.mark.trio
-async def test_the_loop_goes_on_while_the_computer_is_looked_at(monkeypatch):
+async def test_sampling_the_system_does_not_block_the_event_loop(monkeypatch):
     entered, leave = trio.Event(), trio.Event()
     token = trio.lowlevel.current_trio_token()
 
@@ -168,7 +168,7 @@ def watch(hints, *, own=None, looks=(), round_trips=()):
 
 
 @pytest.mark.trio(run=in_virtual_time)
-async def test_load_is_smoothed_and_a_short_burst_of_work_costs_little():
+async def test_load_is_smoothed_so_a_short_burst_barely_lowers_the_score():
     hints = []
     looks = [Computer(0, 0), Computer(0, 3), Computer(3, 6), Computer(3, 9), Computer(3, 12)]
     with trio.move_on_after(10.0):
@@ -178,7 +178,7 @@ async def test_load_is_smoothed_and_a_short_burst_of_work_costs_little():
 
 
 @pytest.mark.trio(run=in_virtual_time)
-async def test_what_a_game_says_is_taken_as_it_is_and_nonsense_is_none(caplog):
+async def test_a_custom_fitness_is_used_unchanged_and_invalid_values_count_as_zero(caplog):
     hints = []
     said = iter([200, 1, 0, 255, 256, -1, 2.5, "fit", None, 7])
 
@@ -198,7 +198,7 @@ async def test_what_a_game_says_is_taken_as_it_is_and_nonsense_is_none(caplog):
 
 
 @pytest.mark.trio(run=in_virtual_time)
-async def test_status_shows_the_hints_and_the_real_order_on_every_member(world):
+async def test_every_members_status_shows_the_fitness_scores_and_next_hosts(world):
     said = {0: 100, 1: 60, 2: 220}
     founder = await world.open(found=True, fitness=lambda: said[0])
     await until(lambda: founder.member.is_host)
@@ -221,14 +221,14 @@ async def test_status_shows_the_hints_and_the_real_order_on_every_member(world):
 
 
 @pytest.mark.trio(run=in_virtual_time)
-async def test_a_member_measures_itself_where_the_game_says_nothing(world):
+async def test_fitness_is_measured_when_the_game_provides_none(world):
     founder = await world.open(found=True)
     await until(lambda: founder.member.is_host)
     await until(lambda: founder.member.status().members[0].hint > 200)
 
 
 @pytest.mark.trio(run=in_virtual_time)
-async def test_a_host_makes_way_for_a_fitter_member_where_settings_say_so(world):
+async def test_the_host_hands_over_to_a_fitter_member_when_configured(world):
     timing = failover.Timing(fitter_margin=50, fitter_dwell_s=5.0, fitter_rest_s=5.0)
     settings = failover.Settings(timing=timing)
     founder = await world.open(found=True, fitness=lambda: 100, settings=settings)
@@ -239,7 +239,7 @@ async def test_a_host_makes_way_for_a_fitter_member_where_settings_say_so(world)
 
 
 @pytest.mark.trio
-async def test_a_member_measures_this_very_computer():
+async def test_a_member_measures_fitness_on_the_real_system():
     class Nothing:
         def apply(self, command, context):
             return b""

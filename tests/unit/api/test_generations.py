@@ -48,7 +48,7 @@ async def go_alone(world: World, player: Player) -> None:
     await player.member.continue_alone()
 
 
-async def test_who_is_left_of_two_goes_on_alone_with_all_that_it_has() -> None:
+async def test_the_survivor_of_two_members_continues_alone_with_its_full_state() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         host, other = await pair(world, MemoryStorage(), MemoryStorage())
@@ -70,7 +70,7 @@ async def test_who_is_left_of_two_goes_on_alone_with_all_that_it_has() -> None:
         await other.close()
 
 
-async def test_nobody_goes_on_alone_while_there_is_a_host_or_may_be_one() -> None:
+async def test_continue_alone_is_refused_while_a_host_exists_or_may_exist() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         host, other = await pair(world, MemoryStorage(), MemoryStorage())
@@ -85,7 +85,7 @@ async def test_nobody_goes_on_alone_while_there_is_a_host_or_may_be_one() -> Non
             await player.close()
 
 
-async def test_who_returns_is_told_and_comes_along_as_the_member_that_it_was() -> None:
+async def test_a_returning_member_is_superseded_and_rejoins_with_the_same_id() -> None:
     async with trio.open_nursery() as nursery:
         world, storage = World(nursery, Air()), MemoryStorage()
         host, other = await pair(world, storage, MemoryStorage())
@@ -119,7 +119,7 @@ async def test_who_returns_is_told_and_comes_along_as_the_member_that_it_was() -
             await player.close()
 
 
-async def test_what_only_the_crashed_host_had_is_kept_in_a_file_and_never_applied(tmp_path: Path) -> None:
+async def test_entries_only_the_crashed_host_had_are_saved_to_a_file_and_never_applied(tmp_path: Path) -> None:
     async with trio.open_nursery() as nursery:
         world, path = World(nursery, Air()), tmp_path / "a.db"
         host, other = await pair(world, str(path), MemoryStorage())
@@ -160,7 +160,7 @@ async def _ask_in_vain(player: Player, body: bytes) -> None:
 
 
 @pytest.mark.slow
-async def test_two_that_both_went_on_are_told_and_never_mix_until_one_is_given_up() -> None:
+async def test_two_forked_generations_stay_separate_until_one_rejoins_the_other() -> None:
     async with trio.open_nursery() as nursery:
         world, storage = World(nursery, Air()), MemoryStorage()
         host, other = await pair(world, MemoryStorage(), storage)
@@ -194,7 +194,7 @@ async def test_two_that_both_went_on_are_told_and_never_mix_until_one_is_given_u
             await player.close()
 
 
-async def test_a_known_loss_must_be_accepted() -> None:
+async def test_continuing_alone_with_a_known_loss_requires_accept_loss() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         host, other = await pair(world, MemoryStorage(), MemoryStorage())
@@ -212,7 +212,7 @@ async def test_a_known_loss_must_be_accepted() -> None:
             await player.close()
 
 
-async def test_an_answered_request_whose_entry_never_came_is_a_known_loss() -> None:
+async def test_a_confirmed_request_missing_from_the_local_log_counts_as_a_loss() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         host, other = await pair(world, MemoryStorage(), MemoryStorage())
@@ -224,7 +224,7 @@ async def test_an_answered_request_whose_entry_never_came_is_a_known_loss() -> N
             await player.close()
 
 
-async def test_a_crash_right_after_the_decision_leaves_one_generation_or_the_other() -> None:
+async def test_a_crash_right_after_continue_alone_leaves_exactly_one_generation() -> None:
     async with trio.open_nursery() as nursery:
         world, storage = World(nursery, Air()), MemoryStorage()
         host, other = await pair(world, MemoryStorage(), storage)
@@ -246,7 +246,7 @@ async def test_a_crash_right_after_the_decision_leaves_one_generation_or_the_oth
             await player.close()
 
 
-async def test_those_with_a_quorum_go_on_and_are_told_of_who_left() -> None:
+async def test_the_majority_continues_and_is_notified_of_the_forked_generation() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         players = await world.cluster(3)
@@ -263,7 +263,7 @@ async def test_those_with_a_quorum_go_on_and_are_told_of_who_left() -> None:
             await player.close()
 
 
-async def test_a_member_that_may_not_rejoin_by_itself_waits_for_the_word() -> None:
+async def test_with_rejoins_disabled_a_member_waits_for_an_explicit_rejoin() -> None:
     async with trio.open_nursery() as nursery:
         world, storage = World(nursery, Air()), MemoryStorage()
         host, other = await pair(world, storage, MemoryStorage())
@@ -280,7 +280,7 @@ async def test_a_member_that_may_not_rejoin_by_itself_waits_for_the_word() -> No
             await player.close()
 
 
-async def test_who_went_alone_cannot_come_back_to_where_its_vote_counts() -> None:
+async def test_a_member_cannot_rejoin_a_generation_that_it_belonged_to_before() -> None:
     """With an empty log and no record of its votes, the member could help elect a second leader in one term."""
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
@@ -298,7 +298,7 @@ async def test_who_went_alone_cannot_come_back_to_where_its_vote_counts() -> Non
             await player.close()
 
 
-async def test_a_decision_to_rejoin_is_tried_once_and_gives_up_nothing_that_came_later() -> None:
+async def test_a_rejoin_is_attempted_once_and_never_discards_later_progress() -> None:
     async with trio.open_nursery() as nursery:
         world, storages = World(nursery, Air()), [MemoryStorage(), MemoryStorage()]
         host, other = await pair(world, *storages)
@@ -326,7 +326,7 @@ async def test_a_decision_to_rejoin_is_tried_once_and_gives_up_nothing_that_came
 
 
 @pytest.mark.slow
-async def test_what_a_quorum_accepted_since_is_given_up_by_nobody_on_its_own() -> None:
+async def test_entries_committed_by_a_quorum_after_a_fork_are_never_discarded_automatically() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         players = await world.cluster(3)
@@ -348,7 +348,7 @@ async def test_what_a_quorum_accepted_since_is_given_up_by_nobody_on_its_own() -
             await player.close()
 
 
-async def test_deciding_twice_founds_one_generation() -> None:
+async def test_calling_continue_alone_twice_starts_only_one_generation() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         host, other = await pair(world, MemoryStorage(), MemoryStorage())

@@ -90,7 +90,7 @@ class Machines:
 
 @pytest.mark.parametrize("count", by_tier(2, [3, 1, 2, 4, 5, 7]))
 @pytest.mark.parametrize("pause_s", [0.0, 0.3, 4.0])
-async def test_machines_that_start_in_any_order_are_one_cluster(world, count, pause_s):
+async def test_computers_started_in_any_order_form_one_cluster(world, count, pause_s):
     machines = Machines(world, count)
     await machines.start_all(range(count)[::-1], pause_s)
     await until(machines.host)
@@ -100,7 +100,7 @@ async def test_machines_that_start_in_any_order_are_one_cluster(world, count, pa
 
 
 @pytest.mark.parametrize("seed", by_tier(3, range(50)))
-async def test_a_cold_start_in_disorder_is_one_cluster(world, seed):
+async def test_a_cold_start_with_faults_forms_one_cluster(world, seed):
     """Datagrams are lost, computers start at random times, and one restarts, possibly without its disk."""
     dice = random.Random(seed)
     machines = Machines(world, dice.choice((2, 3, 3, 5)))
@@ -125,7 +125,7 @@ async def test_a_cold_start_in_disorder_is_one_cluster(world, seed):
         nursery.cancel_scope.cancel()
 
 
-async def test_one_name_may_stand_for_all_machines(world):
+async def test_one_dns_name_may_resolve_to_all_computers(world):
     machines = Machines(world, 3, addresses=("tasks.node:7700",), size=3)
 
     async def resolve(host):
@@ -140,14 +140,14 @@ async def test_one_name_may_stand_for_all_machines(world):
     assert len(machines.clusters()) == 1
 
 
-async def test_fewer_than_half_found_nothing_and_wait(world):
+async def test_a_minority_waits_and_creates_no_cluster(world):
     machines = Machines(world, 3)
     with trio.move_on_after(60):
         await machines.start(1)
     assert machines.clusters() == set()
 
 
-async def test_a_machine_that_lost_its_disk_joins_again_and_its_old_membership_ends(world):
+async def test_a_computer_that_lost_its_disk_rejoins_and_its_old_member_is_removed(world):
     machines = Machines(world, 3)
     await machines.start_all(range(3))
     await until(machines.host)
@@ -194,7 +194,7 @@ async def test_idle_machines_do_not_compute_digests(world, monkeypatch):
     assert not calls
 
 
-async def test_all_restart_with_what_they_had(world):
+async def test_a_full_restart_keeps_the_state(world):
     machines = Machines(world, 3)
     await machines.start_all(range(3))
     await until(machines.host)
@@ -206,7 +206,7 @@ async def test_all_restart_with_what_they_had(world):
     assert await machines.running[0].member.request(b"more") == b"1"
 
 
-async def test_a_machine_without_a_disk_founds_nothing_beside_a_cluster_that_has_no_host(world):
+async def test_computers_with_empty_disks_create_no_cluster_beside_one_without_a_host(world):
     machines = Machines(world, 3)
     await machines.start_all(range(3))
     await until(machines.host)
@@ -221,7 +221,7 @@ async def test_a_machine_without_a_disk_founds_nothing_beside_a_cluster_that_has
 
 
 @pytest.mark.parametrize("other", [{"secret": b"x" * 16}, {"addresses": ("10.1.0.1:7700", "10.1.0.9:7700")}])
-async def test_a_machine_with_another_file_is_left_out_with_one_clear_line(world, caplog, other):
+async def test_a_computer_with_a_different_cluster_file_is_excluded_with_a_log_line(world, caplog, other):
     machines = Machines(world, 3)
     stranger = failover.Group(**{"addresses": machines.group.addresses, "secret": SECRET} | other)
     with trio.move_on_after(30):
@@ -234,7 +234,7 @@ async def test_a_machine_with_another_file_is_left_out_with_one_clear_line(world
     assert 1 <= len(lines) <= 2 * 2  # each computer logs this once per mismatched peer
 
 
-async def test_a_founder_that_nobody_heard_says_that_the_others_are_another_cluster(world):
+async def test_a_member_whose_bootstrap_reached_no_peer_stops_with_founded_elsewhere(world):
     machines = Machines(world, 3)
     await machines.start_all(range(3))
     await until(machines.host)
@@ -271,7 +271,7 @@ def founded_before(storage):
     return storage.identity()
 
 
-async def test_machines_that_keep_nothing_begin_again_when_most_of_them_were_lost(world):
+async def test_in_memory_members_create_a_new_cluster_after_losing_the_majority(world):
     machines = Machines(world, 3)
     machines.storages = [MemoryStorage() for _ in range(3)]
     await machines.start_all(range(3))
@@ -290,7 +290,7 @@ async def test_machines_that_keep_nothing_begin_again_when_most_of_them_were_los
         nursery.cancel_scope.cancel()
 
 
-async def test_more_machines_than_were_named_found_nothing_until_they_are_fewer(world, caplog):
+async def test_more_computers_than_the_configured_size_create_no_cluster(world, caplog):
     machines = Machines(world, 5, size=3)
     with trio.move_on_after(20):
         await machines.start_all(range(5))
@@ -298,7 +298,7 @@ async def test_more_machines_than_were_named_found_nothing_until_they_are_fewer(
     assert "there are more machines than the cluster file specifies" in caplog.text
 
 
-async def test_seven_machines_with_long_names_and_many_addresses_found_a_cluster(world):
+async def test_seven_computers_with_long_names_and_addresses_can_bootstrap(world):
     machines = Machines(world, 7)
     async with trio.open_nursery() as nursery:
         for number in range(7):

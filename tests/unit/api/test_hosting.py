@@ -76,14 +76,14 @@ async def test_any_member_may_ask_for_a_hand_over(world):
     await until(lambda: host_of(players) is players[2])
 
 
-async def test_a_lonely_host_has_nobody_to_hand_over_to(world):
+async def test_hand_over_fails_in_a_single_member_cluster(world):
     founder = (await world.cluster(1))[0]
     with pytest.raises(failover.NotHost):
         await founder.member.hand_over()
     assert await founder.member.request(b"still here") == b"0"
 
 
-async def test_a_hand_over_to_a_stranger_is_refused_and_changes_nothing(world):
+async def test_hand_over_to_a_non_member_fails_and_changes_nothing(world):
     players = await world.cluster(3)
     with pytest.raises(failover.NotHost):
         await players[0].member.hand_over(failover.MemberId(b"s" * 32))
@@ -98,7 +98,7 @@ async def test_a_host_that_closes_hands_over(world):
     assert await players[1].member.request(b"after") == b"0"
 
 
-async def test_a_host_that_is_cut_off_stops_before_another_begins(world):
+async def test_a_disconnected_host_stops_before_the_next_host_starts(world):
     tenures = Tenures()
     players = await world.cluster(3, serve=tenures.serve)
     commits = []
@@ -123,7 +123,7 @@ async def test_a_host_that_is_cut_off_stops_before_another_begins(world):
     assert b"lost" not in players[0].machine.commands
 
 
-async def test_a_founders_first_events(world):
+async def test_the_creator_of_a_cluster_emits_the_expected_first_events(world):
     players = await world.cluster(2)
     kinds = [type(event) for event in players[0].events()]
     assert kinds.index(failover.BecomeHost) < kinds.index(failover.MemberJoined)
@@ -132,7 +132,7 @@ async def test_a_founders_first_events(world):
     assert players[0].events(failover.BecomeHost)[0].epoch == changed.epoch == players[0].member.epoch
 
 
-async def test_a_change_of_host_is_told_with_the_name_that_the_others_know(world):
+async def test_host_changed_carries_the_name_of_the_new_host(world):
     players = await world.cluster(2)
     ticket = await players[0].member.invite()
     players.append(await world.open(ticket=ticket, name="Chloé"))
@@ -146,7 +146,7 @@ async def test_a_change_of_host_is_told_with_the_name_that_the_others_know(world
     assert players[0].member.status().timeline[-1].event.name == "Chloé"
 
 
-async def test_events_come_to_a_reader_and_end_with_stopped(world):
+async def test_the_event_stream_ends_with_stopped(world):
     players = await world.cluster(2)
     heard = []
 
@@ -175,7 +175,7 @@ async def test_wake_is_called_for_every_event(world):
 
 
 @pytest.mark.slow
-async def test_a_queue_of_events_that_nobody_reads_is_bounded(world):
+async def test_the_queue_of_unread_events_is_bounded(world):
     players = await world.cluster(2)
     for turn in range(300):
         await players[turn % 2].member.hand_over()
@@ -190,7 +190,7 @@ async def test_a_queue_of_events_that_nobody_reads_is_bounded(world):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("body", [b"raise", b"return"])
-async def test_a_server_function_that_ends_hands_over_and_says_why(world, body):
+async def test_a_server_function_that_exits_causes_a_hand_over_and_reports_the_error(world, body):
     tenures = Tenures()
     players = await world.cluster(3, serve=tenures.serve)
     with trio.move_on_after(2):
@@ -200,7 +200,7 @@ async def test_a_server_function_that_ends_hands_over_and_says_why(world, body):
     assert errors == ({RuntimeError} if body == b"raise" else {failover.ServeReturned})
 
 
-async def test_a_server_function_that_raises_alone_is_started_again_later(world):
+async def test_a_lone_members_failed_server_function_restarts_after_a_backoff(world):
     tenures = Tenures()
     settings = failover.Settings(serve_back_off_s=5.0)
     founder = (await world.cluster(1, serve=tenures.serve, settings=settings))[0]
@@ -228,7 +228,7 @@ async def test_a_server_function_that_takes_no_requests_is_replaced(world):
 
 
 @pytest.mark.slow
-async def test_a_host_with_a_quorum_of_its_own_loses_no_tenure_over_a_long_time(world):
+async def test_a_healthy_host_keeps_its_role_over_a_long_time(world):
     players = await world.cluster(3)
     epoch = players[0].member.epoch
     await trio.sleep(90)
@@ -236,7 +236,7 @@ async def test_a_host_with_a_quorum_of_its_own_loses_no_tenure_over_a_long_time(
     assert [player.events(failover.StopHost) for player in players] == [[], [], []]
 
 
-async def test_somebody_who_plays_alone_goes_on_at_once_after_the_laptop_was_closed(world):
+async def test_a_lone_host_resumes_immediately_after_system_sleep(world):
     """The member's clock includes time spent asleep, but the server function's trio clock does not."""
     slept_s = 0.0
 

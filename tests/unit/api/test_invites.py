@@ -51,7 +51,7 @@ def note_invites(player) -> set[bytes]:
     return secrets
 
 
-async def test_who_is_being_removed_reads_no_secret_that_stays_good(world):
+async def test_a_member_being_removed_never_receives_a_valid_invite_secret(world):
     """A voter keeps receiving log entries until the membership change that removes it is complete."""
     host, other, leaving = await world.cluster(3)
     read = note_invites(leaving)
@@ -76,7 +76,7 @@ async def test_who_is_being_removed_reads_no_secret_that_stays_good(world):
 
 
 @pytest.mark.parametrize("wrong_by_s", [-5 * HOUR_S, 5 * HOUR_S])
-async def test_an_invite_lives_for_as_long_as_was_said_though_the_clock_of_who_invites_is_wrong(world, wrong_by_s):
+async def test_invite_expiry_is_unaffected_by_the_inviters_clock_skew(world, wrong_by_s):
     calendar = Calendar()
     host = await world.open(found=True, unix_time=calendar.clock())
     await until(lambda: host.member.is_host)
@@ -92,7 +92,7 @@ async def test_an_invite_lives_for_as_long_as_was_said_though_the_clock_of_who_i
     assert not host.events(failover.StopHost)
 
 
-async def test_an_older_host_opens_invites_as_it_always_did(world):
+async def test_a_host_at_feature_level_zero_uses_the_inviters_clock_for_expiry(world):
     calendar = Calendar()
     host = await world.open(found=True, level=0, unix_time=calendar.clock())
     await until(lambda: host.member.is_host)

@@ -36,7 +36,7 @@ async def start(world, founding, places, number):
 
 
 @pytest.mark.parametrize("count", [1, 2, 3, 5])
-async def test_founders_that_start_together_have_one_host_and_the_same_state(world, count):
+async def test_initial_members_started_together_have_one_host_and_the_same_state(world, count):
     founding, places = founding_of(world, count)
     machines = [await start(world, founding, places, number) for number in range(count)]
     await until(lambda: host_of(machines))
@@ -46,7 +46,7 @@ async def test_founders_that_start_together_have_one_host_and_the_same_state(wor
     assert {info.name for info in machines[0].member.status().members} == {each.name for each in founding.members}
 
 
-async def test_a_minority_of_the_founders_never_has_a_host_and_a_majority_does(world):
+async def test_only_a_majority_of_the_initial_members_can_elect_a_host(world):
     founding, places = founding_of(world, 3)
     first = await start(world, founding, places, 0)
     await trio.sleep(60)
@@ -56,7 +56,7 @@ async def test_a_minority_of_the_founders_never_has_a_host_and_a_majority_does(w
     assert await first.member.request(b"two of three") == b"0"
 
 
-async def test_a_newcomer_takes_the_place_of_a_founder_that_never_started(world):
+async def test_a_joiner_can_replace_an_initial_member_that_never_started(world):
     founding, places = founding_of(world, 3)
     machines = [await start(world, founding, places, number) for number in (0, 1)]
     await until(lambda: host_of(machines))
@@ -68,7 +68,7 @@ async def test_a_newcomer_takes_the_place_of_a_founder_that_never_started(world)
     await until(lambda: host_of([machines[1], newcomer]))
 
 
-async def test_only_a_founder_with_a_new_storage_founds(world):
+async def test_bootstrapping_requires_an_initial_members_key_and_an_empty_storage(world):
     founding, _ = founding_of(world, 2)
     with pytest.raises(failover.UsageError):
         founding.write_to(failover.MemoryStorage(), KEYS[3], 0.1)

@@ -34,7 +34,7 @@ async def goes(world, player: Player, others: list[Player]) -> None:
 
 @pytest.mark.parametrize("who", ["the host", "another"])
 @pytest.mark.parametrize("size", by_tier(2, range(2, 11)))
-async def test_all_leave_but_one_and_play_goes_on_each_time(world, size, who):
+async def test_the_cluster_keeps_committing_while_all_but_one_member_leave(world, size, who):
     players = await world.cluster(size)
     while len(players) > 1:
         host = host_of(players)
@@ -48,7 +48,7 @@ async def test_all_leave_but_one_and_play_goes_on_each_time(world, size, who):
 
 
 @pytest.mark.parametrize("leaving", [3, 4])
-async def test_a_ticket_outlives_three_who_leave_and_a_newcomer_hears_that_four_are_too_many(world, leaving):
+async def test_a_ticket_survives_three_departures_and_the_error_explains_a_fourth(world, leaving):
     players = await world.cluster(6)
     ticket = await players[-1].member.invite(uses=8)
     for _ in range(leaving):
@@ -62,7 +62,7 @@ async def test_a_ticket_outlives_three_who_leave_and_a_newcomer_hears_that_four_
         await player.close()
 
 
-async def test_a_newcomer_hears_that_a_removal_may_have_closed_its_ticket(world):
+async def test_the_join_error_explains_that_a_removal_invalidates_tickets(world):
     players = await world.cluster(3)
     ticket = await players[0].member.invite()
     host = host_of(players)
@@ -91,7 +91,7 @@ async def test_the_host_removes_all_others_one_after_another(world, size):
 
 
 @pytest.mark.parametrize("size", by_tier(1, (3, 2, *range(4, 11))))
-async def test_nobody_is_removed_by_silence(world, size):
+async def test_an_unresponsive_member_is_never_removed(world, size):
     players = await world.cluster(size)
     silent = next(player for player in players if player is not host_of(players))
     world.air.cut.add(silent.address)

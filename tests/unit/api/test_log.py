@@ -21,7 +21,7 @@ async def an_evening(world):
     await trio.sleep(1)
 
 
-async def test_info_has_who_came_who_hosts_and_why(world, caplog):
+async def test_info_logs_joins_host_migrations_and_quorum_loss(world, caplog):
     caplog.set_level(logging.INFO, "failover")
     await an_evening(world)
     lines = caplog.messages
@@ -34,14 +34,14 @@ async def test_info_has_who_came_who_hosts_and_why(world, caplog):
     assert not any("AppendEntries" in line or "candidate" in line for line in lines)
 
 
-async def test_the_first_host_that_a_member_meets_is_told_as_no_change(world, caplog):
+async def test_the_first_host_that_a_member_sees_is_not_logged_as_a_migration(world, caplog):
     caplog.set_level(logging.INFO, "failover")
     await world.cluster(2)
     lines = [line for line in caplog.messages if line.startswith("member 1 is the host")]
     assert lines == ["member 1 is the host"] * 2
 
 
-async def test_debug_has_elections_and_trace_has_messages(world, caplog):
+async def test_debug_logs_elections_and_trace_logs_messages(world, caplog):
     caplog.set_level(logging.DEBUG, "failover")
     await an_evening(world)
     assert any(line.startswith("candidate in term ") for line in caplog.messages)
@@ -52,7 +52,7 @@ async def test_debug_has_elections_and_trace_has_messages(world, caplog):
     assert all(len(line) < 400 for line in caplog.messages)
 
 
-async def test_no_line_has_a_secret(world, caplog):
+async def test_ticket_secrets_are_never_logged(world, caplog):
     caplog.set_level(5, "failover")
     founder = (await world.cluster(1))[0]
     ticket = failover.net.tickets.Ticket.parse(await founder.member.invite())

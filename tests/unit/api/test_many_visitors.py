@@ -23,7 +23,7 @@ SOON = failover.Settings(timing=failover.Timing(snapshot_entries=30, kept_entrie
 
 @pytest.mark.slow
 @pytest.mark.trio(run=in_virtual_time)
-async def test_visitors_who_went_make_room_for_the_next_and_the_ticket_stays_good(world, monkeypatch):
+async def test_closed_visitors_are_evicted_for_new_ones_and_the_ticket_stays_valid(world, monkeypatch):
     monkeypatch.setattr(changes, "MEMBERS_MAX", 6)
     monkeypatch.setattr(absent_members, "EVICT_AFTER_S", 1.0)
     monkeypatch.setattr(absent_members, "CONNECTED_S", 0.5)
@@ -45,7 +45,7 @@ async def test_visitors_who_went_make_room_for_the_next_and_the_ticket_stays_goo
 
 @pytest.mark.slow
 @pytest.mark.trio(run=in_virtual_time)
-async def test_visitors_who_closed_make_room_at_once_and_are_given_no_vote_in_passing(world):
+async def test_brief_visitors_are_evicted_promptly_and_never_become_voters(world):
     host = await world.open(found=True)
     ticket = await host.member.invite(uses=64)
     began = trio.current_time()
@@ -60,7 +60,7 @@ async def test_visitors_who_closed_make_room_at_once_and_are_given_no_vote_in_pa
 
 @pytest.mark.slow
 @pytest.mark.trio(run=in_virtual_time)
-async def test_a_friend_who_was_here_after_a_visitor_keeps_the_place_when_all_restart(world, monkeypatch):
+async def test_the_longest_absent_member_is_evicted_even_after_a_full_restart(world, monkeypatch):
     monkeypatch.setattr(changes, "MEMBERS_MAX", 5)
     storages = [MemoryStorage() for _ in range(4)]
     host = await world.open(found=True, storage=storages[0])
@@ -93,7 +93,7 @@ def test_a_snapshot_can_be_announced_to_a_full_cluster():
 
 
 @pytest.mark.trio(run=in_virtual_time)
-async def test_where_all_are_here_one_more_is_refused_in_words(world, monkeypatch):
+async def test_a_full_cluster_of_connected_members_rejects_a_joiner_with_a_reason(world, monkeypatch):
     monkeypatch.setattr(changes, "MEMBERS_MAX", 4)
     players = await world.cluster(4)
     with pytest.raises(failover.NotAdmitted, match="the cluster is full: all 4 members are connected"):
@@ -114,7 +114,7 @@ def info(here, player):
 
 
 @pytest.mark.trio(run=in_virtual_time)
-async def test_after_a_crash_of_all_two_that_never_met_are_introduced_by_a_third(world):
+async def test_after_a_full_crash_a_third_member_introduces_two_that_never_met(world):
     storages = [MemoryStorage() for _ in range(5)]
     players = [await world.open(found=True, storage=storages[0])]
     ticket = await players[0].member.invite(uses=4)
@@ -162,7 +162,7 @@ async def one_made_room(world, visitors=4, **options):
 @pytest.mark.parametrize("settings", [failover.Settings(), SOON], ids=["by the log", "by a snapshot"])
 @pytest.mark.parametrize("has_ticket", [False, True])
 @pytest.mark.trio(run=in_virtual_time)
-async def test_who_made_room_comes_back_and_nothing_is_done_twice(world, four_places, settings, has_ticket):
+async def test_an_evicted_member_returns_and_no_request_is_applied_twice(world, four_places, settings, has_ticket):
     host, first, storage = await one_made_room(world, 12, settings=settings)
     assert first in host.member.status().inactive
     with trio.fail_after(3):
@@ -177,7 +177,7 @@ async def test_who_made_room_comes_back_and_nothing_is_done_twice(world, four_pl
 
 @pytest.mark.slow
 @pytest.mark.trio(run=in_virtual_time)
-async def test_who_made_room_comes_back_to_a_host_that_it_never_met(world):
+async def test_an_evicted_member_can_return_to_a_host_that_it_never_met(world):
     founder, _, storage = await one_made_room(world, MEMBERS_MAX)
     host = await world.open(ticket=await founder.member.invite())
     await until(lambda: info(founder, host).votes)
@@ -189,7 +189,7 @@ async def test_who_made_room_comes_back_to_a_host_that_it_never_met(world):
 
 @pytest.mark.slow
 @pytest.mark.trio(run=in_virtual_time)
-async def test_who_was_cut_off_waits_while_all_are_here_and_then_plays_on(world, four_places, caplog):
+async def test_an_evicted_member_waits_for_a_free_slot_and_then_continues(world, four_places, caplog):
     players = await world.cluster(4)
     away = next(player for player in players if info(players[0], player).kind == "learner")
     world.air.cut.add(away.address)
@@ -204,7 +204,7 @@ async def test_who_was_cut_off_waits_while_all_are_here_and_then_plays_on(world,
 
 
 @pytest.mark.trio(run=in_virtual_time)
-async def test_who_made_room_can_be_removed(world, four_places):
+async def test_an_evicted_member_can_be_removed(world, four_places):
     host, first, storage = await one_made_room(world)
     await host.member.remove(first)
     assert first not in host.member.status().inactive
@@ -213,7 +213,7 @@ async def test_who_made_room_can_be_removed(world, four_places):
 
 
 @pytest.mark.trio(run=in_virtual_time)
-async def test_who_made_room_keeps_nobody_from_newer_rules(world, four_places):
+async def test_an_evicted_member_does_not_block_a_version_upgrade(world, four_places):
     class Newer(Ledger):
         version, oldest_version = 2, 1
 
@@ -231,7 +231,7 @@ async def test_who_made_room_keeps_nobody_from_newer_rules(world, four_places):
 
 @pytest.mark.slow
 @pytest.mark.trio(run=in_virtual_time)
-async def test_only_so_many_are_remembered_and_they_fit_a_snapshot(world):
+async def test_the_list_of_evicted_members_is_bounded_and_fits_in_a_snapshot(world):
     own = MemoryStorage()
     host, first, storage = await one_made_room(world, MEMBERS_MAX + INACTIVE_MAX + 10, settings=SOON, storage=own)
     assert host.events(failover.MemberLeft)[0].member == first

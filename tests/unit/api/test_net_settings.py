@@ -26,7 +26,7 @@ def warnings(caplog):
 
 
 @pytest.mark.slow
-async def test_members_play_on_a_bad_network_that_was_asked_for(world, caplog):
+async def test_members_commit_requests_with_injected_network_faults(world, caplog):
     slow = failover.Settings(
         timing=failover.Settings.internet().timing, net=NetSettings(faults=FaultSettings(sent=BAD, received=BAD))
     )
@@ -49,7 +49,7 @@ async def test_members_play_on_a_bad_network_that_was_asked_for(world, caplog):
     assert all(player.member.status().dropped["faults: lost on demand"] > 10 for player in players)
 
 
-async def test_nothing_is_put_between_unless_asked_for(world, caplog):
+async def test_the_transport_is_not_wrapped_by_default(world, caplog):
     (player,) = await world.cluster(1)
     assert player.member._parts.loop._transport is world.air._ends[player.address]
     assert warnings(caplog) == []
@@ -60,7 +60,7 @@ def datagrams(path):
         return list(pcap.read_untrusted(file))
 
 
-async def test_a_capture_has_what_was_said_decrypted(world, tmp_path, caplog):
+async def test_a_capture_contains_the_decrypted_traffic(world, tmp_path, caplog):
     path = tmp_path / "game.pcap"
     founder = await world.open(found=True, settings=settings(capture=str(path)))
     await until(lambda: founder.member.is_host)
@@ -81,7 +81,7 @@ async def test_a_capture_has_what_was_said_decrypted(world, tmp_path, caplog):
         assert stat.S_IMODE(path.stat().st_mode) == 0o600
 
 
-async def test_a_key_log_opens_a_recording_of_the_network(world, tmp_path, caplog):
+async def test_a_key_log_decrypts_recorded_traffic(world, tmp_path, caplog):
     path = tmp_path / "keys.txt"
     path.write_text("# mine\n")
     path.chmod(0o644)
@@ -109,7 +109,7 @@ async def test_a_key_log_opens_a_recording_of_the_network(world, tmp_path, caplo
     assert any(b"a very secret move" in frames for frames in opened)
 
 
-async def test_the_environment_can_ask_for_both(tmp_path, monkeypatch):
+async def test_environment_variables_enable_the_capture_and_the_key_log(tmp_path, monkeypatch):
     monkeypatch.setenv("FAILOVER_CAPTURE", str(tmp_path / "c.pcap"))
     monkeypatch.setenv("FAILOVER_KEY_LOG", str(tmp_path / "k.txt"))
     async with failover.open_member(Ledger(), found=True, transport=failover.UdpTransport("127.0.0.1")):
@@ -118,7 +118,7 @@ async def test_the_environment_can_ask_for_both(tmp_path, monkeypatch):
     assert (tmp_path / "k.txt").exists()
 
 
-async def test_a_capture_never_overwrites_another(world, tmp_path):
+async def test_a_capture_never_overwrites_an_existing_file(world, tmp_path):
     path = tmp_path / "game.pcap"
     path.write_text("mine")
     (player,) = await world.cluster(1, settings=settings(capture=str(path)))
@@ -128,7 +128,7 @@ async def test_a_capture_never_overwrites_another(world, tmp_path):
 
 
 @pytest.mark.slow
-async def test_a_capture_ends_at_its_size(world, tmp_path, caplog):
+async def test_a_capture_stops_at_its_size_limit(world, tmp_path, caplog):
     path = tmp_path / "game.pcap"
     players = await world.cluster(2, settings=settings(capture=str(path), capture_size_max=50_000))
     await trio.sleep(30)
@@ -140,13 +140,13 @@ async def test_a_capture_ends_at_its_size(world, tmp_path, caplog):
 
 
 @pytest.mark.parametrize("option", ["capture", "key_log"])
-async def test_a_file_that_cannot_be_made_is_said_before_anything_begins(world, tmp_path, option):
+async def test_an_unwritable_capture_or_key_log_raises_on_open(world, tmp_path, option):
     with pytest.raises(failover.BadSettings, match=r"cannot write the (capture file|key log)"):
         await world.open(found=True, settings=settings(**{option: str(tmp_path / "nowhere" / "x")}))
 
 
 @pytest.mark.skipif(os.name != "posix", reason="Windows lets only administrators make links")
-async def test_keys_are_not_written_to_where_a_link_points(world, tmp_path):
+async def test_the_key_log_and_the_capture_do_not_follow_symlinks(world, tmp_path):
     (tmp_path / "link").symlink_to(tmp_path / "elsewhere")
     with pytest.raises(failover.BadSettings):
         await world.open(found=True, settings=settings(key_log=str(tmp_path / "link")))

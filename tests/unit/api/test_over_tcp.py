@@ -43,7 +43,7 @@ def overheard(monkeypatch):
     return heard
 
 
-async def test_members_over_tcp_commit_and_lose_their_host_and_nothing_can_be_read_on_the_way(tcp, overheard):
+async def test_members_over_tcp_commit_fail_over_and_send_no_plaintext(tcp, overheard):
     members, transports = [], []
     async with AsyncExitStack() as stack:
         ticket = None
@@ -74,7 +74,7 @@ async def test_members_over_tcp_commit_and_lose_their_host_and_nothing_can_be_re
         assert secret not in overheard
 
 
-async def test_who_takes_nothing_costs_a_short_queue_and_nobody_waits(tcp):
+async def test_a_peer_that_never_reads_has_a_bounded_queue_and_blocks_no_others(tcp):
     async with tcp.open_tcp("127.0.0.1") as transport, tcp.open_tcp("127.0.0.1") as other:
         (listener,) = await trio.open_tcp_listeners(0, host="127.0.0.1")
         deaf = tcp.name_of("127.0.0.1", listener.socket.getsockname()[1])
@@ -105,7 +105,7 @@ def failover_address(name):
     return failover.NamedTransport(name, send=print).local_addresses[0]
 
 
-async def test_strangers_that_say_nothing_or_nonsense_are_let_go(tcp):
+async def test_idle_connections_and_connections_that_send_garbage_are_closed(tcp):
     async with tcp.open_tcp("127.0.0.1") as transport:
         port = int.from_bytes(transport.name[4:], "big")
         silent = await trio.open_tcp_stream("127.0.0.1", port)

@@ -36,7 +36,7 @@ def options(transport, **others):
     return {"transport": transport, "surroundings": surroundings, **others}
 
 
-async def test_a_cluster_lives_on_a_network_that_knows_names_only_and_survives_its_host():
+async def test_a_cluster_on_named_transports_survives_the_loss_of_its_host():
     relay = Relay()
     async with (
         failover.open_member(Ledger(), found=True, **options(relay.enter(b"anna"))) as one,
@@ -61,7 +61,7 @@ async def test_a_cluster_lives_on_a_network_that_knows_names_only_and_survives_i
     assert relay.ends == {}
 
 
-async def test_who_resumes_under_another_name_is_found_again():
+async def test_a_member_that_resumes_under_a_new_transport_name_reconnects():
     """The member announces its new name to the others, as it would a new port."""
     relay, storage = Relay(), failover.MemoryStorage()
     async with failover.open_member(Ledger(), found=True, **options(relay.enter(b"anna"))) as one:
@@ -72,7 +72,7 @@ async def test_who_resumes_under_another_name_is_found_again():
             assert await two.request(b"back") == b"0"
 
 
-async def test_who_cannot_be_reached_is_named():
+async def test_the_unreachable_error_includes_the_transport_name():
     relay = Relay()
     async with failover.open_member(Ledger(), found=True, **options(relay.enter(b"anna"))) as one:
         ticket = await one.invite()
