@@ -1,4 +1,4 @@
-"""A virtual machine that is paused, and whose clock is paused with it: it cannot believe in its old lease."""
+"""Tests that a host in a paused virtual machine drops its lease, although its monotonic clock was paused too."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
 class Calendar:
-    """Of a machine whose own clock does not count its pauses."""
+    """A wall clock that can jump ahead of the monotonic clock, as it does after a virtual machine was paused."""
 
     def __init__(self) -> None:
         self.gained_s = 0.0
 
     def __call__(self) -> float:
-        """Seconds."""
+        """Return the time in seconds."""
         return trio.current_time() + self.gained_s
 
 

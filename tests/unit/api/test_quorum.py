@@ -1,4 +1,4 @@
-"""How soon a member knows that there is no quorum, and that there is one again."""
+"""Tests how quickly members report that the quorum was lost or regained."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ PROMISE_S = TIMING.promise_s
 
 
 async def heard_after(player: Player, kind: type, began: float) -> float:
-    """How long it took this player to hear of it."""
+    """Wait for an event of this kind, and return the seconds elapsed since `began`."""
     await until(lambda: player.events(kind))
     return trio.current_time() - began
 
@@ -37,7 +37,8 @@ async def test_every_member_reports_a_lost_quorum_within_two_promises(size: int)
         async with trio.open_nursery() as measuring:
             for player in players:
                 measuring.start_soon(measure, player)
-        # One promise, the places of those who stand before, and a round of asking that lasts another promise.
+        # The bound is one promise, plus the stagger of higher-ranked candidates, plus a campaign that lasts
+        # another promise.
         assert max(took.values()) <= 2 * (PROMISE_S + size * TIMING.stagger_s)
         for player in players:
             [lost] = player.events(QuorumLost)

@@ -1,4 +1,4 @@
-"""Programs written for a released version go on working: its names, arguments, commands and options are here."""
+"""Tests backward compatibility: every released name, parameter, command and option still exists."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parents[3]))  # pytest's importlib mode leaves `sys.path` alone
+sys.path.insert(0, str(Path(__file__).parents[3]))  # pytest's importlib mode does not extend `sys.path`
 
 from tests.unit.api.public_api import public_api
 
@@ -18,7 +18,7 @@ RELEASES = sorted((Path(__file__).parent / "data").glob("released-*.json"))
 
 
 def breaks(before: str, now: str) -> Iterator[str]:
-    """Calls that worked before, and do not now; arguments as `public_api.arguments` writes them."""
+    """Yield each incompatible change between two signatures, given in the notation of `public_api.arguments`."""
     was, are = ([each for each in text.split(", ") if each] for text in (before, now))
     names = {each.strip("/-=") for each in are if each[0] != "*"}
     takes_any = any(each.startswith("**") for each in are)
@@ -41,7 +41,7 @@ def breaks(before: str, now: str) -> Iterator[str]:
 
 
 def missing(before: Any, now: Any, where: str) -> Iterator[str]:
-    """What is in a release and not here."""
+    """Yield each part of a released API that is missing from, or incompatible with, the current one."""
     if isinstance(before, dict):
         for name, each in before.items():
             if not isinstance(now, dict) or name not in now:

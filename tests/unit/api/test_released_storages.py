@@ -1,4 +1,4 @@
-"""A game that a released version stored goes on, with all that was in it."""
+"""Tests that storage files written by released versions still open with all their data."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parents[3]))  # pytest's importlib mode leaves `sys.path` alone
+sys.path.insert(0, str(Path(__file__).parents[3]))  # pytest's importlib mode does not extend `sys.path`
 
 import failover
 from failover.machines import open_dictionary

@@ -1,4 +1,4 @@
-"""Requests that carry a key: done once, whoever asks again, after whatever restart."""
+"""Tests that a request with an idempotency key is applied once, across retries, restarts and host migrations."""
 
 import pytest
 import trio
@@ -12,7 +12,7 @@ pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
 async def three(world, **options):
-    """Three members, the last of which may come back from its storage."""
+    """Open three members. Also return the last one's storage, so that a test can restart that member."""
     storage = failover.MemoryStorage()
     players = await world.cluster(2, **options)
     players.append(await world.open(ticket=await players[0].member.invite(), storage=storage, **options))
@@ -87,7 +87,7 @@ async def test_a_key_stands_for_one_body(world):
 
 
 async def test_a_key_says_nothing_to_other_members(world):
-    """Who reads another's key in the log can neither take its reply nor keep it from asking."""
+    """A member that reads another member's key in the log can neither obtain the reply nor block the request."""
     players, _ = await three(world)
     assert await players[1].member.request(b"mine", key=b"order 1") == b"0"
     assert await players[2].member.request(b"yours", key=b"order 1") == b"1"
@@ -149,7 +149,7 @@ async def test_what_was_refused_may_be_asked_again_with_the_same_key(world):
 
 
 class Slow:
-    """A server function that takes the first request and says nothing, and refuses what is like it."""
+    """A server function that holds the first `b"buy"` request unanswered and refuses later ones."""
 
     def __init__(self) -> None:
         self.taken: list[failover.Request] = []
@@ -172,7 +172,7 @@ async def ask(member: failover.Member, heard: list[object], seconds: float) -> N
 
 
 async def test_a_second_call_with_a_key_is_not_refused_while_the_first_may_be_done(world):
-    """Else it would be told that nothing happened, and then it happens."""
+    """Otherwise the caller would learn that the request had no effect, and it would then be applied."""
     slow, heard = Slow(), []
     players, _ = await three(world, serve=slow.serve)
     ada = players[2].member
@@ -187,7 +187,7 @@ async def test_a_second_call_with_a_key_is_not_refused_while_the_first_may_be_do
 
 
 async def test_a_late_copy_of_an_earlier_call_is_not_done_after_a_later_one_was_refused(world):
-    """The first call has given up, while another keeps the host from hearing so."""
+    """The first call has timed out, but another pending request keeps the host from learning that."""
     mood = ["no"]
 
     async def serve(host: failover.Host) -> None:
@@ -221,7 +221,7 @@ async def test_a_late_copy_of_an_earlier_call_is_not_done_after_a_later_one_was_
 
 @pytest.mark.parametrize("has_asked_since", [False, True])
 async def test_what_a_later_run_hears_of_an_earlier_one_is_what_is_done(world, has_asked_since):
-    """What the server function proposes for a run that is over counts, if the next has done nothing since."""
+    """A late proposal for an earlier run is applied only if the new run has not had a request applied since."""
     slow, heard = Slow(), []
     players, storage = await three(world, serve=slow.serve)
     with trio.move_on_after(1):

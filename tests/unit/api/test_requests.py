@@ -1,4 +1,4 @@
-"""Requests: any bytes of the right size, answered once, done once, whoever hosts."""
+"""Tests that requests of any valid size are applied exactly once, even across host migrations."""
 
 import pytest
 import trio
@@ -113,7 +113,7 @@ async def test_a_server_function_may_refuse_and_may_change_what_is_proposed(worl
 
 
 async def test_a_request_that_is_forgotten_is_not_done_twice(world):
-    """A server function that takes a request and drops it gets it again only in the next tenure."""
+    """If the server function takes a request and never answers it, the same host does not receive it again."""
     taken: list[tuple[bytes, int]] = []
 
     async def serve(host: failover.Host) -> None:

@@ -1,4 +1,6 @@
-"""Members that come back: alone, all at once, in any order, elsewhere, after long; each without a ticket."""
+"""Tests restarts without a ticket: alone, all at once, in any order, at new addresses, and after a long
+absence.
+"""
 
 from __future__ import annotations
 
@@ -16,11 +18,11 @@ pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 SOON = failover.Settings(timing=failover.Timing(snapshot_entries=16, kept_entries=8))
 AWAY_S = 60.0
-"""By then it has lost its vote, and all that it could be sent of the log is gone, as after a day."""
+"""Long enough for an absent member to lose its vote and for the log entries that it needs to be compacted."""
 
 
 class Game:
-    """Some members with storages that outlive them."""
+    """A cluster whose members keep their storages across restarts."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -28,7 +30,7 @@ class Game:
         self.players: list[Player] = []
 
     async def begin(self, size: int) -> None:
-        """Found, join, and accept something from each."""
+        """Create a cluster of `size` members, and commit one command from each."""
         for number in range(size):
             ticket = await self.players[0].member.invite() if number else None
             self.storages.append(MemoryStorage())
@@ -42,19 +44,19 @@ class Game:
         await self.accept("at first")
 
     async def accept(self, what: str) -> None:
-        """Settle, then one request of each."""
+        """Wait for the cluster to settle, then commit one command from each member."""
         await settled(self.players)
         for player in self.players:
             await player.member.request(f"{what} {player.member.status().name}".encode())
         await settled(self.players)
 
     async def close(self, *numbers: int) -> None:
-        """In this order."""
+        """Close these members, in order."""
         for number in numbers:
             await self.players[number].close()
 
     async def resume(self, *numbers: int, elsewhere: bool = False) -> None:
-        """In this order, without a ticket; at new addresses, or at the old ones."""
+        """Restart these members in order, without a ticket, at new addresses if `elsewhere` is set."""
         for number in numbers:
             address = None if elsewhere else self.players[number].address
             self.players[number] = await self._world.open(
@@ -62,7 +64,7 @@ class Game:
             )
 
     def check(self, *rounds: str) -> None:
-        """Everything that was accepted is in every state, once, in one order."""
+        """Assert that every member has applied each committed command once, in the same order."""
         names = [str(number) for number in range(len(self.players))]
         expected = [f"{what} {name}".encode() for what in rounds for name in names]
         for player in self.players:

@@ -1,4 +1,4 @@
-"""Settings: in and out of TOML, and loud about what cannot be."""
+"""Tests the TOML round trip of `Settings` and the rejection of invalid values."""
 
 import dataclasses
 import math

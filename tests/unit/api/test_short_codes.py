@@ -1,4 +1,4 @@
-"""A person reads a code aloud, another types it, and is a member: on a LAN in memory, and over real sockets."""
+"""Tests joining by short code and listing games, on an in-memory LAN and over real sockets."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ IN_VIRTUAL_TIME = pytest.mark.trio(run=in_virtual_time)
 
 
 class MemoryLan:
-    """Sockets of short codes on one LAN."""
+    """An in-memory LAN for the discovery sockets that short codes use."""
 
     def __init__(self) -> None:
         self.ends: dict[Address, MemoryLanSockets] = {}
@@ -65,7 +65,7 @@ class MemoryLanSockets:
 
 @pytest.fixture
 def lan(monkeypatch):
-    """`World` makes its own surroundings: they get their sockets here."""
+    """Patch `Surroundings` so that the members that `World` opens use an in-memory LAN."""
     lan, original = MemoryLan(), failover.Surroundings
     monkeypatch.setattr(failover, "Surroundings", lambda **given: original(open_rendezvous=lan.open, **given))
     return lan
@@ -73,7 +73,7 @@ def lan(monkeypatch):
 
 @IN_VIRTUAL_TIME
 async def test_a_removal_closes_the_code_with_its_invite(lan, caplog):
-    """Else it would be handed out with a ticket that lets nobody in."""
+    """Otherwise the code would hand out a ticket that no longer works."""
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         ada = await world.open(found=True)
@@ -192,7 +192,9 @@ async def test_who_was_admitted_before_needs_no_code(lan):
 
 @IN_VIRTUAL_TIME
 async def test_a_secret_is_in_no_log_no_announcement_and_no_representation(lan, caplog):
-    """croc CVE-2023-43617, -43618, -43621: in its announcements, on its command line, and too short."""
+    """See croc CVE-2023-43617, -43618 and -43621: secrets that leak in announcements, on the command line or by
+    being too short.
+    """
     caplog.set_level(logging.DEBUG)
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
@@ -234,7 +236,7 @@ async def test_a_listed_game_is_found_and_joined_by_a_click(lan):
         assert len(bob.member.status().members) == 2
         await world.open(ticket=codes[0])
         assert await listed(lan) == [("Eve · 1 of 4", codes[1])], "who is full is not listed"
-        ada.member.relist("Ada · 4 of 4")  # its last place was taken a moment ago; no game need know that
+        ada.member.relist("Ada · 4 of 4")  # a no-op: the game need not know that the code was just used up
         eve.member.close_short_code()
         assert await listed(lan) == []
         nursery.cancel_scope.cancel()
@@ -317,7 +319,7 @@ async def test_who_asks_leaves_no_socket_open_also_when_he_is_cancelled(lan):
 
 @IN_VIRTUAL_TIME
 async def test_a_flood_of_answers_makes_the_asking_no_longer(lan):
-    """Somebody answers each question faster than it is read, for ever."""
+    """Replies arrive endlessly, faster than they can be read."""
     async with trio.open_nursery() as nursery:
 
         class Flood(MemoryLanSockets):
@@ -345,7 +347,7 @@ async def test_a_listed_game_over_real_sockets():
         await other.short_code()
         with trio.fail_after(DEADLINE_S):
             games = []
-            while not games:  # an answer may be late, and other tests may have games here
+            while not games:  # a reply may be late, and other tests may be listing games too
                 listed = await failover.listed_games(within_s=0.3, bind="127.0.0.1")
                 games = [game for game in listed if game.code == code]
             (game,) = games
@@ -389,7 +391,7 @@ async def test_a_port_that_another_program_keeps_for_itself_is_named(monkeypatch
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as other:
         other.bind(("", 0))
         port = other.getsockname()[1]
-        monkeypatch.setattr(lan_sockets, "DISCOVERY_PORT", port)  # other tests use the real one at this moment
+        monkeypatch.setattr(lan_sockets, "DISCOVERY_PORT", port)  # concurrent tests use the real port
         async with failover.open_member(Ledger(), found=True, bind="127.0.0.1") as ada:
             with pytest.raises(failover.PortInUse, match=str(port)):
                 await ada.short_code()
@@ -401,7 +403,7 @@ async def test_what_a_rendezvous_sends_goes_no_further_than_the_lan():
         for each in sockets._sockets:
             assert each.getsockopt(socket.IPPROTO_IP, socket.IP_TTL) == 1
             assert each.getsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_TTL) == 1
-        sockets.send(b"x" * 70_000, Address("127.0.0.1", 9))  # too large, and nowhere: counted, no exception
+        sockets.send(b"x" * 70_000, Address("127.0.0.1", 9))  # send errors are counted, not raised
         sockets.send(b"x", Address("203.0.113.1", 0))
         assert sum(sockets.counters.values()) >= 1
     finally:

@@ -1,4 +1,4 @@
-"""A disk that takes seconds for a write costs the commits that wait for it, and nobody's heartbeat or lease."""
+"""Tests that a slow disk delays only the commits that need it, and never heartbeats or leases."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
 class SlowWriter:
-    """A `Writer` whose transactions take as long as `takes_s` says when they begin."""
+    """A `Writer` in which each transaction takes `takes_s` seconds, read when the transaction begins."""
 
     def __init__(self, nursery: trio.Nursery) -> None:
         self.takes_s = 0.0
@@ -64,7 +64,7 @@ class SlowWriter:
 
 @pytest.fixture
 async def slow_third(world, nursery):
-    """Three members; the third's disk can be made slow."""
+    """Return three members and their writers, whose latency the test can set."""
     writers = [SlowWriter(nursery) for _ in range(3)]
     players = []
     for number, writer in enumerate(writers):
@@ -89,7 +89,7 @@ async def slow_third(world, nursery):
 
 @pytest.fixture
 def answers(monkeypatch):
-    """When each member's core got an answer to a heartbeat, and whose."""
+    """Record the sender and time of each heartbeat response that reaches a Raft core."""
     heard = []
     receive = Core.receive
 

@@ -1,4 +1,4 @@
-"""The same over real sockets and a real disk: one test of every feature that touches them."""
+"""Tests each feature that involves sockets or files once, with real sockets and a real disk."""
 
 import socket
 

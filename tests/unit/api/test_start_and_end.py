@@ -1,4 +1,4 @@
-"""Founding, joining, closing, leaving: a member's life."""
+"""Tests a member's life cycle: creating a cluster, joining, closing, resuming and leaving."""
 
 from types import SimpleNamespace
 
@@ -53,7 +53,7 @@ async def test_who_is_removed_before_its_state_has_come_is_told_so(world):
 
     async def remove_at_once() -> None:
         await until(lambda: len(founder.member.status().members) == 2)
-        await trio.sleep(0.002)  # it has been told that it is admitted, and its state is on the way
+        await trio.sleep(0.002)  # the joiner has been admitted, and its state is in flight
         (newcomer,) = (info.member for info in founder.member.status().members if info.member != founder.member.id)
         await founder.member.remove(newcomer)
 
@@ -155,7 +155,7 @@ async def test_a_name_has_its_bounds(world, name):
 
 
 async def test_a_name_moves_no_cursor_and_turns_no_line_round(world, monkeypatch):
-    """Terminals and windows show it. The second member is a liar: it says its name as it is."""
+    """Names are shown in terminals and windows. The second member misbehaves and sends its name unsanitized."""
     founder = await world.open(found=True, name="\x1b[2JAda\u202e")
     await until(lambda: founder.member.is_host)
     monkeypatch.setattr(
@@ -220,7 +220,7 @@ async def test_a_removed_member_is_told_and_cannot_come_back(world, victim):
     await until(lambda: host_of(players))
     await removed.close()
     again = await world.open(storage=storages[victim])
-    with pytest.raises(failover.Closed):  # it had nobody to ask before it was told so
+    with pytest.raises(failover.Closed):  # the member learns of its removal before it finds a host
         await again.member.request(b"from outside", timeout=5)
     assert await players[0].member.request(b"inside") == b"0"
 
@@ -303,7 +303,7 @@ async def test_who_was_away_follows_a_host_that_joined_meanwhile(world):
 
 
 async def test_a_member_that_moved_finds_the_others_by_its_log_if_its_note_is_older(world):
-    """The note follows what was applied, and a crash may come before it is written; the log holds who came in."""
+    """The cluster metadata is written after entries are applied, so a crash can leave it behind the log."""
     storage = failover.MemoryStorage()
     founder = await world.open(found=True, storage=storage)
     await until(lambda: founder.member.is_host)
@@ -313,6 +313,6 @@ async def test_a_member_that_moved_finds_the_others_by_its_log_if_its_note_is_ol
     await founder.close()
     assert before is not None
     storage.set_note(NOTE_CLUSTER, before)
-    founder = await world.open(storage=storage)  # on another address: the guest cannot find it
+    founder = await world.open(storage=storage)  # at a new address, which the other member does not know
     await until(lambda: founder.member.status().host == guest.member.id)
     assert await founder.member.request(b"here") == b"0"

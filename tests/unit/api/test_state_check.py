@@ -1,4 +1,4 @@
-"""States that differ are told of, wherever the odd one is; a machine that raises stops its own member alone."""
+"""Tests divergence detection, and that an exception in a state machine stops only its own member."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ ODD = b"odd"
 
 
 class Odd(Ledger):
-    """Goes its own way at one command."""
+    """A state machine that diverges when it applies `ODD`."""
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
         if command == ODD:
@@ -27,7 +27,7 @@ class Odd(Ledger):
 
 
 async def three(world: World, *odd: int, settings: failover.Settings = OFTEN) -> list[Player]:
-    """Three members, of which these go their own way; the first hosts."""
+    """Open three members, of which those numbered in `odd` can diverge. The first is the host."""
     machines: list[Ledger] = [Odd() if number in odd else Ledger() for number in range(3)]
     first = await world.open(found=True, machine=machines[0], settings=settings)
     await until(lambda: first.member.is_host)
@@ -109,7 +109,7 @@ async def test_a_difference_is_told_of_again_after_a_restart_and_after_a_change_
 
 
 async def test_who_was_restored_from_the_snapshot_of_the_host_differs_with_the_host_from_none(world):
-    """What to do about an odd member: it begins anew, from a snapshot."""
+    """This is the remedy for a diverged member: it joins again and starts from a snapshot."""
     timing = failover.Timing(snapshot_entries=16, kept_entries=0)
     settings = failover.Settings(digest_every=8, timing=timing)
     players = await three(world, 2, settings=settings)
@@ -125,7 +125,7 @@ async def test_who_was_restored_from_the_snapshot_of_the_host_differs_with_the_h
 
 
 class Raising(Ledger):
-    """Raises in one of its methods from some moment on."""
+    """A state machine that raises in the given method once it has received `b"poison"`."""
 
     def __init__(self, method: str) -> None:
         super().__init__()
@@ -189,7 +189,7 @@ async def test_a_machine_that_raises_stops_its_member_and_the_others_go_on(world
 
 
 class Unrestorable(Ledger):
-    """Cannot read what it wrote."""
+    """A state machine whose `restore` always raises."""
 
     def restore(self, chunks: object) -> None:
         raise ValueError("another version")
@@ -217,7 +217,7 @@ async def test_a_machine_that_cannot_be_restored_at_the_start_is_named(world):
 
 
 class Sluggish(Ledger):
-    """Takes its time for each piece."""
+    """A state machine whose snapshot chunks take the given amounts of virtual time."""
 
     def __init__(self, clock: trio.abc.Clock, pieces_s: list[float]) -> None:
         super().__init__()

@@ -1,4 +1,4 @@
-"""What `Member.status()` shows of the network."""
+"""Tests the link statistics, drop counters and other fields of `Member.status()`."""
 
 import ast
 import dataclasses
@@ -58,7 +58,7 @@ async def test_the_errors_of_a_real_socket_are_shown(monkeypatch):
 
 
 async def test_every_field_that_does_not_explain_itself_has_a_line():
-    # Names that say all: those of ids, indices and flags.
+    # These names are self-explanatory: ids, indexes and flags.
     plain = {"member", "name", "is_host", "term", "members"} | {
         f"{word}_index" for word in ("last_log", "commit", "applied", "durable", "snapshot")
     }
@@ -80,13 +80,13 @@ async def test_while_votes_are_taken_nobody_who_is_there_counts_as_lost(world, n
     seen, until_s = set(), trio.current_time() + 1
     while trio.current_time() < until_s:
         seen.add(host.status().failures_survived)
-        await trio.sleep(0.0002)  # the air is slower
+        await trio.sleep(0.0002)  # shorter than the network latency
     assert seen == {2, 1}, "of five voters, then of three"
 
 
 @pytest.mark.parametrize("size", by_tier(1, [3, 5]))
 async def test_a_host_that_says_it_may_go_may_go_at_that_very_moment(world, air, size):
-    """While votes are given, the others need it until they are known to have the entry that ends the change."""
+    """During a voter change, the others need the host until they have the entry that completes the change."""
     founder = await world.open(found=True)
     await until(lambda: founder.member.is_host)
     ticket = await founder.member.invite(uses=size)

@@ -1,4 +1,4 @@
-"""`start_member`: the same member for a program with its own loop. Real time, real sockets, a real disk."""
+"""Tests `start_member`, for programs with their own loop, in real time with real sockets and a real disk."""
 
 import inspect
 import threading
@@ -109,7 +109,7 @@ def test_a_call_under_way_when_the_member_closes_has_an_unknown_outcome():
     future: Future[bytes] = first.request(b"never answered")
     assert received.wait(DEADLINE_S)
     first.close()
-    with pytest.raises(failover.OutcomeUnknown):  # never `Closed`, which would promise that nothing happened
+    with pytest.raises(failover.OutcomeUnknown):  # `Closed` would wrongly promise that the request had no effect
         future.result(DEADLINE_S)
 
 

@@ -1,4 +1,4 @@
-"""`send_unreliable` and what comes of it, with whole members in virtual time."""
+"""Tests unreliable messages between full members in virtual time."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ def bodies(items):
 
 
 async def echo(host):
-    """A server function that tells all what it hears."""
+    """A server function that broadcasts each unreliable message that it receives."""
     async for item in host.unreliable():
         host.send_unreliable(item.sender[:2] + b" says " + item.body)
 
 
 async def connected(players):
-    """Followers meet when they first send to each other."""
+    """Connect all players to each other. Followers connect only when one first sends to another."""
     for _ in range(2):
         for player in players:
             player.member.send_unreliable(b"hello", to="all")
@@ -82,7 +82,7 @@ async def test_what_no_server_function_takes_is_bounded_and_the_newest_is_kept(w
 
 
 async def test_nothing_of_an_earlier_host_comes_after_what_is_of_a_later_one(world):
-    """The old host is cut off with its window, goes on sending as fast as it may, and comes back."""
+    """The old host is disconnected, keeps sending at its full rate, and then reconnects."""
 
     async def serve(host):
         while True:
@@ -179,7 +179,7 @@ async def test_from_a_member_that_was_removed_nothing_is_heard(world):
     players = await world.cluster(3)
     await connected(players)
     one, two, three = players
-    world.air.cut.add(three.address)  # it will not hear that it was removed, and goes on sending
+    world.air.cut.add(three.address)  # so that it misses its removal and keeps sending
     await one.member.remove(three.member.id)
     await trio.sleep(0.2)
     for player in (one, two):
@@ -229,7 +229,7 @@ async def test_calls_that_can_never_work_are_refused(world):
 
 
 async def test_after_a_stall_heartbeats_leave_before_what_the_game_sends(world):
-    """The game's frame is what stalled, and it sends before the pump has had a chance to."""
+    """The game's frame caused the stall, so the game sends before the member's main loop can run."""
     host, other = await world.cluster(2)
     loop, peers = host.member._parts.loop, host.member._parts.engine._peers
     left, skew_s = [], 0.0
@@ -252,7 +252,7 @@ async def test_after_a_stall_heartbeats_leave_before_what_the_game_sends(world):
 
 
 async def test_a_game_that_sends_far_too_much_loses_its_own_and_keeps_its_host(world):
-    """A link that carries what the lane may take and little more: heartbeats and moves go on."""
+    """The rate limit drops the excess, so heartbeats and requests still get through."""
 
     async def serve(host):
         async with trio.open_nursery() as nursery:

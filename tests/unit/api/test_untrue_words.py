@@ -1,4 +1,4 @@
-"""What a member, a former one, or somebody with a ticket says that is not true."""
+"""Tests that forged or false messages from a member or a ticket holder do no harm."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ async def test_one_message_with_the_largest_term_ends_no_game(world):
 async def test_only_who_was_asked_is_believed(world):
     players = await world.cluster(3)
     liar, asker = players[1], players[2]
-    world.air.cut.add(players[0].address)  # the host does not answer now
+    world.air.cut.add(players[0].address)  # so that the host cannot reply
     session = asker.member._parts.requests._session
     heard = []
 
@@ -98,7 +98,7 @@ async def test_nobody_comes_in_with_a_key_that_nobody_can_talk_to(world):
 
 
 async def test_a_member_with_such_a_key_harms_nobody(world):
-    """An older host may have let it in."""
+    """A host that runs an older version may have admitted such a member."""
     players = await world.cluster(3)
     for player in players:
         peers, now = player.member._parts.engine._peers, trio.current_time()
@@ -112,7 +112,7 @@ async def test_a_member_with_such_a_key_harms_nobody(world):
 
 
 async def test_who_only_holds_a_ticket_ends_no_generation(world):
-    """It says that a later one exists, and that this member's own is over."""
+    """The ticket holder claims that a later generation has replaced this member's generation."""
     first = await world.open(found=True)
     await until(lambda: first.member.is_host)
     second = await world.open(ticket=await first.member.invite())
@@ -170,7 +170,7 @@ async def test_a_reason_that_others_give_is_plain_text(world):
 
 
 async def test_a_ticket_opens_its_own_invite_alone(world, monkeypatch):
-    """`Member.invites` shows the ids of all: with a ticket that is used up, one of them must be of no use."""
+    """`Member.invites` exposes every invite id, so an id combined with a used-up ticket must not admit anyone."""
     host = await world.open(found=True)
     await until(lambda: host.member.is_host)
     used_up = await host.member.invite()
@@ -190,7 +190,7 @@ async def test_a_ticket_opens_its_own_invite_alone(world, monkeypatch):
 
 
 async def test_nobody_is_introduced_to_more_members_than_a_cluster_can_have(world):
-    """A member without a leader turns to all of them, and each may be said to be at the same place."""
+    """A member without a leader contacts every listed peer, and a forged list could give them all one address."""
     liar, hearer = await world.cluster(2)
     handler, heard = hearer.member._parts.engine.listener, []
     handler.on_message = lambda sender, message: heard.append(message)

@@ -1,4 +1,6 @@
-"""Players update one after the other: the rules rise when all members know them, and who cannot follow is told."""
+"""Tests rolling upgrades: the cluster's version rises once all members support it, and old programs get an
+error.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +32,7 @@ SHORT_LOG = failover.Settings(timing=failover.Timing(snapshot_entries=20, kept_e
 
 
 class Rules(Ledger):
-    """Applies each command by the rules of its time: those of 2 are loud. `Ledger` itself is the old program."""
+    """The new program, which uppercases commands from rules version 2 on. `Ledger` serves as the old program."""
 
     oldest_version = 1
 
@@ -46,7 +48,7 @@ class Rules(Ledger):
 
 
 class Table:
-    """Three players, each with a storage and the program of the day."""
+    """Three members that keep their storages while the test replaces their programs."""
 
     def __init__(self, world: World, options: dict[str, Any]) -> None:
         self.world = world
@@ -56,7 +58,7 @@ class Table:
         self._places: dict[int, Address] = {}
 
     async def sit_down(self, machine: Callable[[], Ledger]) -> None:
-        """All begin with this program; the first hosts."""
+        """Start all three members with this state machine. The first is the host."""
         await self.open(0, machine(), found=True, name="0")
         await until(lambda: self.players[0].member.is_host)
         ticket = await self.players[0].member.invite(uses=2)
@@ -66,7 +68,7 @@ class Table:
         await self.settled()
 
     async def open(self, number: int, machine: Ledger, **options: Any) -> Player:
-        """Open this one's storage with a program, at the place where it was before."""
+        """Open a member's storage with this state machine, at its previous address."""
         given = {"machine": machine, "name": str(number), "storage": self.storages[number], **self._options}
         player = await self.world.open(**given | {"at": self._places.get(number)} | options)
         self._places[number] = player.address
@@ -74,7 +76,7 @@ class Table:
         return player
 
     async def update(self, number: int, machine: Ledger | None = None, *, crashes: bool = False) -> Player:
-        """Close one, in a polite way or not, and open it again with the new program."""
+        """Close or crash a member, and reopen it with `machine` (by default the new program)."""
         player = self.players.pop(number)
         if crashes:
             await crash(player)
@@ -86,14 +88,14 @@ class Table:
         await settled(list(self.players.values()))
 
     def versions(self) -> set[int]:
-        """That they play, each by its own word."""
+        """Return the rules versions that the running members report."""
         return {player.member.status().version for player in self.players.values()}
 
     def everybody(self) -> list[Player]:
         return list(self.players.values())
 
     def states(self) -> list[list[bytes]]:
-        """All different states that there are."""
+        """Return the distinct states of the running members."""
         found = [player.machine.commands for player in self.everybody()]
         return [state for number, state in enumerate(found) if state not in found[:number]]
 
@@ -103,7 +105,7 @@ class Table:
 
 
 async def crash(player: Player) -> None:
-    """Gone without a word."""
+    """Close a member without letting it send anything."""
     player.member._parts.engine._peers._context.transmit = lambda data, address: None
     await player.close()
 
@@ -112,7 +114,7 @@ async def crash(player: Player) -> None:
 async def table(
     *, options: dict[str, Any] | None = None, machine: Callable[[], Ledger] = Ledger
 ) -> AsyncIterator[Table]:
-    """Three of them sit down, as a rule with the old program."""
+    """Yield a cluster of three members, which run the old program by default."""
     async with trio.open_nursery() as nursery:
         players = Table(World(nursery, Air()), options or {})
         await players.sit_down(machine)
@@ -120,7 +122,7 @@ async def table(
         await players.close()
 
 
-# --- the rules rise ---
+# --- upgrading the rules version ---
 
 
 async def test_players_update_one_after_the_other_and_the_last_one_brings_the_new_rules() -> None:
@@ -158,7 +160,7 @@ async def test_the_old_program_plays_with_the_new_one_by_the_same_rules_until_th
 
 @pytest.mark.parametrize("after_ms", by_tier(2, [0, 1, 0.1, 2, 5]))
 async def test_a_host_that_crashes_while_the_rules_rise_leaves_one_state(after_ms: float) -> None:
-    """It has appended the entry: nobody else has it at 0, and everybody at 5 ms."""
+    """The host crashes after appending the upgrade entry, which no peer has at 0 ms and every peer has at 5 ms."""
     async with table() as players:
         for number in (0, 1):
             await players.update(number)
@@ -168,7 +170,7 @@ async def test_a_host_that_crashes_while_the_rules_rise_leaves_one_state(after_m
         if not host.member.is_host:
             await hosts(players.everybody(), host)
         appended_at = cut_off_when_it_raises(host, after_ms / 1_000)
-        await players.update(2, crashes=True)  # else it would vote no more
+        await players.update(2, crashes=True)  # a clean close would give up its vote
         await until(lambda: appended_at)
         await crash(players.players.pop(0))
         await until(lambda: host_of(players.everybody()))
@@ -185,7 +187,7 @@ async def test_a_host_that_crashes_while_the_rules_rise_leaves_one_state(after_m
 
 
 async def hosts(players: list[Player], chosen: Player) -> None:
-    """Have this one host."""
+    """Hand the host role over to `chosen`."""
     host = host_of(players)
     assert host is not None
     await host.member.hand_over(chosen.member.id)
@@ -222,7 +224,9 @@ async def test_who_asks_to_join_while_the_rules_rise_is_judged_by_the_new_ones()
 
 
 def cut_off_when_it_raises(host: Player, after_s: float) -> list[float]:
-    """From so long after it raises the version, nothing of what this host sends arrives. Returns when it did."""
+    """Drop all that the host sends from `after_s` after it appends the upgrade. The returned list receives the
+    append time.
+    """
     changing, context = host.member._parts.server.changes, host.member._parts.engine._peers._context
     raise_it, transmit, appended_at = changing._upgrade_version, context.transmit, list[float]()
 
@@ -296,7 +300,7 @@ async def test_a_version_may_be_skipped_and_each_step_of_the_migration_is_made()
 @settings(max_examples=3)
 @given(steps=st.lists(st.tuples(st.integers(0, 2), st.sampled_from([1, 2, 3]), st.booleans()), max_size=3))
 async def test_any_order_of_updates_leads_to_equal_states(steps: list[tuple[int, int, bool]]) -> None:
-    """Also back to an older program, as long as that knows what is played."""
+    """This includes downgrades to an older program that still supports the cluster's version."""
     async with table(options={"settings": SHORT_LOG}, machine=lambda: Rules(1)) as players:
         numbers = itertools.count()
         for who, newest, crashes in steps:
@@ -331,7 +335,7 @@ async def test_no_game_waits_for_a_witness() -> None:
         await witness.close()
 
 
-# --- who cannot follow ---
+# --- incompatible programs ---
 
 
 async def test_an_old_program_that_comes_back_after_the_raise_is_refused_and_its_storage_stays() -> None:
@@ -425,11 +429,11 @@ async def test_a_machine_that_says_nonsense_founds_nothing() -> None:
         assert storage.identity() is None
 
 
-# --- levels of the library ---
+# --- library feature levels ---
 
 
 async def one_behind(world: World) -> tuple[list[Player], MemoryStorage]:
-    """A cluster whose founder has a library of level 0; the others have the present one."""
+    """Open three members. The first has feature level 0, and the others have the current level."""
     storage = MemoryStorage()
     players = [await world.open(found=True, name="Ada", level=0, storage=storage)]
     await until(lambda: players[0].member.is_host)
@@ -489,7 +493,7 @@ async def test_what_an_older_library_did_not_know_is_there_as_soon_as_that_was_u
 
 
 async def test_what_an_older_library_did_not_know_is_there_as_soon_as_that_was_removed() -> None:
-    """The secrets that its departure makes due are of a newer kind, and come in the same moment."""
+    """The removal also triggers a secret rotation, which itself needs the newer feature level."""
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         players, _ = await one_behind(world)
@@ -520,13 +524,13 @@ async def test_secrets_that_are_due_wait_for_an_older_library() -> None:
 
 
 def epochs(players: list[Player]) -> set[int]:
-    """Of the newest secrets that each has."""
+    """Return the versions of the newest secrets that these members hold."""
     directories = [player.member._parts.replica.cluster_info for player in players]
     return {cluster_info.secrets[0].version for cluster_info in directories if cluster_info is not None}
 
 
 async def test_an_entry_of_a_newer_kind_would_stop_an_older_library_with_one_clear_line() -> None:
-    """What the gate is for: here the host forgets to ask."""
+    """The test bypasses the host's feature gate, to show what the gate prevents."""
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         players, storage = await one_behind(world)

@@ -1,4 +1,4 @@
-"""A witness among players: what it is told, what it counts for, and that it never hosts."""
+"""Tests a witness in a cluster: the data that it receives, when it votes, and that it never hosts."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def survives(players) -> int | None:
 
 
 async def witnessed(world, size: int = 2, storage=None, **options):
-    """So many players, and a witness; ready when as many failures are survived as can be."""
+    """Open `size` players and a witness, and wait until the cluster has its full fault tolerance."""
     players = await world.cluster(size, **options)
     ticket = await players[0].member.invite()
     witness = await world.open(
@@ -83,7 +83,7 @@ async def test_it_votes_where_it_makes_an_even_number_odd(world, players, voting
 
 
 async def test_a_lone_player_does_not_depend_on_a_witness(world, air):
-    """Two voters would need each other, and one of them cannot host."""
+    """With two voters, each would be needed for a quorum, and the witness could never take over as host."""
     (ada, ben), witness = await witnessed(world)
     await ben.member.leave()
     await until(lambda: core_of(ada).log.membership.voter_sets() == ({ada.member.id},))
@@ -129,7 +129,9 @@ async def test_a_second_witness_is_refused_and_admitted_when_the_first_was_remov
 
 
 async def test_who_asks_through_two_members_at_once_is_not_taken_for_a_second_witness(world):
-    """It is one as soon as the entry is appended; the second question came before that was applied."""
+    """The joiner counts as a witness once its entry is appended, and the second request arrives before it is
+    applied.
+    """
     ada, ben = await world.cluster(2)
     invite = Ticket.parse(await ada.member.invite()).invite_id
     joiner, answers = MemberInfo(MemberId(b"w" * 32), "w", ()), []
@@ -196,7 +198,9 @@ async def test_the_application_is_asked_about_a_witness(world):
 
 
 async def test_who_goes_on_alone_meets_its_witness_again(world, air):
-    """It was left behind with the host that crashed; in the new generation it is a witness again, not a player."""
+    """The witness was left behind with the crashed host. In the new generation it must be a witness, not a
+    player.
+    """
     storage = failover.MemoryStorage()
     (ada, ben), witness = await witnessed(world, storage=storage)
     await ben.member.request(b"before")
@@ -239,7 +243,7 @@ async def test_digests_are_compared_without_it(world):
 
 
 async def test_its_log_stays_short_by_the_hosts_snapshots_and_they_bring_in_a_newcomer_to_the_cluster(world, air):
-    """The host crashes; the witness has the log and a snapshot, and the player that returns has nothing of it."""
+    """The host crashes while the other player is far behind, so only the witness has the log and the snapshot."""
     storage = failover.MemoryStorage()
     (ada, ben), witness = await witnessed(world, storage=storage, settings=SHORT_LOGS)
     for number in range(100):
