@@ -22,7 +22,7 @@ class Calendar:
         return trio.current_time() + self.gained_s
 
 
-async def test_a_host_that_was_paused_with_its_clock_hosts_no_more_when_it_goes_on(world):
+async def test_a_host_steps_down_after_a_virtual_machine_pause(world):
     calendar = Calendar()
     host = await world.open(found=True, unix_time=calendar)
     ticket = await host.member.invite(uses=2)
@@ -39,7 +39,7 @@ async def test_a_host_that_was_paused_with_its_clock_hosts_no_more_when_it_goes_
     assert others[0].member.status().term > epoch.term
 
 
-async def test_a_machine_that_is_alone_hosts_again_soon_after_its_pause(world):
+async def test_a_lone_member_hosts_again_soon_after_a_pause(world):
     calendar = Calendar()
     alone = await world.open(found=True, unix_time=calendar)
     await until(lambda: alone.member.is_host)
@@ -51,7 +51,7 @@ async def test_a_machine_that_is_alone_hosts_again_soon_after_its_pause(world):
     assert await alone.member.request(b"after") == b"0"
 
 
-async def test_a_calendar_that_is_corrected_gradually_ends_no_tenure(world):
+async def test_gradual_or_backward_wall_clock_corrections_do_not_depose_the_host(world):
     calendar = Calendar()
     host = await world.open(found=True, unix_time=calendar)
     await until(lambda: host.member.is_host)

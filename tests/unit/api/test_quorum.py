@@ -53,7 +53,7 @@ async def test_every_member_reports_a_lost_quorum_within_two_promises(size: int)
             await player.close()
 
 
-async def test_who_is_cut_off_alone_hears_it_and_comes_back_to_the_same_host() -> None:
+async def test_an_isolated_member_reports_quorum_loss_and_returns_to_the_same_host() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         players = await world.cluster(3)

@@ -55,7 +55,7 @@ def missing(before: Any, now: Any, where: str) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.stem)
-def test_all_that_a_release_offered_is_here(release):
+def test_the_api_of_every_release_is_still_available(release):
     before = json.loads(release.read_text(encoding="utf-8"))
     assert len(before["names"]["failover"]) >= 80
     assert list(missing(before, public_api(), "")) == []
@@ -71,10 +71,10 @@ def test_all_that_a_release_offered_is_here(release):
         ("-a=", "-a", "a must be given now"),
     ],
 )
-def test_a_call_that_would_fail_is_found(before, now, says):
+def test_incompatible_signature_changes_are_detected(before, now, says):
     assert says in list(breaks(before, now))
 
 
-def test_more_arguments_and_names_break_nothing():
+def test_added_names_and_optional_parameters_are_compatible():
     assert list(breaks("a, -b=", "a=, c=, -b=, **more")) == []
     assert list(missing({"a": ["--x"]}, {"a": ["--x", "--y"], "b": []}, "")) == []

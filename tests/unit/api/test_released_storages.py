@@ -18,7 +18,7 @@ STORAGES = sorted((Path(__file__).parent / "data").glob("storage-*.db"))
 
 
 @pytest.mark.parametrize("stored", STORAGES, ids=lambda path: path.stem)
-async def test_a_stored_game_goes_on(stored, tmp_path):
+async def test_a_storage_file_from_a_released_version_resumes(stored, tmp_path):
     shutil.copyfile(stored, tmp_path / "game.db")
     for expected in (CONTENT, CONTENT | {"new": "today"}):
         storage = failover.SqliteStorage(tmp_path / "game.db", machine=lambda: None)

@@ -20,7 +20,7 @@ async def three(world, **options):
     return players, storage
 
 
-async def test_a_key_asked_again_in_the_same_run_gets_the_same_reply(world):
+async def test_retrying_a_key_in_the_same_run_returns_the_same_reply(world):
     players, _ = await three(world)
     ada = players[2].member
     key = ada.new_key()
@@ -31,7 +31,7 @@ async def test_a_key_asked_again_in_the_same_run_gets_the_same_reply(world):
     assert players[0].machine.commands == [b"buy", b"something else"]
 
 
-async def test_a_key_asked_again_after_a_restart_gets_the_same_reply(world):
+async def test_retrying_a_key_after_a_restart_returns_the_same_reply(world):
     players, storage = await three(world)
     key = players[2].member.new_key()
     assert await players[2].member.request(b"buy", key=key) == b"0"
@@ -46,7 +46,7 @@ async def test_a_key_asked_again_after_a_restart_gets_the_same_reply(world):
 
 
 @pytest.mark.parametrize("hands_over", [False, True])
-async def test_a_request_that_nobody_heard_of_is_done_when_it_is_asked_again(world, hands_over):
+async def test_a_request_that_never_reached_the_host_is_applied_on_retry(world, hands_over):
     players, storage = await three(world)
     world.air.cut.add(players[2].address)
     key = players[2].member.new_key()
@@ -61,7 +61,7 @@ async def test_a_request_that_nobody_heard_of_is_done_when_it_is_asked_again(wor
     assert players[0].machine.commands == [b"buy"]
 
 
-async def test_two_calls_with_one_key_at_once_are_one_request(world):
+async def test_concurrent_calls_with_one_key_are_applied_once(world):
     players, _ = await three(world)
     ada, replies = players[2].member, []
 
@@ -76,7 +76,7 @@ async def test_two_calls_with_one_key_at_once_are_one_request(world):
     assert players[0].machine.commands == [b"buy"]
 
 
-async def test_a_key_stands_for_one_body(world):
+async def test_reusing_a_key_with_a_different_body_raises(world):
     players, _ = await three(world)
     ada = players[2].member
     await ada.request(b"buy", key=b"order 1")
@@ -86,14 +86,14 @@ async def test_a_key_stands_for_one_body(world):
     assert players[0].machine.commands == [b"buy"]
 
 
-async def test_a_key_says_nothing_to_other_members(world):
+async def test_keys_are_scoped_to_their_member(world):
     """A member that reads another member's key in the log can neither obtain the reply nor block the request."""
     players, _ = await three(world)
     assert await players[1].member.request(b"mine", key=b"order 1") == b"0"
     assert await players[2].member.request(b"yours", key=b"order 1") == b"1"
 
 
-async def test_past_the_horizon_it_is_unknown_and_never_done_again(world):
+async def test_a_key_older_than_the_deduplication_window_is_unknown_and_not_reapplied(world):
     players, storage = await three(world)
     ada = players[2].member
     keys = [ada.new_key() for _ in range(KEYS_MAX + 1)]
@@ -110,7 +110,7 @@ async def test_past_the_horizon_it_is_unknown_and_never_done_again(world):
     assert sorted(players[0].machine.commands) == sorted([*keys, b"new"])
 
 
-async def test_new_keys_rise_from_run_to_run(world):
+async def test_new_keys_increase_across_restarts(world):
     players, storage = await three(world)
     first = [players[2].member.new_key() for _ in range(3)]
     await players[2].close()
@@ -120,13 +120,13 @@ async def test_new_keys_rise_from_run_to_run(world):
 
 
 @pytest.mark.parametrize("key", [b"", b"k" * 65, "text", 7])
-async def test_a_key_has_its_bounds(world, key):
+async def test_an_invalid_key_raises_usage_error(world, key):
     founder = (await world.cluster(1))[0]
     with pytest.raises(failover.UsageError):
         await founder.member.request(b"body", key=key)
 
 
-async def test_what_was_refused_may_be_asked_again_with_the_same_key(world):
+async def test_a_refused_request_may_be_retried_with_the_same_key(world):
     mood = ["no"]
 
     async def serve(host: failover.Host) -> None:
@@ -171,7 +171,7 @@ async def ask(member: failover.Member, heard: list[object], seconds: float) -> N
         heard.append(type(error))
 
 
-async def test_a_second_call_with_a_key_is_not_refused_while_the_first_may_be_done(world):
+async def test_a_retry_is_not_refused_while_the_first_call_may_still_be_applied(world):
     """Otherwise the caller would learn that the request had no effect, and it would then be applied."""
     slow, heard = Slow(), []
     players, _ = await three(world, serve=slow.serve)
@@ -186,7 +186,7 @@ async def test_a_second_call_with_a_key_is_not_refused_while_the_first_may_be_do
     assert players[0].machine.commands == [b"buy"]
 
 
-async def test_a_late_copy_of_an_earlier_call_is_not_done_after_a_later_one_was_refused(world):
+async def test_a_delayed_duplicate_is_not_applied_after_a_retry_was_refused(world):
     """The first call has timed out, but another pending request keeps the host from learning that."""
     mood = ["no"]
 
@@ -220,7 +220,7 @@ async def test_a_late_copy_of_an_earlier_call_is_not_done_after_a_later_one_was_
 
 
 @pytest.mark.parametrize("has_asked_since", [False, True])
-async def test_what_a_later_run_hears_of_an_earlier_one_is_what_is_done(world, has_asked_since):
+async def test_a_retry_after_a_restart_reports_what_was_actually_applied(world, has_asked_since):
     """A late proposal for an earlier run is applied only if the new run has not had a request applied since."""
     slow, heard = Slow(), []
     players, storage = await three(world, serve=slow.serve)
@@ -238,7 +238,7 @@ async def test_what_a_later_run_hears_of_an_earlier_one_is_what_is_done(world, h
     assert players[0].machine.commands.count(b"buy") == (not has_asked_since)
 
 
-async def test_a_snapshot_takes_the_keys_to_a_member_that_becomes_host(world):
+async def test_idempotency_keys_survive_a_snapshot_and_a_host_migration(world):
     timing = failover.Timing(snapshot_entries=16, kept_entries=0)
     players, storage = await three(world, settings=failover.Settings(timing=timing))
     key = players[2].member.new_key()

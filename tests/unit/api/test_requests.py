@@ -10,7 +10,7 @@ pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
 @pytest.mark.parametrize("body", [b"", b"x" * 65_537, "text", None])
-async def test_a_request_has_its_bounds(world, body):
+async def test_an_invalid_request_body_raises_usage_error(world, body):
     founder = (await world.cluster(1))[0]
     with pytest.raises(failover.UsageError):
         await founder.member.request(body)
@@ -31,7 +31,7 @@ async def test_a_request_without_a_host_ends_with_outcome_unknown(world):
         await players[1].member.request(b"to nobody", timeout=2)
 
 
-async def test_requests_under_way_when_a_member_closes_are_unknown(world):
+async def test_requests_in_flight_raise_outcome_unknown_when_the_member_closes(world):
     players = await world.cluster(2)
     world.air.cut.add(players[0].address)
     outcomes = []
@@ -48,7 +48,7 @@ async def test_requests_under_way_when_a_member_closes_are_unknown(world):
     assert outcomes == ["unknown"]
 
 
-async def test_requests_are_done_once_though_datagrams_are_lost_and_doubled(nursery):
+async def test_requests_are_applied_once_despite_lost_and_duplicated_datagrams(nursery):
     world = World(nursery, Air(loss=0.1, doubled=0.2))
     players = await world.cluster(3)
 
@@ -64,7 +64,7 @@ async def test_requests_are_done_once_though_datagrams_are_lost_and_doubled(nurs
 
 
 @pytest.mark.slow
-async def test_requests_are_done_once_while_hosts_are_cut_off(nursery):
+async def test_requests_are_applied_once_while_hosts_are_disconnected(nursery):
     world = World(nursery, Air(doubled=0.1))
     players = await world.cluster(3)
     over = trio.Event()
@@ -96,7 +96,7 @@ async def test_requests_are_done_once_while_hosts_are_cut_off(nursery):
     assert len(sent) > 100
 
 
-async def test_a_server_function_may_refuse_and_may_change_what_is_proposed(world):
+async def test_a_server_function_may_refuse_or_rewrite_a_request(world):
     async def serve(host: failover.Host) -> None:
         async for request in host.requests():
             if request.body == b"bad":
@@ -112,7 +112,7 @@ async def test_a_server_function_may_refuse_and_may_change_what_is_proposed(worl
     assert players[1].machine.commands == [b"<good>"]
 
 
-async def test_a_request_that_is_forgotten_is_not_done_twice(world):
+async def test_a_dropped_request_is_redelivered_only_to_the_next_host(world):
     """If the server function takes a request and never answers it, the same host does not receive it again."""
     taken: list[tuple[bytes, int]] = []
 
@@ -138,7 +138,7 @@ async def test_a_request_that_is_forgotten_is_not_done_twice(world):
     assert taken[0][1] < taken[1][1]
 
 
-async def test_more_requests_than_may_be_under_way_wait_for_their_turn(world):
+async def test_requests_beyond_the_concurrency_limit_wait_for_a_slot(world):
     players = await world.cluster(2)
     async with trio.open_nursery() as nursery:
         for number in range(300):
@@ -146,7 +146,7 @@ async def test_more_requests_than_may_be_under_way_wait_for_their_turn(world):
     assert sorted(players[0].machine.commands) == sorted(b"%d" % number for number in range(300))
 
 
-async def test_a_request_that_is_cancelled_happens_at_most_once(world):
+async def test_a_cancelled_request_is_applied_at_most_once(world):
     players = await world.cluster(2)
     for number in range(20):
         with trio.move_on_after(0.0003 * number):
@@ -157,7 +157,7 @@ async def test_a_request_that_is_cancelled_happens_at_most_once(world):
     assert len(commands) == len(set(commands))
 
 
-async def test_a_read_barrier_shows_what_was_accepted_before(world):
+async def test_a_read_barrier_shows_all_previously_committed_requests(world):
     players = await world.cluster(3)
     for number in range(20):
         await players[number % 3].member.request(b"%d" % number)
@@ -212,7 +212,7 @@ async def test_an_apply_that_raises_stops_the_member_with_its_index(world):
         await bad.member.request(b"after")
 
 
-async def test_members_whose_states_differ_hear_it(world):
+async def test_members_with_diverged_states_emit_state_diverged(world):
     machine = Ledger()
     machine.apply_hook = lambda command: machine.commands.append(b"odd") if command == b"7" else None
     settings = failover.Settings(digest_every=10)

@@ -76,7 +76,7 @@ async def game(world):
     return Game(world)
 
 
-async def test_one_alone_goes_on_where_it_stopped(game):
+async def test_a_lone_member_resumes_with_its_state(game):
     await game.begin(1)
     await game.close(0)
     await game.resume(0)
@@ -86,7 +86,7 @@ async def test_one_alone_goes_on_where_it_stopped(game):
 
 @pytest.mark.parametrize("closing", by_tier(1, permutations(range(3))))
 @pytest.mark.parametrize("opening", list(permutations(range(3))))
-async def test_three_come_back_in_any_order(game, closing, opening):
+async def test_three_members_restart_in_any_order(game, closing, opening):
     await game.begin(3)
     await game.close(*closing)
     await game.resume(*opening)
@@ -95,7 +95,7 @@ async def test_three_come_back_in_any_order(game, closing, opening):
 
 
 @pytest.mark.parametrize("size", [2, 3, 5])
-async def test_all_leave_and_come_back_at_once(game, size):
+async def test_all_members_close_and_restart_at_once(game, size):
     await game.begin(size)
     async with trio.open_nursery() as nursery:
         for number in range(size):
@@ -107,7 +107,7 @@ async def test_all_leave_and_come_back_at_once(game, size):
     game.check("at first", "again")
 
 
-async def test_each_moves_while_the_others_play_until_nobody_is_where_it_was(game):
+async def test_a_rolling_restart_can_move_every_member_to_a_new_address(game):
     await game.begin(3)
     before = {player.address for player in game.players}
     for number in (0, 1, 2):
@@ -118,7 +118,7 @@ async def test_each_moves_while_the_others_play_until_nobody_is_where_it_was(gam
     game.check("at first", "round 0", "round 1", "round 2")
 
 
-async def test_all_come_back_and_all_but_one_are_elsewhere(game):
+async def test_a_full_restart_works_if_one_member_keeps_its_address(game):
     await game.begin(3)
     await game.close(0, 1, 2)
     await game.resume(0, elsewhere=True)
@@ -129,7 +129,7 @@ async def test_all_come_back_and_all_but_one_are_elsewhere(game):
 
 
 @pytest.mark.slow
-async def test_who_was_away_for_long_takes_a_snapshot_of_what_was_compacted_meanwhile(game):
+async def test_a_long_absent_member_catches_up_from_a_snapshot(game):
     await game.begin(3)
     missing = game.storages[2].load().entries[-1].index
     await game.close(2)

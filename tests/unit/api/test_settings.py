@@ -29,11 +29,11 @@ import failover
         failover.Settings(timing=failover.Timing(fitter_margin=64, fitter_dwell_s=20.0, voter_grace_s=5.0)),
     ],
 )
-def test_settings_survive_toml(settings):
+def test_settings_round_trip_through_toml(settings):
     assert failover.Settings.from_toml(settings.to_toml()) == settings
 
 
-def test_what_is_not_named_keeps_its_default():
+def test_omitted_options_keep_their_defaults():
     settings = failover.Settings.from_toml("alive_s = 1\n[timing]\nheartbeat_s = 0.02\n")
     assert settings == failover.Settings(alive_s=1, timing=failover.Timing(heartbeat_s=0.02))
     assert failover.Settings.from_toml("") == failover.Settings()
@@ -88,12 +88,12 @@ def test_what_is_not_named_keeps_its_default():
         ("[net.faults.received]\nrate_bytes_per_s = 5", "rate_bytes_per_s"),
     ],
 )
-def test_a_wrong_option_is_loud(text, named):
+def test_an_invalid_option_raises_an_error_that_names_it(text, named):
     with pytest.raises(failover.BadSettings, match=named):
         failover.Settings.from_toml(text)
 
 
-def test_a_misspelt_option_in_code_is_loud():
+def test_a_misspelled_keyword_argument_raises():
     with pytest.raises(TypeError):
         failover.Settings(alive=1)
 

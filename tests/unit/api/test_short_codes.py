@@ -72,7 +72,7 @@ def lan(monkeypatch):
 
 
 @IN_VIRTUAL_TIME
-async def test_a_removal_closes_the_code_with_its_invite(lan, caplog):
+async def test_removing_a_member_closes_the_short_code_along_with_its_invite(lan, caplog):
     """Otherwise the code would hand out a ticket that no longer works."""
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
@@ -89,7 +89,7 @@ async def test_a_removal_closes_the_code_with_its_invite(lan, caplog):
 
 @pytest.mark.slow
 @IN_VIRTUAL_TIME
-async def test_a_code_is_as_good_as_a_ticket_and_good_once(lan):
+async def test_a_short_code_admits_one_member_like_a_ticket(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         ada = await world.open(found=True)
@@ -105,7 +105,7 @@ async def test_a_code_is_as_good_as_a_ticket_and_good_once(lan):
 
 
 @IN_VIRTUAL_TIME
-async def test_any_member_may_give_a_code_and_several_people_may_use_one(lan):
+async def test_any_member_may_open_a_short_code_with_several_uses(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         players = await world.cluster(2)
@@ -117,7 +117,7 @@ async def test_any_member_may_give_a_code_and_several_people_may_use_one(lan):
 
 
 @IN_VIRTUAL_TIME
-async def test_who_hears_no_reply_is_told_of_its_own_firewall_and_that_a_ticket_works(lan, monkeypatch):
+async def test_the_error_for_a_lost_reply_mentions_the_local_firewall_and_tickets(lan, monkeypatch):
     send = MemoryLanSockets.send
 
     def lost_if_from_the_giver(self: MemoryLanSockets, data: bytes, address: Address) -> None:
@@ -138,7 +138,7 @@ async def test_who_hears_no_reply_is_told_of_its_own_firewall_and_that_a_ticket_
 
 
 @IN_VIRTUAL_TIME
-async def test_a_wrong_code_gets_one_clear_line(lan):
+async def test_a_wrong_short_code_raises_a_clear_error(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         ada = await world.open(found=True)
@@ -154,7 +154,7 @@ async def test_a_wrong_code_gets_one_clear_line(lan):
 
 
 @IN_VIRTUAL_TIME
-async def test_a_code_ends_when_it_is_closed_replaced_or_too_old_and_with_its_member(lan):
+async def test_a_short_code_ends_on_close_replacement_expiry_or_member_shutdown(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         ada = await world.open(found=True)
@@ -178,7 +178,7 @@ async def test_a_code_ends_when_it_is_closed_replaced_or_too_old_and_with_its_me
 
 
 @IN_VIRTUAL_TIME
-async def test_who_was_admitted_before_needs_no_code(lan):
+async def test_an_existing_member_resumes_even_if_its_short_code_is_used_up(lan):
     async with trio.open_nursery() as nursery:
         world, storage = World(nursery, Air()), failover.MemoryStorage()
         ada = await world.open(found=True)
@@ -191,7 +191,7 @@ async def test_who_was_admitted_before_needs_no_code(lan):
 
 
 @IN_VIRTUAL_TIME
-async def test_a_secret_is_in_no_log_no_announcement_and_no_representation(lan, caplog):
+async def test_secrets_never_appear_in_logs_announcements_or_reprs(lan, caplog):
     """See croc CVE-2023-43617, -43618 and -43621: secrets that leak in announcements, on the command line or by
     being too short.
     """
@@ -223,7 +223,7 @@ async def listed(lan) -> list[tuple[str, str]]:
 
 
 @IN_VIRTUAL_TIME
-async def test_a_listed_game_is_found_and_joined_by_a_click(lan):
+async def test_a_listed_game_can_be_discovered_and_joined(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         ada, eve = await world.open(found=True), await world.open(found=True)
@@ -243,7 +243,7 @@ async def test_a_listed_game_is_found_and_joined_by_a_click(lan):
 
 
 @IN_VIRTUAL_TIME
-async def test_without_a_title_nobody_is_told_anything(lan):
+async def test_a_code_without_a_title_is_not_listed(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         ada = await world.open(found=True)
@@ -255,7 +255,7 @@ async def test_without_a_title_nobody_is_told_anything(lan):
 
 
 @IN_VIRTUAL_TIME
-async def test_a_title_changes_while_it_is_listed_and_not_otherwise(lan):
+async def test_relist_changes_the_title_only_while_a_code_is_listed(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         ada = await world.open(found=True)
@@ -281,7 +281,7 @@ async def test_a_title_changes_while_it_is_listed_and_not_otherwise(lan):
 
 
 @IN_VIRTUAL_TIME
-async def test_a_wrong_title_or_time_is_refused_and_nothing_happens(lan):
+async def test_an_invalid_title_or_duration_raises_and_changes_nothing(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         ada = await world.open(found=True)
@@ -297,7 +297,7 @@ async def test_a_wrong_title_or_time_is_refused_and_nothing_happens(lan):
 
 
 @IN_VIRTUAL_TIME
-async def test_a_removal_ends_the_listing_with_its_invite(lan):
+async def test_removing_a_member_ends_the_listing_along_with_its_invite(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         ada = await world.open(found=True)
@@ -309,7 +309,7 @@ async def test_a_removal_ends_the_listing_with_its_invite(lan):
 
 
 @IN_VIRTUAL_TIME
-async def test_who_asks_leaves_no_socket_open_also_when_he_is_cancelled(lan):
+async def test_listed_games_closes_its_socket_even_when_cancelled(lan):
     with trio.move_on_after(0.3) as cancelled:
         await listed(lan)
     assert cancelled.cancelled_caught
@@ -318,7 +318,7 @@ async def test_who_asks_leaves_no_socket_open_also_when_he_is_cancelled(lan):
 
 
 @IN_VIRTUAL_TIME
-async def test_a_flood_of_answers_makes_the_asking_no_longer(lan):
+async def test_a_flood_of_replies_does_not_prolong_listed_games(lan):
     """Replies arrive endlessly, faster than they can be read."""
     async with trio.open_nursery() as nursery:
 
@@ -356,7 +356,7 @@ async def test_a_listed_game_over_real_sockets():
                 assert {each.name for each in bob.status().members} == {"Ada", "Bob"}
 
 
-def test_a_listed_game_from_other_threads():
+def test_a_listed_game_works_with_start_member():
     with failover.start_member(Ledger(), found=True, bind="127.0.0.1") as ada:
         code = ada.short_code(listed="Ada").result(DEADLINE_S)
         ada.relist("Ada, alone").result(DEADLINE_S)
@@ -367,7 +367,7 @@ def test_a_listed_game_from_other_threads():
             ada.relist("Ada").result(DEADLINE_S)
 
 
-async def test_over_real_sockets_on_one_machine():
+async def test_a_short_code_works_over_real_sockets_on_one_computer():
     async with (
         failover.open_member(Ledger(), found=True, bind="127.0.0.1", name="Ada") as ada,
         failover.open_member(Ledger(), found=True, bind="127.0.0.1", name="another game") as other,
@@ -379,7 +379,7 @@ async def test_over_real_sockets_on_one_machine():
                 assert {each.name for each in bob.status().members} == {"Ada", "Bob"}
 
 
-def test_from_another_thread():
+def test_a_short_code_works_with_start_member():
     with failover.start_member(Ledger(), found=True, bind="127.0.0.1") as ada:
         code = ada.short_code().result(DEADLINE_S)
         with failover.start_member(Ledger(), ticket=code, bind="127.0.0.1") as bob:
@@ -387,7 +387,7 @@ def test_from_another_thread():
         ada.close_short_code().result(DEADLINE_S)
 
 
-async def test_a_port_that_another_program_keeps_for_itself_is_named(monkeypatch):
+async def test_an_occupied_discovery_port_raises_an_error_that_names_it(monkeypatch):
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as other:
         other.bind(("", 0))
         port = other.getsockname()[1]
@@ -397,7 +397,7 @@ async def test_a_port_that_another_program_keeps_for_itself_is_named(monkeypatch
                 await ada.short_code()
 
 
-async def test_what_a_rendezvous_sends_goes_no_further_than_the_lan():
+async def test_discovery_datagrams_do_not_leave_the_lan():
     sockets = UdpLanSockets("127.0.0.1", hears_calls=True)
     try:
         for each in sockets._sockets:

@@ -103,7 +103,7 @@ def answers(monkeypatch):
 
 
 @pytest.mark.slow
-async def test_a_write_of_five_seconds_costs_the_others_nothing(slow_third, answers):
+async def test_a_five_second_write_on_a_follower_does_not_delay_the_others(slow_third, answers):
     players, writers = slow_third
     writers[2].takes_s = 5.0
     before, began, longest = writers[2].written, trio.current_time(), 0.0
@@ -125,7 +125,7 @@ async def test_a_write_of_five_seconds_costs_the_others_nothing(slow_third, answ
     await settled(players)
 
 
-async def test_where_the_slow_one_is_needed_nothing_is_accepted_but_the_lease_holds(slow_third):
+async def test_a_slow_disk_needed_for_the_quorum_delays_commits_but_keeps_the_lease(slow_third):
     players, writers = slow_third
     await players[1].close()
     await until(lambda: voters(players[0]) == 2)
@@ -140,7 +140,7 @@ async def test_where_the_slow_one_is_needed_nothing_is_accepted_but_the_lease_ho
     assert players[0].member.is_host and not players[0].events(failover.StopHost, failover.QuorumLost)
 
 
-async def test_a_host_whose_disk_takes_a_second_stays_host_and_nobody_waits(slow_third):
+async def test_a_host_with_a_briefly_slow_disk_stays_host_and_delays_no_request(slow_third):
     players, writers = slow_third
     writers[0].takes_s = 1.5
     for number in range(20):
@@ -152,7 +152,7 @@ async def test_a_host_whose_disk_takes_a_second_stays_host_and_nobody_waits(slow
 
 
 @pytest.mark.slow
-async def test_a_host_whose_disk_hangs_makes_way_for_one_whose_disk_works(slow_third):
+async def test_a_host_with_a_hung_disk_steps_down_for_a_healthy_member(slow_third):
     players, writers = slow_third
     writers[0].takes_s = 20.0
     await players[1].member.request(b"starts the write")

@@ -10,7 +10,7 @@ import failover
 from tests.instrumentation import RELAXED
 
 
-async def test_members_on_loopback_with_sqlite_play_change_host_and_resume(tmp_path):
+async def test_members_on_loopback_with_sqlite_commit_hand_over_and_resume(tmp_path):
     async with (
         failover.open_member(
             Ledger(), found=True, storage=tmp_path / "one.db", bind="127.0.0.1", settings=RELAXED
@@ -46,7 +46,7 @@ async def test_members_on_loopback_with_sqlite_play_change_host_and_resume(tmp_p
         assert first.state == (b"move", b"another", b"again")
 
 
-async def test_a_member_whose_port_was_taken_meanwhile_takes_another(tmp_path):
+async def test_a_restarted_member_picks_a_new_port_if_its_old_one_is_in_use(tmp_path):
     storage = tmp_path / "one.db"
     async with failover.open_member(Ledger(), found=True, storage=storage, bind="127.0.0.1") as member:
         port = member.address.port
@@ -61,7 +61,7 @@ async def test_a_member_whose_port_was_taken_meanwhile_takes_another(tmp_path):
 
 @pytest.mark.skipif(not socket.has_dualstack_ipv6(), reason="needs IPv6")
 @pytest.mark.parametrize(("founder", "joiner"), [("::1", "::1"), ("::", "127.0.0.1"), ("127.0.0.1", "::")])
-async def test_members_meet_over_ipv6_and_ipv4(founder, joiner):
+async def test_members_connect_over_ipv6_and_ipv4(founder, joiner):
     async with failover.open_member(Ledger(), found=True, bind=founder) as first:
         await until(lambda: first.is_host)
         ticket = await first.invite()

@@ -14,7 +14,7 @@ from tests.tiers import by_tier
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
-async def test_a_founder_hosts_and_accepts(world):
+async def test_the_creator_of_a_cluster_hosts_and_commits(world):
     founder = await world.open(found=True, name="Ada")
     await until(lambda: founder.member.is_host)
     assert await founder.member.request(b"first") == b"0"
@@ -39,7 +39,7 @@ async def test_members_that_join_get_the_state_and_vote(world):
 
 
 @pytest.mark.parametrize("size", by_tier(3, range(1, 8)))
-async def test_clusters_of_all_sizes_accept_from_everybody(world, size):
+async def test_clusters_of_all_sizes_commit_requests_from_every_member(world, size):
     players = await world.cluster(size)
     for player in players:
         await player.member.request(player.member.id)
@@ -47,7 +47,7 @@ async def test_clusters_of_all_sizes_accept_from_everybody(world, size):
     assert sorted(players[-1].machine.commands) == sorted(player.member.id for player in players)
 
 
-async def test_who_is_removed_before_its_state_has_come_is_told_so(world):
+async def test_a_joiner_removed_before_receiving_the_state_raises_not_admitted(world):
     founder = (await world.cluster(1))[0]
     ticket = await founder.member.invite()
 
@@ -63,7 +63,7 @@ async def test_who_is_removed_before_its_state_has_come_is_told_so(world):
             await world.open(ticket=ticket)
 
 
-async def test_an_invite_for_one_lets_in_one(world):
+async def test_a_single_use_invite_admits_one_member(world):
     founder = (await world.cluster(1))[0]
     ticket = await founder.member.invite()
     joined, refused = [], []
@@ -82,7 +82,7 @@ async def test_an_invite_for_one_lets_in_one(world):
     assert len(founder.member.status().members) == 2
 
 
-async def test_an_invite_for_three_lets_in_three(world):
+async def test_an_invite_with_three_uses_admits_three_members(world):
     founder = (await world.cluster(1))[0]
     ticket = await founder.member.invite(uses=3)
     for _ in range(3):
@@ -92,13 +92,13 @@ async def test_an_invite_for_three_lets_in_three(world):
 
 
 @pytest.mark.parametrize("uses", [0, 65])
-async def test_an_invite_is_for_one_to_sixty_four(world, uses):
+async def test_an_invite_must_have_one_to_sixty_four_uses(world, uses):
     founder = (await world.cluster(1))[0]
     with pytest.raises(failover.UsageError):
         await founder.member.invite(uses=uses)
 
 
-async def test_a_ticket_is_good_at_every_member_and_after_a_change_of_host(world):
+async def test_a_ticket_from_any_member_works_after_a_host_migration(world):
     players = await world.cluster(3)
     ticket = await players[2].member.invite()
     await players[0].close()
@@ -126,7 +126,7 @@ async def test_a_member_that_is_closed_stays_a_member_and_resumes(world):
     assert await again.member.request(b"after") == b"1"
 
 
-async def test_a_new_storage_needs_a_ticket_or_the_wish_to_found(world):
+async def test_a_new_storage_requires_a_ticket_or_create(world):
     with pytest.raises(failover.StorageMissing):
         await world.open()
 
@@ -140,7 +140,7 @@ async def test_a_ticket_for_another_cluster_is_refused(world):
         await world.open(ticket=await other.member.invite(), storage=storage)
 
 
-async def test_a_ticket_that_nobody_answers_says_where_it_asked(world):
+async def test_the_unreachable_error_lists_the_addresses_that_were_tried(world):
     founder = (await world.cluster(1))[0]
     ticket = await founder.member.invite()
     await founder.close()
@@ -149,12 +149,12 @@ async def test_a_ticket_that_nobody_answers_says_where_it_asked(world):
 
 
 @pytest.mark.parametrize("name", ["", "x" * 65, "\N{SNOWMAN}" * 22])
-async def test_a_name_has_its_bounds(world, name):
+async def test_an_empty_or_overlong_name_raises_usage_error(world, name):
     with pytest.raises(failover.UsageError):
         await world.open(found=True, name=name)
 
 
-async def test_a_name_moves_no_cursor_and_turns_no_line_round(world, monkeypatch):
+async def test_control_and_bidi_characters_in_names_are_replaced(world, monkeypatch):
     """Names are shown in terminals and windows. The second member misbehaves and sends its name unsanitized."""
     founder = await world.open(found=True, name="\x1b[2JAda\u202e")
     await until(lambda: founder.member.is_host)
@@ -173,7 +173,7 @@ async def test_a_name_moves_no_cursor_and_turns_no_line_round(world, monkeypatch
     await until(lambda: names() == {"?[2JAda?", "?boB"})
 
 
-async def test_leaving_ends_a_membership_for_good(world):
+async def test_leaving_ends_a_membership_permanently(world):
     players = await world.cluster(3)
     leaver, others = players[2], players[:2]
     await leaver.member.leave()
@@ -203,7 +203,7 @@ async def test_the_only_voter_cannot_leave(world):
 
 
 @pytest.mark.parametrize("victim", [0, 1])
-async def test_a_removed_member_is_told_and_cannot_come_back(world, victim):
+async def test_a_removed_member_is_notified_and_cannot_return(world, victim):
     storages = [failover.MemoryStorage() for _ in range(3)]
     founder = await world.open(found=True, storage=storages[0])
     await until(lambda: founder.member.is_host)
@@ -225,7 +225,7 @@ async def test_a_removed_member_is_told_and_cannot_come_back(world, victim):
     assert await players[0].member.request(b"inside") == b"0"
 
 
-async def test_removing_a_stranger_is_refused(world):
+async def test_removing_a_non_member_is_refused(world):
     players = await world.cluster(2)
     with pytest.raises(failover.Refused):
         await players[0].member.remove(failover.MemberId(b"s" * 32))
@@ -261,7 +261,7 @@ async def test_a_member_resumes_from_its_own_snapshot(world):
     assert again.machine.restored == 1
 
 
-async def test_an_application_whose_view_is_looked_at_sees_whole_batches(world):
+async def test_a_view_is_unchanged_by_later_commands(world):
     machine = Ledger()
     founder = await world.open(found=True, machine=machine)
     await until(lambda: founder.member.is_host)
@@ -271,7 +271,7 @@ async def test_an_application_whose_view_is_looked_at_sees_whole_batches(world):
     assert founder.member.state == (b"one",)
 
 
-async def test_a_newcomer_hears_the_host_though_old_entries_do_not_know_it(world):
+async def test_a_joiner_follows_a_host_that_the_early_log_entries_do_not_list(world):
     settings = failover.Settings(timing=failover.Timing(batch_bytes=300))
     players = await world.cluster(2, settings=settings)
     for number in range(50):
@@ -286,7 +286,7 @@ async def test_a_newcomer_hears_the_host_though_old_entries_do_not_know_it(world
     assert len(newcomer.machine.commands) == 50
 
 
-async def test_who_was_away_follows_a_host_that_joined_meanwhile(world):
+async def test_a_returning_member_follows_a_host_that_joined_in_its_absence(world):
     storage = failover.MemoryStorage()
     players = await world.cluster(2)
     away = await world.open(ticket=await players[0].member.invite(), storage=storage)
@@ -302,7 +302,7 @@ async def test_who_was_away_follows_a_host_that_joined_meanwhile(world):
     assert await back.member.request(b"back") == b"0"
 
 
-async def test_a_member_that_moved_finds_the_others_by_its_log_if_its_note_is_older(world):
+async def test_a_moved_member_finds_its_peers_in_the_log_if_its_metadata_is_stale(world):
     """The cluster metadata is written after entries are applied, so a crash can leave it behind the log."""
     storage = failover.MemoryStorage()
     founder = await world.open(found=True, storage=storage)

@@ -53,7 +53,7 @@ def next_comparison(player: Player) -> int:
     return (player.member.status().applied_index // OFTEN.digest_every + 1) * OFTEN.digest_every
 
 
-async def test_a_follower_that_is_odd_hears_it_and_so_does_the_host(world):
+async def test_a_diverged_follower_and_the_host_both_emit_state_diverged(world):
     players = await three(world, 2)
     ids = [player.member.id for player in players]
     index = next_comparison(players[0])
@@ -65,7 +65,7 @@ async def test_a_follower_that_is_odd_hears_it_and_so_does_the_host(world):
     assert diverged(players[1]) == []
 
 
-async def test_where_the_host_is_odd_all_others_hear_it(world):
+async def test_all_members_emit_state_diverged_when_the_host_diverges(world):
     players = await three(world, 0)
     ids = [player.member.id for player in players]
     index = next_comparison(players[0])
@@ -76,7 +76,7 @@ async def test_where_the_host_is_odd_all_others_hear_it(world):
     assert sorted(diverged(players[0])[:2]) == sorted((index, each) for each in ids[1:])
 
 
-async def test_where_two_differ_both_hear_of_the_host(world):
+async def test_two_diverged_followers_each_report_the_host(world):
     players = await three(world, 1, 2)
     ids = [player.member.id for player in players]
     index = next_comparison(players[0])
@@ -87,7 +87,7 @@ async def test_where_two_differ_both_hear_of_the_host(world):
     assert sorted(diverged(players[0])[:2]) == sorted((index, each) for each in ids[1:])
 
 
-async def test_a_difference_is_told_of_again_after_a_restart_and_after_a_change_of_host(world):
+async def test_divergence_is_reported_again_after_a_restart_and_a_host_migration(world):
     storage = failover.MemoryStorage()
     players = await three(world)
     odd = await world.open(ticket=await players[0].member.invite(), machine=Odd(), settings=OFTEN, storage=storage)
@@ -108,7 +108,7 @@ async def test_a_difference_is_told_of_again_after_a_restart_and_after_a_change_
     assert diverged(again)[-1][1] == host.member.id
 
 
-async def test_who_was_restored_from_the_snapshot_of_the_host_differs_with_the_host_from_none(world):
+async def test_a_member_restored_from_the_hosts_snapshot_does_not_diverge(world):
     """This is the remedy for a diverged member: it joins again and starts from a snapshot."""
     timing = failover.Timing(snapshot_entries=16, kept_entries=0)
     settings = failover.Settings(digest_every=8, timing=timing)
@@ -160,7 +160,7 @@ SMALL = failover.Settings(digest_every=4, timing=failover.Timing(snapshot_entrie
 
 @pytest.mark.parametrize("is_host", [False, True])
 @pytest.mark.parametrize("method", ["apply", "view", "snapshot", "snapshot, later", "digest"])
-async def test_a_machine_that_raises_stops_its_member_and_the_others_go_on(world, method, is_host):
+async def test_a_state_machine_exception_stops_only_its_own_member(world, method, is_host):
     machines: list[Ledger] = [Ledger(), Ledger(), Ledger()]
     bad = machines[0 if is_host else 2] = Raising(method)
     players = [await world.open(found=True, machine=machines[0], settings=SMALL)]
@@ -195,7 +195,7 @@ class Unrestorable(Ledger):
         raise ValueError("another version")
 
 
-async def test_a_machine_that_cannot_be_restored_from_a_peer_stops_its_member_and_the_others_go_on(world):
+async def test_a_failed_restore_from_a_peer_stops_only_the_joiner(world):
     players = [await world.open(found=True, settings=SMALL)]
     await until(lambda: players[0].member.is_host)
     await ask(players[0], 40)
@@ -206,7 +206,7 @@ async def test_a_machine_that_cannot_be_restored_from_a_peer_stops_its_member_an
     assert await players[0].member.request(b"after") == b"40"
 
 
-async def test_a_machine_that_cannot_be_restored_at_the_start_is_named(world):
+async def test_a_failed_restore_at_startup_raises_machine_failed(world):
     storage = failover.MemoryStorage()
     founder = await world.open(found=True, settings=SMALL, storage=storage)
     await until(lambda: founder.member.is_host)
@@ -240,7 +240,7 @@ class Sluggish(Ledger):
         ([5] * 20, 0),
     ],
 )
-async def test_a_machine_whose_pieces_take_too_long_is_told_of_once(world, caplog, pieces_ms, told_ms):
+async def test_slow_snapshot_chunks_are_logged_once(world, caplog, pieces_ms, told_ms):
     clock = trio.lowlevel.current_clock()
     machine = Sluggish(clock, [0.0009999 * each for each in pieces_ms])
     founder = await world.open(found=True, machine=machine, settings=SMALL)

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
 @pytest.mark.slow
-async def test_each_other_member_has_a_link_with_numbers(world):
+async def test_status_has_link_statistics_for_every_other_member(world):
     players = await world.cluster(2)
     await trio.sleep(30)
     for player, other in (players, reversed(players)):
@@ -36,7 +36,7 @@ async def test_each_other_member_has_a_link_with_numbers(world):
         assert (link.transfers_in, link.transfers_out) == (0, 0)
 
 
-async def test_what_is_dropped_and_what_the_transport_lost_is_shown(world):
+async def test_status_counts_dropped_datagrams_and_transport_errors(world):
     players = await world.cluster(2)
     one, two = players
     transport = world.air._ends[one.address]
@@ -50,14 +50,14 @@ async def test_what_is_dropped_and_what_the_transport_lost_is_shown(world):
     assert dropped["socket: send EPERM"] == 3
 
 
-async def test_the_errors_of_a_real_socket_are_shown(monkeypatch):
+async def test_status_counts_the_errors_of_a_real_socket(monkeypatch):
     transport = failover.UdpTransport("127.0.0.1")
     async with failover.open_member(Ledger(), found=True, transport=transport) as member:
         transport.send(b"x" * 100_000, transport.address)
         assert member.status().dropped == {"socket: send EMSGSIZE": 1}
 
 
-async def test_every_field_that_does_not_explain_itself_has_a_line():
+async def test_every_non_obvious_status_field_has_a_docstring():
     # These names are self-explanatory: ids, indexes and flags.
     plain = {"member", "name", "is_host", "term", "members"} | {
         f"{word}_index" for word in ("last_log", "commit", "applied", "durable", "snapshot")
@@ -73,7 +73,7 @@ async def test_every_field_that_does_not_explain_itself_has_a_line():
 
 
 @pytest.mark.slow
-async def test_while_votes_are_taken_nobody_who_is_there_counts_as_lost(world, nursery):
+async def test_failures_survived_does_not_dip_during_a_voter_change(world, nursery):
     players = await world.cluster(5)
     host, gone = players[0].member, players[4].member
     nursery.start_soon(host.remove, gone.id)
@@ -85,7 +85,7 @@ async def test_while_votes_are_taken_nobody_who_is_there_counts_as_lost(world, n
 
 
 @pytest.mark.parametrize("size", by_tier(1, [3, 5]))
-async def test_a_host_that_says_it_may_go_may_go_at_that_very_moment(world, air, size):
+async def test_the_host_may_fail_as_soon_as_it_reports_surviving_a_failure(world, air, size):
     """During a voter change, the others need the host until they have the entry that completes the change."""
     founder = await world.open(found=True)
     await until(lambda: founder.member.is_host)

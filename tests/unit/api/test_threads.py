@@ -13,7 +13,7 @@ from tests.instrumentation import RELAXED
 from tests.waiting import DEADLINE_S, wait_for
 
 
-def test_a_plain_program_founds_joins_plays_and_resumes(tmp_path):
+def test_a_synchronous_program_creates_joins_commits_and_resumes(tmp_path):
     woken = threading.Event()
     with failover.start_member(
         Ledger(), found=True, storage=tmp_path / "one.db", bind="127.0.0.1", settings=RELAXED, wake=woken.set
@@ -42,7 +42,7 @@ def test_a_plain_program_founds_joins_plays_and_resumes(tmp_path):
         assert len(again.state) == 10
 
 
-def test_a_key_is_known_again_after_a_restart(tmp_path):
+def test_an_idempotency_key_survives_a_restart(tmp_path):
     with failover.start_member(Ledger(), found=True, storage=tmp_path / "one.db", bind="127.0.0.1") as member:
         key = member.new_key()
         assert member.request(b"once", key=key).result(DEADLINE_S) == b"0"
@@ -87,7 +87,7 @@ def test_a_hand_over_between_threads():
             assert first.request(b"after").result(DEADLINE_S) == b"1"
 
 
-def test_calls_after_the_end_say_closed():
+def test_calls_after_close_raise_closed():
     member = failover.start_member(Ledger(), found=True, bind="127.0.0.1")
     wait_for(lambda: member.is_host)
     member.close()
@@ -97,7 +97,7 @@ def test_calls_after_the_end_say_closed():
     assert isinstance(member.poll()[-1], failover.Stopped)
 
 
-def test_a_call_under_way_when_the_member_closes_has_an_unknown_outcome():
+def test_a_call_in_flight_raises_outcome_unknown_when_the_member_closes():
     received = threading.Event()
 
     async def ignore(host: failover.Host) -> None:
@@ -137,14 +137,14 @@ async def fail() -> None:
     raise ZeroDivisionError
 
 
-async def test_a_member_says_when_it_is_closed():
+async def test_check_open_raises_once_the_member_is_closed():
     async with failover.open_member(Ledger(), found=True, bind="127.0.0.1") as member:
         member.check_open()
     with pytest.raises(failover.Closed):
         member.check_open()
 
 
-def test_a_member_in_a_thread_takes_the_same_options():
+def test_start_member_takes_the_same_options_as_open_member():
     options = [
         list(inspect.signature(each).parameters.items()) for each in (failover.open_member, failover.start_member)
     ]

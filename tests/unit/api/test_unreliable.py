@@ -33,7 +33,7 @@ async def connected(players):
         player.member.poll_unreliable()
 
 
-async def test_members_tell_the_host_and_the_host_tells_all_its_own_member_too(world):
+async def test_members_send_to_the_host_and_its_broadcast_includes_its_own_member(world):
     players = await world.cluster(3, serve=echo)
     for player in players:
         player.member.send_unreliable(b"here")
@@ -46,7 +46,7 @@ async def test_members_tell_the_host_and_the_host_tells_all_its_own_member_too(w
         assert player.member.poll_unreliable() == []
 
 
-async def test_members_may_tell_each_other_without_the_host_between(world):
+async def test_members_can_send_directly_to_each_other(world):
     players = await world.cluster(3)
     await connected(players)
     one, two, three = (player.member for player in players)
@@ -60,7 +60,7 @@ async def test_members_may_tell_each_other_without_the_host_between(world):
     assert sorted(bodies(three.poll_unreliable())) == [b"to me", b"to three"]
 
 
-async def test_what_no_server_function_takes_is_bounded_and_the_newest_is_kept(world):
+async def test_unread_messages_are_bounded_and_the_newest_are_kept(world):
     taken = []
 
     async def serve(host):
@@ -81,7 +81,7 @@ async def test_what_no_server_function_takes_is_bounded_and_the_newest_is_kept(w
     assert float(taken[-1].body) > hosted_at + 3.0
 
 
-async def test_nothing_of_an_earlier_host_comes_after_what_is_of_a_later_one(world):
+async def test_messages_from_an_old_epoch_never_follow_those_from_a_newer_one(world):
     """The old host is disconnected, keeps sending at its full rate, and then reconnects."""
 
     async def serve(host):
@@ -115,7 +115,7 @@ async def test_nothing_of_an_earlier_host_comes_after_what_is_of_a_later_one(wor
     assert any(counts.get("lane: older epoch") for counts in dropped)
 
 
-async def test_what_nobody_took_before_the_host_changed_is_thrown_away(world):
+async def test_unread_messages_are_discarded_on_host_migration(world):
     one, two = await world.cluster(2)
     one.member.send_unreliable(b"of the first", to="all")
     await trio.sleep(0.1)
@@ -131,7 +131,7 @@ async def test_what_nobody_took_before_the_host_changed_is_thrown_away(world):
     assert two.member.status().dropped["lane: older epoch"] == 1
 
 
-async def test_a_member_that_speaks_for_the_host_is_not_believed(world):
+async def test_a_message_that_falsely_claims_to_be_from_the_host_is_dropped(world):
     host, liar = await world.cluster(2)
     epoch = host.member.epoch
     for way in (Direction.FROM_HOST, Direction.MEMBER):
@@ -142,7 +142,7 @@ async def test_a_member_that_speaks_for_the_host_is_not_believed(world):
     assert host.member.status().dropped["lane: not from the host"] == 1
 
 
-async def test_without_a_host_nothing_is_sent_to_it_and_that_is_counted(world):
+async def test_a_message_to_the_host_is_dropped_and_counted_when_there_is_none(world):
     one, two, three = await world.cluster(3)
     for player in (two, three):
         world.air.cut.add(player.address)
@@ -152,7 +152,7 @@ async def test_without_a_host_nothing_is_sent_to_it_and_that_is_counted(world):
     assert one.member.status().dropped["lane: no host"] == 1
 
 
-async def test_a_former_host_cannot_send_and_a_tenure_hears_only_what_is_meant_for_it(world):
+async def test_a_former_host_cannot_send_and_a_new_host_receives_only_its_own_messages(world):
     hosts = []
 
     async def serve(host):
@@ -175,7 +175,7 @@ async def test_a_former_host_cannot_send_and_a_tenure_hears_only_what_is_meant_f
     assert bodies(hosts[1].poll_unreliable()) == [b"for the second"]
 
 
-async def test_from_a_member_that_was_removed_nothing_is_heard(world):
+async def test_messages_from_a_removed_member_are_dropped(world):
     players = await world.cluster(3)
     await connected(players)
     one, two, three = players
@@ -195,7 +195,7 @@ async def test_from_a_member_that_was_removed_nothing_is_heard(world):
     assert two.member.poll_unreliable() == []
 
 
-async def test_a_reader_waits_may_be_cancelled_and_ends_with_the_member(world):
+async def test_the_message_iterator_can_be_cancelled_and_ends_when_the_member_closes(world):
     one, two = await world.cluster(2)
     got = []
 
@@ -218,7 +218,7 @@ async def test_a_reader_waits_may_be_cancelled_and_ends_with_the_member(world):
         two.member.send_unreliable(b"late")
 
 
-async def test_calls_that_can_never_work_are_refused(world):
+async def test_an_invalid_body_or_recipient_raises_usage_error(world):
     (one,) = await world.cluster(1)
     for body in (b"", bytes(1025), "text", None):
         with pytest.raises(failover.UsageError):
@@ -228,7 +228,7 @@ async def test_calls_that_can_never_work_are_refused(world):
             one.member.send_unreliable(b"x", to=to)
 
 
-async def test_after_a_stall_heartbeats_leave_before_what_the_game_sends(world):
+async def test_after_a_stall_heartbeats_are_sent_before_unreliable_messages(world):
     """The game's frame caused the stall, so the game sends before the member's main loop can run."""
     host, other = await world.cluster(2)
     loop, peers = host.member._parts.loop, host.member._parts.engine._peers
@@ -251,7 +251,7 @@ async def test_after_a_stall_heartbeats_leave_before_what_the_game_sends(world):
     assert len(other.member.poll_unreliable()) == 20
 
 
-async def test_a_game_that_sends_far_too_much_loses_its_own_and_keeps_its_host(world):
+async def test_a_flood_of_unreliable_messages_is_rate_limited_and_the_host_is_kept(world):
     """The rate limit drops the excess, so heartbeats and requests still get through."""
 
     async def serve(host):

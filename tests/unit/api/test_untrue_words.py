@@ -37,7 +37,7 @@ def say(speaker, to, message):
     speaker.member._parts.loop.send(to.member.id, message)
 
 
-async def test_one_message_with_the_largest_term_ends_no_game(world):
+async def test_a_message_with_the_maximum_term_is_dropped(world):
     players = await world.cluster(3)
     term = players[0].member.status().term
     for _ in range(5):
@@ -48,7 +48,7 @@ async def test_one_message_with_the_largest_term_ends_no_game(world):
     assert await players[1].member.request(b"a move") == b"0"
 
 
-async def test_only_who_was_asked_is_believed(world):
+async def test_a_reply_is_accepted_only_from_the_member_that_was_asked(world):
     players = await world.cluster(3)
     liar, asker = players[1], players[2]
     world.air.cut.add(players[0].address)  # so that the host cannot reply
@@ -68,7 +68,7 @@ async def test_only_who_was_asked_is_believed(world):
     assert heard == [b"0"]
 
 
-async def test_a_reader_believes_the_leader_alone(world):
+async def test_a_read_index_is_accepted_only_from_the_leader(world):
     players = await world.cluster(3)
     liar, reader = players[1], players[2]
     read = reader.member._parts.reads
@@ -88,7 +88,7 @@ async def test_a_reader_believes_the_leader_alone(world):
     assert done[0] is not None
 
 
-async def test_nobody_comes_in_with_a_key_that_nobody_can_talk_to(world):
+async def test_a_joiner_with_an_unusable_public_key_is_refused(world):
     players = await world.cluster(3)
     invite = Ticket.parse(await players[0].member.invite()).invite_id
     nobody = MemberInfo(failover.MemberId(bytes(32)), "zero", ("10.0.0.99:1",))
@@ -97,7 +97,7 @@ async def test_nobody_comes_in_with_a_key_that_nobody_can_talk_to(world):
     assert len(players[0].member.status().members) == 3
 
 
-async def test_a_member_with_such_a_key_harms_nobody(world):
+async def test_an_existing_member_with_an_unusable_key_does_no_harm(world):
     """A host that runs an older version may have admitted such a member."""
     players = await world.cluster(3)
     for player in players:
@@ -111,7 +111,7 @@ async def test_a_member_with_such_a_key_harms_nobody(world):
     assert players[1].member.status().dropped["peer: unusable key"]
 
 
-async def test_who_only_holds_a_ticket_ends_no_generation(world):
+async def test_a_ticket_holder_cannot_supersede_a_generation(world):
     """The ticket holder claims that a later generation has replaced this member's generation."""
     first = await world.open(found=True)
     await until(lambda: first.member.is_host)
@@ -152,7 +152,7 @@ async def test_who_only_holds_a_ticket_ends_no_generation(world):
     assert second.events(failover.GenerationMet, failover.Stopped) == []
 
 
-async def test_a_reason_that_others_give_is_plain_text(world):
+async def test_control_characters_in_a_refusal_reason_are_replaced(world):
     asks = failover.Settings(confirm_identity=True)
     host = await world.open(found=True, settings=asks)
     await until(lambda: host.member.is_host)
@@ -169,7 +169,7 @@ async def test_a_reason_that_others_give_is_plain_text(world):
     assert str(refused.value).endswith("no?]0;owned?\n?[2J")
 
 
-async def test_a_ticket_opens_its_own_invite_alone(world, monkeypatch):
+async def test_a_ticket_can_redeem_only_its_own_invite(world, monkeypatch):
     """`Member.invites` exposes every invite id, so an id combined with a used-up ticket must not admit anyone."""
     host = await world.open(found=True)
     await until(lambda: host.member.is_host)
@@ -189,7 +189,7 @@ async def test_a_ticket_opens_its_own_invite_alone(world, monkeypatch):
     assert len(host.member.invites()) == 1
 
 
-async def test_nobody_is_introduced_to_more_members_than_a_cluster_can_have(world):
+async def test_a_peer_list_longer_than_the_maximum_is_dropped(world):
     """A member without a leader contacts every listed peer, and a forged list could give them all one address."""
     liar, hearer = await world.cluster(2)
     handler, heard = hearer.member._parts.engine.listener, []
@@ -201,7 +201,7 @@ async def test_nobody_is_introduced_to_more_members_than_a_cluster_can_have(worl
     assert [len(each.members) for each in heard if isinstance(each, Introduction)] == [INTRODUCED_MAX]
 
 
-async def test_one_introduction_sends_little_to_an_address_that_never_answers_and_not_for_long(world):
+async def test_a_peer_list_causes_only_brief_limited_traffic_to_an_unresponsive_address(world):
     liar, hearer = await world.cluster(2)
     world.air.cut.add(liar.address)
     await until(lambda: hearer.events(failover.QuorumLost))

@@ -125,7 +125,7 @@ async def table(
 # --- upgrading the rules version ---
 
 
-async def test_players_update_one_after_the_other_and_the_last_one_brings_the_new_rules() -> None:
+async def test_the_version_is_upgraded_when_the_last_member_updates() -> None:
     async with table() as players:
         for number in (2, 0, 1):
             assert players.versions() == {1}
@@ -143,7 +143,7 @@ async def test_players_update_one_after_the_other_and_the_last_one_brings_the_ne
                 assert (info.versions.newest, info.versions.oldest) == (2, 1)
 
 
-async def test_the_old_program_plays_with_the_new_one_by_the_same_rules_until_the_last_has_updated() -> None:
+async def test_old_and_new_programs_use_the_old_rules_until_the_last_member_updates() -> None:
     async with table(options={"settings": failover.Settings(digest_every=1)}) as players:
         await players.update(0)
         await players.update(1)
@@ -159,7 +159,7 @@ async def test_the_old_program_plays_with_the_new_one_by_the_same_rules_until_th
 
 
 @pytest.mark.parametrize("after_ms", by_tier(2, [0, 1, 0.1, 2, 5]))
-async def test_a_host_that_crashes_while_the_rules_rise_leaves_one_state(after_ms: float) -> None:
+async def test_a_host_crash_during_a_version_upgrade_leaves_a_consistent_state(after_ms: float) -> None:
     """The host crashes after appending the upgrade entry, which no peer has at 0 ms and every peer has at 5 ms."""
     async with table() as players:
         for number in (0, 1):
@@ -195,7 +195,7 @@ async def hosts(players: list[Player], chosen: Player) -> None:
     await settled(players)
 
 
-async def test_who_asks_to_join_while_the_rules_rise_is_judged_by_the_new_ones() -> None:
+async def test_a_joiner_during_an_upgrade_is_checked_against_the_new_version() -> None:
     async with table() as players:
         for number in (0, 1):
             await players.update(number)
@@ -244,7 +244,7 @@ def cut_off_when_it_raises(host: Player, after_s: float) -> list[float]:
 
 
 @pytest.mark.parametrize("has_snapshot", [False, True])
-async def test_who_was_away_while_the_rules_rose_catches_up_by_entries_or_by_a_snapshot(
+async def test_a_member_absent_during_an_upgrade_catches_up_from_the_log_or_a_snapshot(
     has_snapshot: bool,
 ) -> None:
     async with table(options={"settings": SHORT_LOG} if has_snapshot else {}) as players:
@@ -265,7 +265,7 @@ async def test_who_was_away_while_the_rules_rose_catches_up_by_entries_or_by_a_s
         assert players.states() == [[b"rules 2", *(b"%d X" % number for number in range(60))]]
 
 
-async def test_who_restarts_after_the_raise_hears_of_it_no_second_time() -> None:
+async def test_version_raised_is_not_emitted_again_after_a_restart() -> None:
     async with table() as players:
         for number in range(3):
             await players.update(number)
@@ -275,7 +275,7 @@ async def test_who_restarts_after_the_raise_hears_of_it_no_second_time() -> None
         assert again.events(VersionRaised) == [] and again.machine.commands == [b"rules 2"]
 
 
-async def test_the_rules_rise_when_the_last_one_who_does_not_know_them_is_removed() -> None:
+async def test_the_version_is_upgraded_when_the_last_outdated_member_is_removed() -> None:
     async with table() as players:
         await players.update(0)
         await players.update(1)
@@ -287,7 +287,7 @@ async def test_the_rules_rise_when_the_last_one_who_does_not_know_them_is_remove
         await until(lambda: players.versions() == {2})
 
 
-async def test_a_version_may_be_skipped_and_each_step_of_the_migration_is_made() -> None:
+async def test_skipping_versions_runs_every_migration_step() -> None:
     async with table() as players:
         for number in range(3):
             await players.update(number, Rules(4))
@@ -321,7 +321,7 @@ async def test_any_order_of_updates_leads_to_equal_states(steps: list[tuple[int,
             assert not player.events(failover.StateDiverged) and not player.events(Stopped)
 
 
-async def test_no_game_waits_for_a_witness() -> None:
+async def test_a_witness_does_not_block_a_version_upgrade() -> None:
     async with trio.open_nursery() as nursery:
         world, storage = World(nursery, Air()), MemoryStorage()
         players = [await world.open(found=True, storage=storage)]
@@ -338,7 +338,7 @@ async def test_no_game_waits_for_a_witness() -> None:
 # --- incompatible programs ---
 
 
-async def test_an_old_program_that_comes_back_after_the_raise_is_refused_and_its_storage_stays() -> None:
+async def test_an_old_program_is_rejected_after_an_upgrade_and_its_storage_is_unchanged() -> None:
     async with table() as players:
         for number in range(3):
             await players.update(number)
@@ -356,7 +356,7 @@ async def test_an_old_program_that_comes_back_after_the_raise_is_refused_and_its
 
 
 @pytest.mark.parametrize("has_snapshot", [False, True])
-async def test_an_old_program_that_has_not_heard_of_the_raise_stops_when_it_does_and_loses_nothing(
+async def test_an_old_program_stops_when_it_learns_of_an_upgrade_and_loses_no_data(
     has_snapshot: bool,
 ) -> None:
     async with table(options={"settings": SHORT_LOG} if has_snapshot else {}) as players:
@@ -383,7 +383,7 @@ async def test_an_old_program_that_has_not_heard_of_the_raise_stops_when_it_does
         assert back.machine.commands[:3] == [b"before", b"rules 2", b"AFTER"]
 
 
-async def test_who_goes_back_to_the_old_program_in_time_holds_the_raise_up() -> None:
+async def test_a_downgrade_before_the_upgrade_delays_it() -> None:
     async with table() as players:
         await players.update(2)
         await players.settled()
@@ -398,7 +398,7 @@ async def test_who_goes_back_to_the_old_program_in_time_holds_the_raise_up() -> 
         await until(lambda: players.versions() == {2})
 
 
-async def test_a_newcomer_with_an_old_program_is_not_admitted_and_told_both_versions() -> None:
+async def test_an_incompatible_joiner_is_rejected_with_both_versions_in_the_error() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         founder = await world.open(found=True, machine=Rules(2))
@@ -421,7 +421,7 @@ async def test_a_newcomer_with_an_old_program_is_not_admitted_and_told_both_vers
         await founder.close()
 
 
-async def test_a_machine_that_says_nonsense_founds_nothing() -> None:
+async def test_an_invalid_state_machine_version_creates_no_cluster() -> None:
     async with trio.open_nursery() as nursery:
         storage = MemoryStorage()
         with pytest.raises(failover.UsageError, match="must be integers"):
@@ -450,7 +450,7 @@ async def refused(player: Player, invite: bytes) -> str:
     return str(said.value)
 
 
-async def test_a_cluster_with_an_older_library_works_and_refuses_what_that_does_not_know() -> None:
+async def test_a_cluster_with_an_older_library_works_but_refuses_newer_features() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         players, _ = await one_behind(world)
@@ -475,7 +475,7 @@ async def test_a_cluster_with_an_older_library_works_and_refuses_what_that_does_
             await player.close()
 
 
-async def test_what_an_older_library_did_not_know_is_there_as_soon_as_that_was_updated() -> None:
+async def test_newer_features_become_available_once_the_older_library_is_updated() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         players, storage = await one_behind(world)
@@ -492,7 +492,7 @@ async def test_what_an_older_library_did_not_know_is_there_as_soon_as_that_was_u
             await player.close()
 
 
-async def test_what_an_older_library_did_not_know_is_there_as_soon_as_that_was_removed() -> None:
+async def test_newer_features_become_available_once_the_older_library_is_removed() -> None:
     """The removal also triggers a secret rotation, which itself needs the newer feature level."""
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
@@ -507,7 +507,7 @@ async def test_what_an_older_library_did_not_know_is_there_as_soon_as_that_was_r
         await old.close()
 
 
-async def test_secrets_that_are_due_wait_for_an_older_library() -> None:
+async def test_secret_rotation_waits_until_the_older_library_is_updated() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         players, storage = await one_behind(world)
@@ -529,7 +529,7 @@ def epochs(players: list[Player]) -> set[int]:
     return {cluster_info.secrets[0].version for cluster_info in directories if cluster_info is not None}
 
 
-async def test_an_entry_of_a_newer_kind_would_stop_an_older_library_with_one_clear_line() -> None:
+async def test_an_unsupported_entry_stops_an_older_library_with_a_clear_error() -> None:
     """The test bypasses the host's feature gate, to show what the gate prevents."""
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
@@ -560,7 +560,7 @@ async def test_a_newcomer_with_an_older_library_is_not_admitted() -> None:
         await founder.close()
 
 
-async def test_an_older_library_that_comes_back_after_the_raise_is_refused() -> None:
+async def test_an_older_library_is_rejected_after_the_feature_level_was_raised() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         players, storage = await one_behind(world)

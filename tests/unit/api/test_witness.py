@@ -55,7 +55,7 @@ async def test_two_players_survive_a_failure_with_a_witness(world, air):
     await until(lambda: witness.member.status().host == ben.member.id)
 
 
-async def test_it_is_told_apart_from_players(world):
+async def test_status_and_events_distinguish_a_witness_from_players(world):
     (ada, ben), witness = await witnessed(world)
     for player in (ada, ben, witness):
         await until(
@@ -71,7 +71,7 @@ async def test_it_is_told_apart_from_players(world):
     ("players", "voting"),
     [(1, {1}), (2, {1, 2, "w"}), (3, {1, 2, 3}), (4, {1, 2, 3, 4, "w"}), (5, {1, 2, 3, 4, 5})],
 )
-async def test_it_votes_where_it_makes_an_even_number_odd(world, players, voting):
+async def test_a_witness_votes_only_when_it_makes_the_number_of_voters_odd(world, players, voting):
     members, witness = await witnessed(world, players)
     await trio.sleep(2.0)
     names = {info.member: info.name for info in members[0].member.status().members}
@@ -92,7 +92,7 @@ async def test_a_lone_player_does_not_depend_on_a_witness(world, air):
     assert ada.member.is_host and await ada.member.request(b"alone") == b"0"
 
 
-async def test_when_the_second_player_is_back_it_votes_again(world):
+async def test_a_witness_votes_again_when_a_second_player_returns(world):
     (ada, ben), _ = await witnessed(world)
     storage = failover.MemoryStorage()
     await ben.member.leave()
@@ -105,7 +105,7 @@ async def test_when_the_second_player_is_back_it_votes_again(world):
     await until(lambda: survives([ada, cat]) == 1)
 
 
-async def test_it_hears_of_hosts_and_hosts_nothing(world):
+async def test_a_witness_sees_host_migrations_but_never_hosts(world):
     (ada, ben), witness = await witnessed(world)
     await ada.member.hand_over()
     await until(lambda: ben.member.is_host)
@@ -128,7 +128,7 @@ async def test_a_second_witness_is_refused_and_admitted_when_the_first_was_remov
     await until(lambda: survives([ada, ben]) == 1)
 
 
-async def test_who_asks_through_two_members_at_once_is_not_taken_for_a_second_witness(world):
+async def test_a_witness_that_joins_through_two_members_at_once_is_not_a_second_witness(world):
     """The joiner counts as a witness once its entry is appended, and the second request arrives before it is
     applied.
     """
@@ -145,14 +145,14 @@ async def test_who_asks_through_two_members_at_once_is_not_taken_for_a_second_wi
     assert answers == [ADMITTED, ADMITTED]
 
 
-async def test_it_can_leave(world):
+async def test_a_witness_can_leave(world):
     (ada, ben), witness = await witnessed(world)
     await witness.member.leave()
     await until(lambda: len(ada.member.status().members) == 2 and survives([ada, ben]) == 0)
     assert await ben.member.request(b"still here") == b"0"
 
 
-async def test_closing_it_gives_its_vote_up_and_stays_a_member(world, air):
+async def test_a_closed_witness_gives_up_its_vote_and_remains_a_member(world, air):
     storage = failover.MemoryStorage()
     (ada, ben), witness = await witnessed(world, storage=storage)
     await witness.close()
@@ -162,7 +162,7 @@ async def test_closing_it_gives_its_vote_up_and_stays_a_member(world, air):
     await until(lambda: survives([ada, ben]) == 1)
 
 
-async def test_what_a_storage_was_opened_as_first_it_stays(world):
+async def test_a_storage_cannot_switch_between_witness_and_player(world):
     player, witness = failover.MemoryStorage(), failover.MemoryStorage()
     ada = await world.open(found=True, storage=player)
     await until(lambda: ada.member.is_host)
@@ -174,12 +174,12 @@ async def test_what_a_storage_was_opened_as_first_it_stays(world):
         await world.open(is_witness=True, storage=player)
 
 
-async def test_a_witness_founds_nothing(world):
+async def test_a_witness_cannot_create_a_cluster(world):
     with pytest.raises(failover.StorageMissing):
         await world.open(is_witness=True, storage=failover.MemoryStorage())
 
 
-async def test_the_application_is_asked_about_a_witness(world):
+async def test_a_joining_witness_needs_approval_like_any_member(world):
     settings = failover.Settings(confirm_identity=True)
     ada = await world.open(found=True, settings=settings)
     await until(lambda: ada.member.is_host)
@@ -197,7 +197,7 @@ async def test_the_application_is_asked_about_a_witness(world):
     assert kinds(ada)["w"] == "witness"
 
 
-async def test_who_goes_on_alone_meets_its_witness_again(world, air):
+async def test_a_witness_rejoins_a_member_that_continued_alone(world, air):
     """The witness was left behind with the crashed host. In the new generation it must be a witness, not a
     player.
     """
@@ -222,7 +222,7 @@ async def test_who_goes_on_alone_meets_its_witness_again(world, air):
 # --- state and snapshots ---
 
 
-async def test_digests_are_compared_without_it(world):
+async def test_a_witness_is_excluded_from_digest_comparison(world):
     (ada, ben), witness = await witnessed(world, settings=SHORT_LOGS)
     sent = []
     for player in (ada, ben, witness):
@@ -242,7 +242,7 @@ async def test_digests_are_compared_without_it(world):
     assert not any(player.events(failover.StateDiverged) for player in (ada, ben, witness))
 
 
-async def test_its_log_stays_short_by_the_hosts_snapshots_and_they_bring_in_a_newcomer_to_the_cluster(world, air):
+async def test_a_witness_compacts_its_log_and_its_snapshot_restores_a_lagging_player(world, air):
     """The host crashes while the other player is far behind, so only the witness has the log and the snapshot."""
     storage = failover.MemoryStorage()
     (ada, ben), witness = await witnessed(world, storage=storage, settings=SHORT_LOGS)
@@ -263,7 +263,7 @@ async def test_its_log_stays_short_by_the_hosts_snapshots_and_they_bring_in_a_ne
         assert witness.member.id not in [event.host for event in player.events(failover.HostChanged)]
 
 
-async def test_restarted_from_its_storage_it_knows_who_the_members_are_and_holds_what_was_accepted(world, air):
+async def test_a_restarted_witness_keeps_the_membership_and_the_committed_entries(world, air):
     storage = failover.MemoryStorage()
     (ada, ben), witness = await witnessed(world, storage=storage, settings=SHORT_LOGS)
     for number in range(100):
@@ -278,7 +278,7 @@ async def test_restarted_from_its_storage_it_knows_who_the_members_are_and_holds
     assert await ben.member.request(b"after") == b"100"
 
 
-async def test_it_keeps_no_replies(world):
+async def test_a_witness_stores_no_replies(world):
     storage = failover.MemoryStorage()
     (_, ben), witness = await witnessed(world, storage=storage, settings=SHORT_LOGS)
     for number in range(60):
