@@ -349,7 +349,7 @@ def test_an_error_in_the_page_is_detected(before, after, monkeypatch):
     assert PAGE.text.count(before) == 1
     monkeypatch.setitem(globals(), "PAGE", wire_page.parse(PAGE.text.replace(before, after)))
     with pytest.raises((wire_page.Wrong, AssertionError, KeyError, ValueError, InvalidTag)):
-        test_each_golden_datagram_says_what_it_was_made_to_say()
+        test_each_golden_datagram_decodes_to_its_expected_fields()
 
 
 @pytest.mark.parametrize(

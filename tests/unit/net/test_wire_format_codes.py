@@ -165,7 +165,7 @@ def test_an_error_in_the_page_is_detected(before, after, monkeypatch):
     assert PAGE.text.count(before) == 1
     monkeypatch.setitem(globals(), "PAGE", wire_page.parse(PAGE.text.replace(before, after)))
     with pytest.raises((wire_page.Wrong, AssertionError, IndexError)):
-        test_the_golden_conversation_says_what_the_page_says()
+        test_the_golden_exchange_matches_the_page()
 
 
 if __name__ == "__main__":
