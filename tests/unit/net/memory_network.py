@@ -180,9 +180,9 @@ class Player:
 
 def meet(*players: Player) -> None:
     """Make the players members of one cluster, with known addresses."""
-    everybody = {player.member: (player.address,) for player in players}
+    members = {player.member: (player.address,) for player in players}
     for player in players:
-        player.peers.set_members(everybody)
+        player.peers.set_members(members)
 
 
 def pair(network: Network, **options: Any) -> tuple[Player, Player]:

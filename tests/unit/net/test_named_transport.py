@@ -86,7 +86,7 @@ def test_the_receive_queue_is_bounded_and_keeps_the_newest_datagrams():
     transport = NamedTransport(b"anna", send=print)
     for number in range(WAITING_MAX + 5):
         transport.arrived(b"ben", b"%d" % number)
-    transport.arrived(b"", b"from nobody")
+    transport.arrived(b"", b"empty sender")
     assert transport.receive_nowait() == (b"5", address_of(b"ben"))
     assert transport.counters == {"socket: not read in time": 5, "socket: no such name": 1}
 

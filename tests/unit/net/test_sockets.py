@@ -50,10 +50,10 @@ async def until(condition) -> None:
 async def test_two_members_talk_over_real_sockets():
     transports = [UdpTransport("127.0.0.1") for _ in range(2)]
     alice, bob = (build(n + 1, transport) for n, transport in enumerate(transports))
-    everybody = {peers.member: (t.address,) for peers, t in zip((alice, bob), transports, strict=True)}
+    members = {peers.member: (t.address,) for peers, t in zip((alice, bob), transports, strict=True)}
     async with trio.open_nursery() as nursery:
         for peers, transport in zip((alice, bob), transports, strict=True):
-            peers.set_members(everybody)
+            peers.set_members(members)
             nursery.start_soon(run_peers, peers, transport)
         alice.send(bob.member, notice(1), time.monotonic())
         await until(lambda: bob.inbox)

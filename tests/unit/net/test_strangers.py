@@ -128,11 +128,11 @@ def test_a_flood_of_initiations_is_bounded_in_work_and_in_memory():
 def test_provisional_channels_are_bounded_over_all_peers():
     network = Network()
     bob = network.player(250)
-    everybody = {bob.member: ()}
+    members = {bob.member: ()}
     keys = [bytes([n]) * 32 for n in range(1, 41)]
     for key in keys:
-        everybody[noise.public_key(key)] = ()
-    bob.peers.set_members(everybody)
+        members[noise.public_key(key)] = ()
+    bob.peers.set_members(members)
     for round_number in range(1, 4):
         for key in keys:
             _, datagram = initiation_to(

@@ -42,8 +42,8 @@ def test_the_golden_file_still_reads_as_expected(golden):
 
 def test_a_regenerated_file_has_the_same_contents_as_the_golden_file(golden, tmp_path):
     """A failure means that the generator no longer matches the file. Run make_golden.py and review the diff."""
-    write(tmp_path / "anew.db")
-    assert found_in(tmp_path / "anew.db") == found_in(golden)
+    write(tmp_path / "fresh.db")
+    assert found_in(tmp_path / "fresh.db") == found_in(golden)
 
 
 def test_reading_the_golden_file_twice_gives_the_same_result(golden):

@@ -1,4 +1,4 @@
-"""Opening a storage works with SQLite 3.48 and later, which read the schema before every SELECT."""
+"""Storage files open with SQLite 3.48 and later, which read the schema before every SELECT."""
 
 from __future__ import annotations
 

@@ -26,7 +26,7 @@ class WindowsError(OSError):
 def test_windows_receive_errors_do_not_end_the_loop(number):
     transport, sender = UdpTransport("127.0.0.1"), UdpTransport("127.0.0.1")
     genuine = transport._recvfrom
-    errors = [WindowsError(number, "an earlier datagram found nobody") for _ in range(40)]
+    errors = [WindowsError(number, "an earlier datagram was undeliverable") for _ in range(40)]
 
     def failing(size: int) -> tuple[bytes, tuple[str, int]]:
         if errors:
