@@ -1,4 +1,4 @@
-"""Makes the helper beside the tests importable: pytest's importlib mode leaves `sys.path` alone."""
+"""Makes `tally.py` importable, because pytest's importlib mode does not extend `sys.path`."""
 
 import sys
 from pathlib import Path

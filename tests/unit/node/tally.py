@@ -1,4 +1,4 @@
-"""A state machine for these tests, and members that run it."""
+"""A simple state machine for the node tests, and helpers that open members with it."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _air: trio.lowlevel.RunVar[Air] = trio.lowlevel.RunVar("air")
 
 
 class Tally:
-    """Keeps every command, in order. `b"boom"` raises."""
+    """A state machine that records every command in order, and raises on `b"boom"`."""
 
     def __init__(self) -> None:
         self.items: list[str] = []
@@ -52,7 +52,9 @@ class Tally:
 
 
 def founded() -> tuple[Replica, Tally]:
-    """The replicated state after the first record, of which A is the founder."""
+    """Return a replica and its state machine after the first log entry, in which member `A` creates the
+    cluster.
+    """
     machine = Tally()
     replica = Replica(machine)
     info = MemberInfo(A, "a", ())
@@ -81,20 +83,21 @@ def air() -> Air:
 
 
 async def until(condition: Callable[[], object], within_s: float = DEADLINE_S) -> None:
-    """Wait until the condition holds; fail with a plain timeout if it does not come to that."""
+    """Poll until `condition` holds. Raises trio.TooSlowError after `within_s` seconds."""
     with trio.fail_after(within_s):
         while not condition():  # noqa: ASYNC110  # views of members have no event to wait for
             await trio.sleep(0.005)
 
 
 async def voters(count: int, *members: failover.Member) -> None:
-    """Wait until all of these members see so many voters."""
+    """Wait until each of these members reports `count` voters."""
     await until(lambda: all([s.kind for s in m.status().members].count("voter") == count for m in members))
 
 
 def context_of(**given: object) -> SimpleNamespace:
-    """A `NodeContext` of which most is not looked at."""
-    # A real calendar that runs ahead of a virtual clock looks like a paused machine, and ends the tenure.
+    """Return a fake `NodeContext` that has the given attributes, and defaults or mocks for the common ones."""
+    # A real wall clock would run ahead of the virtual clock, which looks like a paused VM and makes the host step
+    # down.
     surroundings = failover.Surroundings(unix_time=trio.current_time)
     return SimpleNamespace(
         settings=failover.Settings(),

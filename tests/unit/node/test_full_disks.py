@@ -1,4 +1,6 @@
-"""A member whose disk is full accepts nothing and votes for nobody, says so, keeps what it has, and recovers."""
+"""Tests that a member with a full disk reports it, acknowledges no entries, grants no votes, and later
+recovers.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +26,9 @@ FULL = "the disk is full; free some space to continue"
 
 
 class FillingDisk:
-    """A `failover.Storage` that refuses all changes while it is full; a thread of its own writes to it."""
+    """A `failover.Storage` that fails every write while `is_full` is set. The member writes to it from a
+    thread.
+    """
 
     def __init__(self) -> None:
         self.inside = MemoryStorage()
@@ -44,7 +48,7 @@ class FillingDisk:
 
 @pytest.fixture
 def sent_by(monkeypatch: pytest.MonkeyPatch) -> list[tuple[object, object]]:
-    """(sender, message) of what reached any core."""
+    """Record a (sender, message) pair for each message that reaches any Raft core."""
     heard: list[tuple[object, object]] = []
     receive = Core.receive
 
@@ -65,7 +69,7 @@ async def test_a_full_disk_is_said_accepts_nothing_and_recovers(sent_by: list[tu
         assert other.status().trouble == ""
         disk.is_full = True
         sent_by.clear()
-        with pytest.raises(failover.OutcomeUnknown):  # the quorum is both
+        with pytest.raises(failover.OutcomeUnknown):  # the quorum needs both members
             await host.request(b"needs both", 1.0)
         await until(lambda: FULL in other.status().trouble)
         answers = [m for sender, m in sent_by if sender == other.id and isinstance(m, AppendResponse)]
@@ -88,12 +92,12 @@ async def test_a_full_disk_votes_for_nobody_and_the_others_go_on(sent_by: list[t
         member(ticket=await host.invite(), storage=disk, name="full") as other,
     ):
         await voters(3, host, second, other)
-        await until(lambda: host.status().failures_survived == 1)  # the votes are given, not being given
+        await until(lambda: host.status().failures_survived == 1)  # the voter change is complete
         disk.is_full = True
         for number in range(5):
             await host.request(b"%d" % number)
         await until(lambda: other.status().trouble)
-        await trio.sleep(0.3)  # now it counts as hanging
+        await trio.sleep(0.3)  # long enough for the disk to count as stalled
         sent_by.clear()
         await host.hand_over()
         await until(lambda: second.is_host)
@@ -123,7 +127,7 @@ async def test_a_host_whose_disk_is_full_makes_way_and_one_alone_waits_for_room(
             member(ticket=await host.invite()) as third,
         ):
             await voters(3, host, second, third)
-            await until(lambda: host.status().failures_survived == 1)  # the votes are given, not being given
+            await until(lambda: host.status().failures_survived == 1)  # the voter change is complete
             disk.is_full = True
             await second.request(b"goes on", DEADLINE_S)
             await until(lambda: second.is_host or third.is_host)

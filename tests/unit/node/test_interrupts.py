@@ -1,7 +1,7 @@
-"""Ctrl+C is raised in the game's own code or where it waits, never in the middle of what the library does.
+"""Tests that Ctrl+C is raised only in the game's own code or at a checkpoint, never in the middle of library code.
 
-Once in forty times it came between an entry's place in the log and its way to the disk, when the server function
-of a busy host had just called `propose`: the member stopped with an assertion and handed nothing over.
+Without this protection, about one interrupt in forty hits a busy host inside `propose`, after the entry is
+appended but before it is queued for the disk. The member then fails an assertion and does not hand over.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ LIBRARY = str(Path(failover.__file__).parent)
 
 @contextmanager
 def watched() -> Iterator[set[str]]:
-    """The functions of the library that were entered where Ctrl+C would have been raised at once."""
+    """Collect the library functions that are called without trio's `KeyboardInterrupt` protection."""
     broken: set[str] = set()
 
     def look(frame: FrameType, event: str, _: object) -> None:
@@ -94,7 +94,7 @@ async def test_nothing_of_the_library_is_open_to_an_interrupt(tmp_path, relaxed_
             async with member("2", ticket=ticket) as two, member("3", ticket=ticket) as three:
                 await play(two)
                 await until(lambda: sum(info.kind == "voter" for info in one.status().members) == 3)
-                with suppress(failover.NotHost):  # slow as all is here, somebody else may host by now
+                with suppress(failover.NotHost):  # profiling is slow, so the host may have changed
                     await one.hand_over(two.id)
                 await play(three)
                 await three.leave()

@@ -1,4 +1,4 @@
-"""One question per joiner, asked of whoever hosts; and who may ask the host for what."""
+"""Tests the approval of joiners, secret rotation and invites, and which actions a member may request."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ JOINER = MemberInfo(B, "ben", ())
 
 
 class Asked:
-    """A `JoinApproval` with a clock, and what the application heard."""
+    """A `JoinApproval` with a manual clock and a record of the events that it emitted."""
 
     def __init__(self, settings: failover.Settings = ASKS) -> None:
         self.now = 100.0
@@ -41,7 +41,7 @@ class Asked:
         return self.confirming.on_request(info)[0]
 
     def joiner_goes_on(self, seconds: float) -> Decision:
-        """It asks four times a second; the last verdict."""
+        """Repeat the join request four times a second for `seconds`, and return the last decision."""
         verdict = Decision.OPEN
         for _ in range(round(seconds * 4)):
             self.now += 0.25
@@ -95,7 +95,7 @@ def test_who_gave_up_waits_no_more_and_makes_room():
     asked.now += GIVEN_UP_S + 0.1
     assert asked.confirming.waiting == ()
     assert asked.judge() is Decision.OPEN and asked.heard[-1] == failover.JoinRequested(B, "ben", fingerprint(B))
-    asked.confirming.answer(C, is_yes=True)  # nobody of that name waits
+    asked.confirming.answer(C, is_yes=True)  # no such joiner is waiting
     assert asked.judge() is Decision.OPEN
 
 
@@ -119,7 +119,7 @@ def test_a_time_to_confirm_that_makes_no_sense_is_refused(seconds):
         failover.Settings(confirm_within_s=seconds)
 
 
-# The directory.
+# Secrets and invites in `ClusterInfo`.
 
 
 def in_directory(replica: Replica) -> ClusterInfo:
@@ -175,7 +175,7 @@ def test_an_invite_that_was_used_up_is_not_opened_again():
     assert not in_directory(replica).admits(Admit(MemberInfo(C, "c", ()), b"i" * 16), 0.0)
 
 
-# Members.
+# Full members.
 
 
 async def test_invites_are_listed_and_closed():

@@ -1,4 +1,4 @@
-"""A thread that has to wait between two looks at the clocks has not been paused with its machine."""
+"""Tests that `LeaseClock` detects a paused virtual machine, but does not mistake a preempted thread for one."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from failover.node.runtime.lease_clock import BATCH_S, JUMP_S, LeaseClock
 
 
 class Machine:
-    """Two clocks that agree; after one look at either, the thread waits once."""
+    """A monotonic clock and a wall clock that agree. The thread is preempted once, after `waits_after` reads."""
 
     def __init__(self, waits_after: int) -> None:
         self.now = 0.0
@@ -19,7 +19,7 @@ class Machine:
         self._looks_left = waits_after
 
     def look(self) -> float:
-        """The time, before the wait."""
+        """Return the monotonic time, and then simulate the preemption if it is due."""
         now = self.now
         self._looks_left -= 1
         if self._looks_left == 0:
@@ -27,7 +27,7 @@ class Machine:
         return now
 
     def calendar(self) -> float:
-        """It counts the pauses, too."""
+        """Return the wall clock time, which includes pauses."""
         return self.look() + self.paused_s
 
 

@@ -1,4 +1,4 @@
-"""Newcomers, one after another, for as long as a game lasts."""
+"""Tests that a long-running cluster keeps admitting members as others join and leave."""
 
 from __future__ import annotations
 

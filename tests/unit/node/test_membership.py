@@ -1,4 +1,4 @@
-"""Joining, leaving, and what stands in the log about it."""
+"""Tests joining and leaving, and the log records that describe membership changes."""
 
 from __future__ import annotations
 
@@ -119,7 +119,7 @@ async def test_the_answer_to_a_newcomer_fits_into_a_datagram_however_many_addres
 
 
 class FailsOnce(MemoryStorage):
-    """Refuses the first note: a newcomer that crashes when it was admitted, before it has noted that."""
+    """Fails the first write of the cluster metadata, as if the joiner had crashed right after being admitted."""
 
     def __init__(self) -> None:
         super().__init__()

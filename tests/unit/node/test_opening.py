@@ -1,4 +1,4 @@
-"""Opening a member, in the loop or in a thread of its own, and not getting that far."""
+"""Tests failures and interruptions while a member opens, under trio or in its own thread."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def test_ctrl_c_while_a_thread_is_opening_leaves_nothing_behind(tmp_path: Path) 
     with pytest.raises(KeyboardInterrupt):
         failover.start_member(Tally(), ticket=ticket, storage=tmp_path / "a.db", bind="127.0.0.1")
     assert [thread.name for thread in threading.enumerate() if "failover" in thread.name] == []
-    with pytest.raises(failover.StorageMissing):  # so it is free
+    with pytest.raises(failover.StorageMissing):  # not a locking error, so the file was released
         failover.start_member(Tally(), storage=tmp_path / "a.db", bind="127.0.0.1")
 
 

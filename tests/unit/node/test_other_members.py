@@ -1,4 +1,4 @@
-"""What members notice about each other."""
+"""Tests divergence detection between members, and the delivery of events."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.virtual_time
 
 
 class Dicey(Tally):
-    """A machine that is not deterministic."""
+    """A nondeterministic state machine."""
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
         return super().apply(command + random.randbytes(4).hex().encode(), context)

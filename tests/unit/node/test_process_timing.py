@@ -1,4 +1,4 @@
-"""What Windows and macOS are asked for, so that a member wakes on time; stand-ins take the systems' places."""
+"""Tests the Windows and macOS calls that keep a member's timers accurate. The system libraries are mocks."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from failover.node.runtime.process_timing import punctual_timers, switch_interva
 
 
 class Library:
-    """A library of the system that notes every call; its functions return 7."""
+    """A mock system library that records every call and returns 7."""
 
     def __init__(self, calls: list[tuple[Any, ...]]) -> None:
         self._calls = calls
@@ -111,7 +111,7 @@ def test_timers_are_punctual_while_a_member_is_open(monkeypatch: pytest.MonkeyPa
 
 
 def test_on_windows_ctrl_c_comes_through_while_a_member_is_being_opened(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A wait for a lock ends there only by itself: so there must be no long one."""
+    """Ctrl+C cannot interrupt a lock wait on Windows, so each wait must be short."""
     waits: list[float] = []
     opened: Future[int] = Future()
 

@@ -1,4 +1,4 @@
-"""`read_barrier`, by the lease and by a round of the quorum."""
+"""Tests `read_barrier` with lease reads and with quorum reads."""
 
 from __future__ import annotations
 

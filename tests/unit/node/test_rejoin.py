@@ -1,4 +1,4 @@
-"""What of a log is in another generation, too, as far as that is certain."""
+"""Tests `shared_index`, which finds the log prefix that is certain to be shared with another generation."""
 
 from __future__ import annotations
 

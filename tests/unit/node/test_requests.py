@@ -1,4 +1,6 @@
-"""Requests exactly once: the numbers, the window, and what a caller hears."""
+"""Tests exactly-once requests: sequence numbers, the deduplication window, and the outcome that the caller
+sees.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +56,7 @@ async def test_one_request_that_waits_long_makes_no_other_outcome_unknown() -> N
 
 
 async def test_what_a_host_refused_is_not_asked_of_the_next_one(nursery) -> None:
-    """Both may be heard of in one round of the main loop, before the caller goes on."""
+    """The refusal and the new host can arrive in one iteration of the main loop, before the caller resumes."""
     sent, heard = [], []
     loop = SimpleNamespace(send=lambda to, message: sent.append(message))
     requests = RequestClient(context_of(me=A, loop=loop), 1)

@@ -1,8 +1,8 @@
-"""The asking side and the hosts' side, while everything between them is late, lost, doubled or out of order.
+"""Tests the client and host sides of requests while messages are delayed, lost, duplicated and reordered.
 
-Real `RequestClient`, `ServerRunner` and `Replica`, one host after another, with as much of the log of the last as
-chance leaves; the net, the core and the server function are dice. What each caller heard is compared with what was
-done.
+The test runs the real `RequestClient`, `ServerRunner` and `Replica` under a series of hosts. Each host inherits a
+random prefix of its predecessor's uncommitted entries. Random fakes replace the network, the Raft core and the
+server function. Each caller's outcome is then compared with what was actually applied.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ SEEDS = 12
 
 
 class OneHost:
-    """One member's hosting in one term."""
+    """The host side of one member during one term."""
 
     def __init__(self, world: Edges, term: int) -> None:
         self.world = world
@@ -62,7 +62,7 @@ class OneHost:
         self.taken: list[Request] = []
 
     def append(self, command: bytes, *_: object) -> LogIndex | None:
-        """What the core does with a proposal; sometimes there is no room."""
+        """Append a proposal as the Raft core would, but occasionally reject it as if the backlog were full."""
         if self.world.dice.random() < 0.05:
             return None
         entry = Entry(LogIndex(len(self.world.committed) + 2 + len(self.uncommitted)), self.term, command)
@@ -74,7 +74,7 @@ class OneHost:
         return self.session.epoch.term
 
     def serve(self) -> None:
-        """Take what waits; propose it, refuse it, keep it for later or forget it."""
+        """Take the queued requests, and randomly propose, refuse, defer or drop each one."""
         dice = self.world.dice
         while self.session.queue:
             self.taken.append(self.session.queue.popleft())
@@ -88,7 +88,7 @@ class OneHost:
                 self.taken.remove(request)
 
     def commit_some(self, upto: int) -> None:
-        """A quorum holds the first of them: apply them here and at the asker."""
+        """Commit the first `upto` uncommitted entries, and apply them on the host and later on the client."""
         for entry in self.uncommitted[:upto]:
             self.world.committed.append(entry)
             reply = self.replica.apply(entry)
@@ -98,7 +98,7 @@ class OneHost:
         del self.uncommitted[:upto]
 
     def end(self) -> None:
-        """Some of what is not committed reaches the next host, the rest is lost."""
+        """Stop hosting. A random prefix of the uncommitted entries reaches the next host, and the rest is lost."""
         self.hosting.stop(StopReason.LEASE_LOST)
         self.commit_some(self.world.dice.randint(0, len(self.uncommitted)))
         self.uncommitted.clear()
@@ -106,19 +106,19 @@ class OneHost:
 
 @dataclass
 class Edges:
-    """Everything, in one trio run with a virtual clock."""
+    """The whole simulation, which runs in one trio event loop with a virtual clock."""
 
     dice: random.Random
     nursery: trio.Nursery
     committed: list[Entry] = field(default_factory=list)
     asked: set[bytes] = field(default_factory=set)
-    """Bodies that went to some host at least once."""
+    """The request bodies that were sent to a host at least once."""
     calling: Counter[bytes] = field(default_factory=Counter)
-    """How many calls are under way for each body."""
+    """The number of calls in flight for each body."""
     begun: Counter[bytes] = field(default_factory=Counter)
-    """How many there were."""
+    """The number of calls started so far for each body."""
     last_word: dict[bytes, object] = field(default_factory=dict)
-    """What the newest call for a body heard, if no other was under way with it."""
+    """The outcome of the latest call for each body, unless it overlapped another call for that body."""
     heard: dict[bytes, list[object]] = field(default_factory=dict)
     session: int = 0
 
@@ -128,7 +128,7 @@ class Edges:
         self.next_life()
 
     def next_life(self) -> None:
-        """The asking process starts, again."""
+        """Start or restart the client with a new session."""
         self.session += 1
         context: Any = context_of(me=A, loop=SimpleNamespace(send=self.send))
         self.requests = RequestClient(context, self.session)
@@ -140,7 +140,7 @@ class Edges:
         return replica, machine
 
     def later(self, action: Any, longest_s: float = 1.0) -> None:
-        """In any order, sometimes twice, sometimes never, sometimes very late."""
+        """Run `action` after a random and sometimes very long delay. It may also run twice or not at all."""
 
         async def wait_and_act(seconds: float) -> None:
             await trio.sleep(seconds)
@@ -155,17 +155,19 @@ class Edges:
         self.later(lambda: [each.hosting.on_request(A, ask) for each in self.hosts if each.me == host], 20.0)
 
     def asker_applies(self, entry: Entry) -> None:
-        """Only in order, whatever came late."""
+        """Apply the committed entries up to `entry` on the client, in log order even if notifications are
+        reordered.
+        """
         while self.asker.applied_index < entry.index:
             next_entry = self.committed[self.asker.applied_index - 1]
             if (reply := self.asker.apply(next_entry)) is not None:
                 self.requests.on_applied(RECORDS.decode_untrusted(next_entry.command).caller, reply)
 
     async def call(self, body: bytes, key: bytes | None) -> None:
-        """One call of the application; some are cancelled, some give up early."""
+        """Make one application call, which may be cancelled or time out."""
         await trio.sleep(
             self.dice.choice((10.0, self.dice.uniform(0, 60)))
-        )  # half of them at once: more than may be
+        )  # half of the calls start together, which exceeds the concurrency limit
         timeout_s = self.dice.choice((0.05, 1.0, 30.0))
         self.begun[body] += 1
         is_alone, number = not self.calling[body], self.begun[body]
@@ -186,7 +188,7 @@ class Edges:
             return type(error)
 
     async def change_hosts(self) -> None:
-        """One host after another, with or without a pause in which there is none."""
+        """Run one host per term, sometimes with a gap without a host in between."""
         for term in range(1, TERMS + 1):
             self.requests.set_host(None, Term(term))
             await trio.sleep(self.dice.choice((0.0, 0.2, 3.0)))
@@ -202,13 +204,13 @@ class Edges:
             host.end()
 
     def know(self, host: OneHost) -> None:
-        """The asker hears of a host; never of an earlier one after a later."""
+        """Notify the client of `host`, unless it has stopped hosting."""
         if host is self.hosts[-1] and host.hosting.session is not None:
             self.requests.set_host(host.me, host.term)
 
 
 def play(seed: int, *, closes: bool) -> Edges:
-    """Return the world when nothing is under way any more. A seed gives the same run again."""
+    """Run the simulation to completion and return it. The same seed reproduces the same run."""
     dice = random.Random(seed)
     with deterministic_runs(dice):
         return trio.run(partial(live, dice, closes), clock=MockClock(autojump_threshold=0))
@@ -221,7 +223,7 @@ async def live(dice: random.Random, closes: bool) -> Edges:
         keys = {b"%d" % number: b"%04d" % number for number in range(CALLS) if number % 3 == 0}
         for number in range(CALLS):
             body = b"%d" % number
-            for _ in range(1 + 2 * (number % 6 == 0)):  # some with the same key at once, or one after another
+            for _ in range(1 + 2 * (number % 6 == 0)):  # some keys are used by several calls, which may overlap
                 nursery.start_soon(world.call, body, keys.get(body))
         if closes:
             await trio.sleep(dice.uniform(5, 40))
@@ -233,14 +235,14 @@ async def live(dice: random.Random, closes: bool) -> Edges:
 
 
 def check(world: Edges) -> Counter[str]:
-    """Compare what was heard with what was done."""
+    """Check each caller's outcome against what was applied, and return the count of each kind of outcome."""
     _, machine = world.replica_of_committed()
     done, seen = Counter(machine.items), Counter[str]()
     assert set(done.values()) <= {1}, "done twice"
     for body, outcomes in world.heard.items():
         replies = {outcome for outcome in outcomes if isinstance(outcome, bytes)}
         assert len(replies) <= 1, "two replies"
-        if world.last_word.get(body) is failover.Refused:  # whatever became of earlier calls with the same key
+        if world.last_word.get(body) is failover.Refused:  # regardless of earlier calls with the same key
             assert done[body.decode()] == 0, "refused in the end, and done"
         for outcome in outcomes:
             what = "reply" if isinstance(outcome, bytes) else getattr(outcome, "__name__", str(outcome))
@@ -308,7 +310,7 @@ def test_a_planted_bug_is_found(plant: Callable[[pytest.MonkeyPatch], None], mon
 
 
 def forgetful(refuse: Any) -> Any:
-    """A host that keeps no refusals."""
+    """Wrap `HostSession.refuse` so that the host forgets its refusals."""
 
     def refuse_and_forget(self: HostSession, caller: Any, reason: str) -> None:
         refuse(self, caller, reason)

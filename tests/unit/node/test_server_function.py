@@ -1,4 +1,4 @@
-"""What a server function may do with its requests, and what it hears when its time is over."""
+"""Tests how a server function handles requests, and what happens when its lease ends or it fails."""
 
 from __future__ import annotations
 
@@ -106,7 +106,7 @@ async def test_every_method_of_a_host_is_refused_from_the_end_of_the_lease_on() 
         await until(lambda: taken)
         host, request = kept[0], taken[0]
         host.propose(b"b")
-        now[0] += 10.0  # as after a pause: nothing has told the member yet
+        now[0] += 10.0  # simulate a pause that the member has not noticed yet
         calls: list[Callable[[], object]] = [
             lambda: host.state,
             lambda: host.propose(b"c"),
@@ -128,7 +128,7 @@ async def test_a_failed_server_function_is_replaced_though_the_chosen_successor_
         async for request in host.requests():
             await request.propose()
             if request.body == b"fail":
-                for _ in range(100):  # so that nobody is caught up
+                for _ in range(100):  # so that no follower is caught up
                     host.propose(b"n")
                 raise RuntimeError("the server function")
 
@@ -143,6 +143,6 @@ async def test_a_failed_server_function_is_replaced_though_the_chosen_successor_
         left = min(one, two, key=lambda each: each.id)
         air().cut.add(chosen.address)
         await founder.request(b"fail", timeout=2)
-        # Of the hundred, which nobody waited for, those count that had reached the other voter.
+        # Of the 100 unawaited proposals, only those that reached the other voter survive.
         assert 2 <= int(await founder.request(b"a", timeout=4)) <= 102
         assert left.is_host

@@ -1,4 +1,4 @@
-"""Snapshots: what a restart and a newcomer begin with, exactly once."""
+"""Tests taking, storing, transferring and restoring snapshots, with every command applied exactly once."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ async def test_a_restart_from_a_snapshot_applies_what_followed_it_exactly_once(w
     async with member(found=True, storage=storage, settings=SOON) as alone, trio.open_nursery() as nursery:
         for number in range(100):
             nursery.start_soon(alone.request, str(number).encode())
-        await until(lambda: alone.status().snapshot_index >= 16)  # it is stored while play goes on
+        await until(lambda: alone.status().snapshot_index >= 16)  # the snapshot is stored while requests continue
     before = alone.state
     async with member(storage=storage, settings=SOON) as again:
         assert again.status().snapshot_index >= 16
@@ -54,7 +54,7 @@ def test_what_is_applied_before_the_first_piece_is_fetched_is_not_in_the_snapsho
 
 
 class Failing(Tally):
-    """Cannot be snapshotted."""
+    """A state machine whose `snapshot` raises after the first chunk."""
 
     def snapshot(self) -> Iterator[bytes]:
         yield b"part"
@@ -84,7 +84,7 @@ async def test_a_newcomer_begins_with_the_snapshot_and_what_followed_it() -> Non
 
 
 async def test_a_snapshot_that_replaces_the_one_to_be_sent_does_not_travel_under_its_index() -> None:
-    """The newcomer would apply what lies between the two a second time."""
+    """Otherwise the joiner would apply the entries between the two snapshots a second time."""
     storage = MemoryStorage()
     async with member(found=True, storage=storage, settings=SOON) as founder:
         stored, newest = [None], storage.snapshot_meta
@@ -119,7 +119,7 @@ async def test_a_snapshot_that_cannot_be_read_is_not_taken_and_the_next_one_is()
 
 
 class Choosy(Tally):
-    """Takes nobody's snapshot; as a machine of `failover.machines` says so."""
+    """Rejects every snapshot with `MalformedBytes`, the error that the built-in state machines use."""
 
     def restore(self, chunks: Iterable[bytes]) -> None:
         raise failover.errors.MalformedBytes("not in this form")
@@ -146,7 +146,7 @@ async def test_a_stored_snapshot_that_cannot_be_read_is_told_as_damage() -> None
         await until(lambda: storage.snapshot_meta() is not None)
     meta = storage.snapshot_meta()
     assert meta is not None
-    storage.save_snapshot(meta, [b"\1\0\0\0\x80"], replaces_log=False)  # as an older version took it from a host
+    storage.save_snapshot(meta, [b"\1\0\0\0\x80"], replaces_log=False)  # older versions stored such data unchecked
     with pytest.raises(failover.StorageCorrupt, match="cannot read the storage's snapshot"):
         async with member(storage=storage):
             pass
@@ -178,7 +178,7 @@ async def test_what_needs_a_host_ends_without_one() -> None:
 
 
 class LateDisk:
-    """Carries out jobs when it is told to."""
+    """A fake disk writer that queues jobs until `catch_up` is called."""
 
     def __init__(self) -> None:
         self.jobs: list[tuple[Callable[[], object], Callable[[object], None]]] = []
@@ -194,7 +194,7 @@ class LateDisk:
 
 @pytest.mark.parametrize("is_right", [True, False])
 def test_a_received_snapshot_is_put_together_in_any_order_and_compared_with_its_digest(is_right: bool) -> None:
-    content = bytes(range(256)) * 24_000  # 6 MB: more than stays in memory
+    content = bytes(range(256)) * 24_000  # 6 MB, too large to be kept in memory
     disk = LateDisk()
     sink = FileSink(disk.run, MemoryStorage())
     offsets = list(range(0, len(content), 1000))
@@ -244,7 +244,7 @@ def test_a_temporary_folder_that_is_full_ends_the_transfer_and_not_the_member() 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="no limits on the size of files there")
 def test_a_disk_that_lacks_the_last_bytes_is_noticed_before_the_snapshot_counts(tmp_path: Path) -> None:
-    """The last piece is still in Python's buffer when all is there; nothing is read back that would flush it."""
+    """The last chunk is still in Python's write buffer when the transfer completes, and no read flushes it."""
     import resource
 
     content = bytes(6 * 1024 * 1024 + 100)

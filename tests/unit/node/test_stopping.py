@@ -1,4 +1,4 @@
-"""How a member ends: by a mistake in the application, by an exception in the block, by closing."""
+"""Tests how a member stops: after a state machine error, after an exception in its `with` block, or on close."""
 
 from __future__ import annotations
 

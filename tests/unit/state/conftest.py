@@ -1,4 +1,4 @@
-"""The replicated state, with the state machine of the folder beside this one."""
+"""Makes the helpers in `tests/unit/node` importable for the tests of the replicated state."""
 
 import sys
 from pathlib import Path

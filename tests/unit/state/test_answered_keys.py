@@ -1,4 +1,4 @@
-"""The table of keys: what it knows, what it forgets, and that it knows what it has forgotten."""
+"""Tests `IdempotencyTable`: lookups, eviction, and that an evicted key is never mistaken for a new one."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ def test_a_reply_that_finds_no_room_among_larger_keys_is_forgotten_and_known_to_
     assert table.status(A, mark(number(5))) is KeyStatus.UNKNOWN
 
 
-# Against an oracle that forgets nothing.
+# Comparison with a reference model that never evicts.
 
 keys = st.integers(0, 700).map(number) | st.binary(min_size=1, max_size=64)
 members = st.sampled_from((A, B, C))
@@ -107,13 +107,13 @@ members = st.sampled_from((A, B, C))
 
 @dataclass
 class Everything:
-    """All that ever happened."""
+    """The reference model, which keeps the body and reply of every request."""
 
     replies: dict[tuple[MemberId, bytes], tuple[bytes, bytes]] = field(default_factory=dict)
 
 
 class TableBesideOracle(RuleBasedStateMachine):
-    """The table may forget; it may never say "new" of what was done, nor give another reply."""
+    """The table may evict keys, but it must never report an applied key as new or return a different reply."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -170,7 +170,7 @@ TestTableBesideOracle = TableBesideOracle.TestCase
 TestTableBesideOracle.settings = settings(max_examples=30, stateful_step_count=30, deadline=None)
 
 
-# In the replicated state.
+# Keyed commands applied by a `Replica`.
 
 
 def apply(
@@ -240,7 +240,7 @@ def test_a_snapshot_of_a_version_without_keys_is_still_read():
 @given(st.lists(st.tuples(st.integers(1, 4), st.integers(1, 6), st.integers(0, 3)), max_size=40))
 @settings(deadline=None)
 def test_whatever_stands_in_the_log_a_key_takes_effect_once_and_has_one_reply(calls):
-    """Sessions and numbers in any order, as a log with entries of several hosts might have them."""
+    """Sessions and sequence numbers appear in any order, as they can in a log written by several hosts."""
     replica, machine = founded()
     heard: dict[int, bytes] = {}
     for index, (session, at, key) in enumerate(calls, start=2):

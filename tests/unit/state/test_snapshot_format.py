@@ -1,4 +1,4 @@
-"""The bytes of a snapshot: the same CBOR as ever, but made a little at a time."""
+"""Tests the snapshot framing, which is standard CBOR that is encoded incrementally."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def test_long_arrays_have_the_heads_that_the_rfc_gives_them():
 
 
 def test_large_tables_are_coded_a_little_at_a_time():
-    """128 replies of 64 KiB of each of ten members: the most that the table of answered requests holds."""
+    """Ten members with 128 replies of 64 KiB each are the most that the client session table holds."""
     tables = [[[member, [[number, bytes(65_536)] for number in range(128)]] for member in range(10)]]
     sizes = [len(piece) for piece in framed(tables, b"", iter([]))]
     assert max(sizes) < BYTES_PER_STEP + 65_536 + 8

@@ -1,4 +1,4 @@
-"""The tables of a snapshot are read like a message: all of it keeps the rules, or nothing is taken."""
+"""Tests that a snapshot's tables are validated like a message, and that an invalid one changes nothing."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from failover.state.snapshot_format import framed, unframed_untrusted
 
 
 def tables_of(replica: Replica) -> list[Any]:
-    """As plain values."""
+    """Return the tables of the replica's snapshot as plain Python values."""
     return unframed_untrusted(iter(replica.snapshot()))[0]
 
 

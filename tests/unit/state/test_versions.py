@@ -1,4 +1,4 @@
-"""Who understands what: how it is judged, and what an entry that raises it does."""
+"""Tests the compatibility checks for rules versions and feature levels, and the log entry that upgrades them."""
 
 from __future__ import annotations
 
@@ -44,7 +44,9 @@ SECRETS = Secrets(1, bytes(32), bytes(32))
 
 
 class Rules(Tally):
-    """A machine that knows some versions, and notes each command with the one by which it was applied."""
+    """A state machine that supports a range of versions and records the version under which each command was
+    applied.
+    """
 
     def __init__(self, oldest: int, newest: int) -> None:
         super().__init__()
@@ -58,7 +60,7 @@ class Rules(Tally):
 
 
 class Log:
-    """One log, applied by as many machines as one likes."""
+    """A log that any number of replicas can apply."""
 
     def __init__(self, founder: Versions) -> None:
         record = Founding(ClusterId(b"c" * 16), Generation(b"g" * 16), MemberInfo(A, "a", (), founder), SECRETS)
@@ -89,7 +91,7 @@ def version_of(replica: Replica) -> int:
     return replica.cluster_info.version
 
 
-# --- judging ---
+# --- compatibility checks ---
 
 
 def test_every_kind_of_record_and_action_says_which_level_brought_it() -> None:
@@ -200,7 +202,7 @@ async def test_a_file_that_a_newer_program_has_written_is_not_changed_by_an_olde
     assert machine.items == ["to 2", "x by 2", "to 3", "y by 3"]
 
 
-# --- raising ---
+# --- upgrades ---
 
 
 def test_a_cluster_begins_with_what_its_founder_knows() -> None:
@@ -328,7 +330,9 @@ def test_a_snapshot_that_only_newer_programs_understand_is_refused_before_anythi
 
 
 def test_a_snapshot_of_a_level_to_come_is_refused_whatever_else_is_in_it() -> None:
-    """It may hold more tables, and longer ones; two numbers keep their place."""
+    """A future snapshot may have more and longer tables, but the rules version and feature level keep their
+    positions.
+    """
     _, replica = raised()
     (time_us, sessions, cluster_info, *more), first = unframed_untrusted(pieces := iter(replica.snapshot()))
     cluster_info[5], cluster_info[10] = "nobody knows", 99
