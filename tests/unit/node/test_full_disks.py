@@ -60,7 +60,7 @@ def sent_by(monkeypatch: pytest.MonkeyPatch) -> list[tuple[object, object]]:
     return heard
 
 
-async def test_a_full_disk_is_said_accepts_nothing_and_recovers(sent_by: list[tuple[object, object]]) -> None:
+async def test_a_full_disk_is_reported_blocks_commits_and_recovers(sent_by: list[tuple[object, object]]) -> None:
     disk = FillingDisk()
     async with member(found=True) as host, member(ticket=await host.invite(), storage=disk) as other:
         await voters(2, host, other)
@@ -84,7 +84,9 @@ async def test_a_full_disk_is_said_accepts_nothing_and_recovers(sent_by: list[tu
         assert host.state == other.state == ("before", "needs both", "after")
 
 
-async def test_a_full_disk_votes_for_nobody_and_the_others_go_on(sent_by: list[tuple[object, object]]) -> None:
+async def test_a_member_with_a_full_disk_grants_no_votes_and_the_others_continue(
+    sent_by: list[tuple[object, object]],
+) -> None:
     disk = FillingDisk()
     async with (
         member(found=True, name="first") as host,
@@ -110,7 +112,7 @@ async def test_a_full_disk_votes_for_nobody_and_the_others_go_on(sent_by: list[t
 
 
 @pytest.mark.slow
-async def test_a_host_whose_disk_is_full_makes_way_and_one_alone_waits_for_room() -> None:
+async def test_a_host_with_a_full_disk_steps_down_or_waits_for_space_if_it_is_alone() -> None:
     disk = FillingDisk()
     async with member(found=True, storage=disk) as host:
         await until(lambda: host.is_host)

@@ -83,7 +83,7 @@ async def hear(member: failover.Member) -> None:
 
 
 @pytest.mark.slow
-async def test_nothing_of_the_library_is_open_to_an_interrupt(tmp_path, relaxed_timing):
+async def test_all_library_code_is_protected_from_keyboard_interrupts(tmp_path, relaxed_timing):
     def member(name, **options):
         return failover.open_member(Ledger(), storage=tmp_path / name, bind="127.0.0.1", serve=serve, **options)
 
@@ -107,7 +107,7 @@ async def test_nothing_of_the_library_is_open_to_an_interrupt(tmp_path, relaxed_
     assert broken == set()
 
 
-def test_what_is_marked_is_put_off_and_what_is_not_is_found():
+def test_ki_protected_covers_every_kind_of_method_but_not_the_callers_code():
     def bare() -> bool:
         return trio.lowlevel.currently_ki_protected()
 
@@ -164,7 +164,7 @@ except* KeyboardInterrupt:
 
 @pytest.mark.skipif(sys.platform == "win32", reason="there Ctrl+C cannot be sent to one process")
 @pytest.mark.parametrize("nursery", ["", ", trio.open_nursery() as nursery"])
-def test_a_program_catches_ctrl_c_as_the_docstring_says(nursery):
+def test_a_program_can_catch_ctrl_c_as_documented(nursery):
     program = PROGRAM.format(nursery=nursery)
     folders = os.pathsep.join([str(Path(__file__).parent), *sys.path])
     with subprocess.Popen(

@@ -49,12 +49,12 @@ class Asked:
         return verdict
 
 
-def test_without_the_setting_nobody_is_asked():
+def test_joiners_need_no_approval_by_default():
     asked = Asked(failover.Settings())
     assert asked.judge() is Decision.YES and asked.heard == []
 
 
-def test_a_joiner_is_asked_about_once_however_often_it_asks():
+def test_repeated_join_requests_emit_one_event():
     asked = Asked()
     assert asked.joiner_goes_on(10) is Decision.OPEN
     assert asked.heard == [failover.JoinRequested(B, "ben", failover.fingerprint(B))]
@@ -72,14 +72,14 @@ def test_the_first_answer_counts():
     assert asked.confirming.on_request(JOINER) == (Decision.NO, "who?")
 
 
-def test_a_question_that_nobody_answers_is_a_refusal_in_time():
+def test_an_unanswered_join_request_is_refused_after_the_timeout():
     asked = Asked()
     assert asked.joiner_goes_on(20) is Decision.OPEN
     assert asked.joiner_goes_on(0.5) is Decision.NO
     assert "not approved within 20 s" in asked.confirming.on_request(JOINER)[1]
 
 
-def test_a_refusal_stands_for_half_a_minute_then_it_is_asked_anew():
+def test_a_refusal_is_remembered_for_thirty_seconds():
     asked = Asked()
     asked.judge()
     asked.confirming.answer(B, is_yes=False)
@@ -87,7 +87,7 @@ def test_a_refusal_stands_for_half_a_minute_then_it_is_asked_anew():
     assert asked.joiner_goes_on(2) is Decision.OPEN and len(asked.heard) == 2
 
 
-def test_who_gave_up_waits_no_more_and_makes_room():
+def test_abandoned_join_requests_expire_and_free_their_slots():
     asked = Asked()
     for number in range(APPROVALS_MAX + 4):
         assert asked.judge(replace(JOINER, member=MemberId(bytes([number]) * 32))) is Decision.OPEN
@@ -99,7 +99,7 @@ def test_who_gave_up_waits_no_more_and_makes_room():
     assert asked.judge() is Decision.OPEN
 
 
-def test_what_a_tenure_has_asked_goes_with_it():
+def test_approvals_are_cleared_when_hosting_ends():
     asked = Asked()
     asked.judge()
     asked.confirming.answer(B, is_yes=True)
@@ -107,14 +107,14 @@ def test_what_a_tenure_has_asked_goes_with_it():
     assert asked.judge() is Decision.OPEN and len(asked.heard) == 2
 
 
-def test_a_fingerprint_is_sixteen_letters_in_fours_and_of_the_key_alone():
+def test_a_fingerprint_is_four_groups_of_four_letters_derived_from_the_key():
     assert fingerprint(A) == fingerprint(MemberId(bytes(A)))
     assert fingerprint(A) != fingerprint(B)
     assert [len(part) for part in fingerprint(A).split("-")] == [4, 4, 4, 4]
 
 
 @pytest.mark.parametrize("seconds", [0, 601])
-def test_a_time_to_confirm_that_makes_no_sense_is_refused(seconds):
+def test_an_out_of_range_confirm_within_s_is_rejected(seconds):
     with pytest.raises(BadSettings, match="confirm_within_s"):
         failover.Settings(confirm_within_s=seconds)
 
@@ -131,7 +131,7 @@ def secrets(epoch: int, letter: bytes = b"n") -> Secrets:
     return Secrets(epoch, letter * 32, letter * 32)
 
 
-def test_a_departure_makes_an_epoch_due_and_the_first_secrets_for_it_count():
+def test_a_departure_triggers_secret_rotation_and_the_first_valid_secrets_win():
     replica, _ = founded()
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b""), A, B)
     apply(replica, None, NewSecrets(secrets(2)))
@@ -145,7 +145,7 @@ def test_a_departure_makes_an_epoch_due_and_the_first_secrets_for_it_count():
     assert in_directory(replica).secrets == (secrets(2), SECRETS) and not in_directory(replica).are_new_secrets_due
 
 
-def test_the_last_four_epochs_are_kept_and_a_snapshot_holds_them():
+def test_the_last_four_secrets_are_kept_and_survive_a_snapshot():
     replica, _ = founded()
     for epoch in range(2, 9):
         apply(replica, None, RemoveMember(B), A)
@@ -157,7 +157,7 @@ def test_the_last_four_epochs_are_kept_and_a_snapshot_holds_them():
     assert other.cluster_info == replica.cluster_info
 
 
-def test_a_removal_closes_all_invites_and_a_leave_none():
+def test_a_removal_closes_all_invites_but_leaving_closes_none():
     replica, _ = founded()
     apply(replica, None, OpenInvite(b"i" * 16, b"s" * 32, 2, 0))
     apply(replica, None, RemoveMember(B), A)
@@ -200,7 +200,7 @@ async def test_invites_are_listed_and_closed():
         OpenInvite(b"i" * 16, b"s" * 31, 1, 0),
     ],
 )
-async def test_what_no_member_may_ask_for_is_refused(action):
+async def test_invalid_or_host_only_actions_are_refused(action):
     async with member(found=True) as founder:
         with pytest.raises(failover.Refused):
             await founder._parts.requests.act(action)
@@ -235,7 +235,7 @@ async def test_the_application_decides_about_a_joiner(answer):
                         pass
 
 
-def test_a_window_with_its_own_loop_lets_somebody_in():
+def test_a_program_with_its_own_loop_can_admit_a_joiner():
     options = {"bind": "127.0.0.1", "settings": ASKS}
     with failover.start_member(founded()[1], found=True, **options) as host:
         ticket = host.invite().result(DEADLINE_S)

@@ -32,7 +32,7 @@ class Machine:
 
 
 @pytest.mark.parametrize("waits_after", range(1, 13))
-def test_a_wait_between_two_looks_is_no_pause(waits_after: int) -> None:
+def test_preemption_between_two_clock_reads_is_not_a_pause(waits_after: int) -> None:
     machine = Machine(waits_after)
     clock = LeaseClock(machine.look, machine.calendar, os.getpid())
     for _ in range(4):
@@ -42,7 +42,7 @@ def test_a_wait_between_two_looks_is_no_pause(waits_after: int) -> None:
     assert clock() == math.inf
 
 
-def test_no_lease_is_valid_in_another_process_than_the_one_that_opened_the_member() -> None:
+def test_a_lease_is_invalid_in_a_forked_process() -> None:
     machine = Machine(waits_after=0)
     assert LeaseClock(machine.look, machine.calendar, os.getpid() + 1)() == math.inf
 

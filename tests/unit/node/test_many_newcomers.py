@@ -9,7 +9,7 @@ pytestmark = pytest.mark.virtual_time
 
 
 @pytest.mark.slow
-async def test_the_thirtieth_newcomer_gets_in_as_the_first_did() -> None:
+async def test_thirty_members_can_join_and_leave_in_turn() -> None:
     async with member(found=True) as founder:
         for _ in range(30):
             async with member(ticket=await founder.invite()) as guest:

@@ -51,7 +51,7 @@ def apply(replica: Replica, caller: Caller | None, what: bytes | SystemAction, *
     return replica.apply(Entry(index, Term(1), RECORDS.encode(record), membership))
 
 
-def test_a_request_of_a_member_that_was_removed_meanwhile_is_not_done_again() -> None:
+def test_a_duplicate_request_from_a_removed_member_is_not_applied_again() -> None:
     replica, machine = founded()
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b""), A, B)
     apply(replica, Caller(B, 1, 1, 1), b"once")
@@ -60,27 +60,27 @@ def test_a_request_of_a_member_that_was_removed_meanwhile_is_not_done_again() ->
     assert machine.items == ["once"]
 
 
-def test_who_left_leaves_nothing_behind_in_the_table_of_requests() -> None:
+def test_leaving_clears_the_members_client_session() -> None:
     replica, _ = founded()
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b""), A, B)
     assert apply(replica, Caller(B, 1, 1, 1), RemoveMember(B), A) is not None
     assert replica.answered_requests.dump() == []
 
 
-def test_the_directory_follows_the_membership_though_the_asker_has_given_up() -> None:
+def test_a_membership_change_is_applied_even_if_its_request_was_abandoned() -> None:
     replica, _ = founded()
     apply(replica, Caller(A, 1, 5, 5), b"later")
     apply(replica, Caller(A, 1, 4, 4), Admit(MemberInfo(B, "b", ()), b""), A, B)
     assert replica.cluster_info is not None and B in replica.cluster_info.members
 
 
-def test_an_invite_that_gave_way_still_lets_in_whom_the_host_let_in() -> None:
+def test_an_admission_is_applied_even_if_its_invite_was_evicted() -> None:
     cluster_info = ClusterInfo(ClusterId(b"c" * 16), Generation(b"g" * 16), (SECRETS,), {}, {})
     after, _ = cluster_info.after(Admit(MemberInfo(B, "b", ()), b"gone"))
     assert B in after.members
 
 
-def test_used_up_invites_give_way_first() -> None:
+def test_used_up_invites_are_evicted_first() -> None:
     cluster_info = ClusterInfo(ClusterId(b"c" * 16), Generation(b"g" * 16), (SECRETS,), {}, {})
     for number in range(64):
         cluster_info, _ = cluster_info.after(OpenInvite(bytes([number]), b"", 1, 0))
@@ -94,12 +94,12 @@ def test_used_up_invites_give_way_first() -> None:
     )
 
 
-def test_what_is_no_address_is_left_out() -> None:
+def test_invalid_addresses_are_skipped() -> None:
     info = MemberInfo(A, "a", ("junk", "example.org:80", "1.2.3.4:x", "[::1", "127.0.0.1:99999", "127.0.0.1:7"))
     assert [str(address) for address in info.parsed_addresses()] == ["127.0.0.1:7"]
 
 
-async def test_the_answer_to_a_newcomer_fits_into_a_datagram_however_many_addresses_there_are() -> None:
+async def test_join_accepted_fits_in_a_datagram_with_any_number_of_addresses() -> None:
     sent: list[object] = []
 
     def send_to_guest(guest: MemberId, message: object, now: float) -> None:
@@ -132,7 +132,7 @@ class FailsOnce(MemoryStorage):
         super().set_note(key, value)
 
 
-async def test_a_newcomer_that_crashed_between_admission_and_note_joins_with_the_same_ticket_for_one() -> None:
+async def test_a_joiner_that_crashed_after_admission_can_reuse_its_single_use_ticket() -> None:
     storage = FailsOnce()
     async with member(found=True) as founder:
         ticket = await founder.invite(uses=1)
@@ -147,13 +147,13 @@ async def test_a_newcomer_that_crashed_between_admission_and_note_joins_with_the
                         pass
 
 
-async def test_a_member_cannot_say_where_another_one_is() -> None:
+async def test_a_member_cannot_update_another_members_addresses() -> None:
     async with member(found=True) as founder, member(ticket=await founder.invite()) as other:
         with pytest.raises(failover.Refused):
             await other._parts.requests.act(UpdateAddresses(MemberInfo(founder.id, "x", ("127.0.0.1:1",))))
 
 
-async def test_a_host_that_ignores_requests_hears_new_ones_for_ever() -> None:
+async def test_ignored_requests_never_stop_the_host_from_receiving_new_ones() -> None:
     async def serve(host: failover.Host) -> None:
         async for request in host.requests():
             if request.body == b"answer me":
@@ -169,7 +169,7 @@ async def test_a_host_that_ignores_requests_hears_new_ones_for_ever() -> None:
         assert await alone.request(b"answer me", timeout=2) == b"1"
 
 
-async def test_of_two_newcomers_with_a_ticket_for_one_one_is_admitted() -> None:
+async def test_only_one_of_two_concurrent_joiners_can_use_a_single_use_ticket() -> None:
     async with member(found=True) as founder:
         ticket, outcomes = await founder.invite(uses=1), []
 

@@ -18,7 +18,7 @@ from tests.waiting import DEADLINE_S, wait_for
 pytestmark = pytest.mark.virtual_time
 
 
-async def test_a_newcomer_is_told_that_there_is_no_host_to_admit_it(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_the_join_error_explains_that_there_is_no_host(monkeypatch: pytest.MonkeyPatch) -> None:
     async with (
         member(found=True) as founder,
         member(ticket=await founder.invite()) as other,
@@ -38,7 +38,7 @@ async def test_a_newcomer_is_told_that_there_is_no_host_to_admit_it(monkeypatch:
 
 
 @pytest.mark.parametrize("name", ["", "n" * 65, "\ud800"])
-async def test_what_cannot_be_a_name_is_refused(name: str) -> None:
+async def test_an_invalid_name_raises_usage_error(name: str) -> None:
     with pytest.raises(failover.UsageError, match="name must be a string"):
         async with member(found=True, name=name):
             pass
@@ -50,7 +50,7 @@ def a_ticket_that_leads_nowhere() -> str:
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="a process cannot send itself Ctrl+C there")
-def test_ctrl_c_while_a_thread_is_opening_leaves_nothing_behind(tmp_path: Path) -> None:
+def test_ctrl_c_during_start_member_releases_the_thread_and_the_storage(tmp_path: Path) -> None:
     ticket = a_ticket_that_leads_nowhere()
 
     def interrupt() -> None:
@@ -65,14 +65,14 @@ def test_ctrl_c_while_a_thread_is_opening_leaves_nothing_behind(tmp_path: Path) 
         failover.start_member(Tally(), storage=tmp_path / "a.db", bind="127.0.0.1")
 
 
-def test_what_opening_raises_comes_out_of_start_member() -> None:
+def test_start_member_propagates_errors_from_opening() -> None:
     with pytest.raises(failover.BadTicket):
         failover.start_member(Tally(), ticket="rubbish")
     with pytest.raises(TypeError):
         failover.start_member(Tally(), tickets="rubbish")
 
 
-def test_calls_after_closing_say_so() -> None:
+def test_calls_after_close_raise_closed() -> None:
     with failover.start_member(Tally(), found=True, bind="127.0.0.1") as alone:
         assert alone.request(b"a").result(DEADLINE_S) == b"1"
         waiting = alone.request(b"b")

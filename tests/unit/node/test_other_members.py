@@ -28,7 +28,7 @@ async def hear(who: failover.Member, kind: type[failover.Event]) -> failover.Eve
     raise AssertionError("the events have ended")
 
 
-async def test_a_machine_that_is_not_deterministic_is_found_out_on_both_sides() -> None:
+async def test_both_members_detect_a_nondeterministic_state_machine() -> None:
     settings = failover.Settings(digest_every=4)
     async with (
         member(Dicey(), found=True, settings=settings) as founder,
@@ -43,7 +43,7 @@ async def test_a_machine_that_is_not_deterministic_is_found_out_on_both_sides() 
         assert isinstance(heard, failover.StateDiverged) and heard.member == other.id
 
 
-async def test_equal_machines_are_never_said_to_differ() -> None:
+async def test_equal_states_are_never_reported_as_diverged() -> None:
     settings = failover.Settings(digest_every=2)
     async with (
         member(found=True, settings=settings) as founder,
@@ -57,14 +57,14 @@ async def test_equal_machines_are_never_said_to_differ() -> None:
         assert not [event for event in heard if isinstance(event, failover.StateDiverged)]
 
 
-async def test_leaving_the_loop_over_events_loses_none() -> None:
+async def test_breaking_out_of_the_event_iterator_loses_no_events() -> None:
     async with member(found=True) as founder:
         await founder.request(b"a")
         await hear(founder, failover.HostChanged)
         await hear(founder, failover.BecomeHost)
 
 
-async def test_a_wake_that_raises_stops_nothing() -> None:
+async def test_an_exception_in_the_wake_callback_does_not_stop_the_member() -> None:
     def wake() -> None:
         raise RuntimeError("the window is closed")
 

@@ -33,7 +33,7 @@ class Library:
         return function
 
 
-def test_a_thread_waits_whole_milliseconds_on_windows_since_less_is_a_busy_loop(
+def test_the_switch_interval_is_one_millisecond_on_windows_to_avoid_a_busy_loop(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     before = sys.getswitchinterval()
@@ -48,7 +48,7 @@ def test_a_thread_waits_whole_milliseconds_on_windows_since_less_is_a_busy_loop(
         sys.setswitchinterval(before)
 
 
-def test_windows_is_asked_for_timers_of_a_millisecond_and_the_wish_is_ended(
+def test_millisecond_timers_are_requested_and_released_on_windows(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     calls: list[tuple[Any, ...]] = []
@@ -61,7 +61,7 @@ def test_windows_is_asked_for_timers_of_a_millisecond_and_the_wish_is_ended(
     assert calls[-1] == ("timeEndPeriod", 1)
 
 
-def test_macos_is_told_that_somebody_waits_until_the_member_is_closed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_macos_activity_is_held_until_the_member_closes(monkeypatch: pytest.MonkeyPatch) -> None:
     calls: list[tuple[Any, ...]] = []
     selectors: list[bytes] = []
 
@@ -87,13 +87,13 @@ def test_macos_is_told_that_somebody_waits_until_the_member_is_closed(monkeypatc
 
 
 @pytest.mark.parametrize("platform", ["win32", "darwin"])
-def test_a_system_without_these_functions_is_left_as_it_is(platform: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_system_functions_are_ignored(platform: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "platform", platform)
     with punctual_timers():
         pass
 
 
-def test_timers_are_punctual_while_a_member_is_open(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_accurate_timers_are_enabled_while_a_member_is_open(monkeypatch: pytest.MonkeyPatch) -> None:
     seen = []
 
     @contextmanager
@@ -110,7 +110,7 @@ def test_timers_are_punctual_while_a_member_is_open(monkeypatch: pytest.MonkeyPa
     assert seen == ["begun", "ended"]
 
 
-def test_on_windows_ctrl_c_comes_through_while_a_member_is_being_opened(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ctrl_c_interrupts_start_member_on_windows(monkeypatch: pytest.MonkeyPatch) -> None:
     """Ctrl+C cannot interrupt a lock wait on Windows, so each wait must be short."""
     waits: list[float] = []
     opened: Future[int] = Future()

@@ -12,7 +12,7 @@ pytestmark = pytest.mark.virtual_time
 
 
 @pytest.mark.parametrize("reads", ["lease", "quorum"])
-async def test_whoever_reads_after_a_barrier_sees_all_that_was_answered_before_it(reads: str) -> None:
+async def test_a_read_after_a_barrier_sees_all_previously_answered_requests(reads: str) -> None:
     settings = failover.Settings(reads=reads)
     async with (
         member(found=True, settings=settings) as founder,

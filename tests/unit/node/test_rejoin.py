@@ -7,7 +7,7 @@ from failover.node.bootstrap.rejoin import shared_index
 from failover.state.log_records import Ancestor, TermEnd
 
 
-def test_entries_of_one_term_are_shared_up_to_the_first_end_that_was_told() -> None:
+def test_entries_are_shared_only_up_to_the_reported_end_of_their_term() -> None:
     shared = Ancestor(
         failover.Generation(b"g" * 16),
         failover.LogIndex(40),

@@ -33,7 +33,7 @@ async def refusing(host: failover.Host) -> None:
             await request.propose()
 
 
-async def test_a_member_that_was_refused_often_can_still_be_served() -> None:
+async def test_many_refusals_do_not_block_later_requests() -> None:
     async with member(found=True, serve=refusing) as alone:
         await alone.request(b"a")
         for _ in range(WINDOW + 10):
@@ -42,7 +42,7 @@ async def test_a_member_that_was_refused_often_can_still_be_served() -> None:
         assert await alone.request(b"b", timeout=5) == b"2"
 
 
-async def test_one_request_that_waits_long_makes_no_other_outcome_unknown() -> None:
+async def test_one_long_pending_request_does_not_make_other_outcomes_unknown() -> None:
     async with member(found=True, serve=refusing) as alone, trio.open_nursery() as nursery:
 
         async def give_up_after(seconds: float) -> None:
@@ -55,7 +55,7 @@ async def test_one_request_that_waits_long_makes_no_other_outcome_unknown() -> N
             assert await alone.request(b"a", timeout=5) == str(number + 1).encode()
 
 
-async def test_what_a_host_refused_is_not_asked_of_the_next_one(nursery) -> None:
+async def test_a_refused_request_is_not_resent_to_the_next_host(nursery) -> None:
     """The refusal and the new host can arrive in one iteration of the main loop, before the caller resumes."""
     sent, heard = [], []
     loop = SimpleNamespace(send=lambda to, message: sent.append(message))
@@ -77,7 +77,9 @@ async def test_what_a_host_refused_is_not_asked_of_the_next_one(nursery) -> None
 
 
 @given(st.lists(st.tuples(st.integers(1, 300), st.integers(0, 40)), max_size=60))
-def test_no_number_is_ever_new_twice_and_the_table_is_bounded(calls: list[tuple[int, int]]) -> None:
+def test_no_sequence_number_is_applied_twice_and_the_session_table_is_bounded(
+    calls: list[tuple[int, int]],
+) -> None:
     sessions, carried_out = ClientSessions(), set()
     for number, open_before in calls:
         caller = Caller(A, 1, number, max(1, number - open_before))

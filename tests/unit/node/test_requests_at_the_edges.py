@@ -262,7 +262,7 @@ def check(world: Edges) -> Counter[str]:
 
 @pytest.mark.parametrize("closes", [False, True])
 @pytest.mark.parametrize("seed", by_tier(2, range(SEEDS)))
-def test_what_a_caller_hears_is_what_was_done(seed, closes):
+def test_each_callers_outcome_matches_what_was_applied(seed, closes):
     seen = check(play(seed, closes=closes))
     assert seen["reply"] > 20
     assert seen["OutcomeUnknown"]
@@ -302,7 +302,7 @@ BUGS = (
 
 
 @pytest.mark.parametrize("plant", BUGS, ids=lambda plant: plant.__name__)
-def test_a_planted_bug_is_found(plant: Callable[[pytest.MonkeyPatch], None], monkeypatch: pytest.MonkeyPatch):
+def test_an_injected_bug_is_detected(plant: Callable[[pytest.MonkeyPatch], None], monkeypatch: pytest.MonkeyPatch):
     plant(monkeypatch)
     with pytest.raises(AssertionError):
         for seed in range(SEEDS):

@@ -31,7 +31,7 @@ async def test_several_tasks_may_take_requests() -> None:
             assert await alone.request(number, timeout=2) == number
 
 
-async def test_one_request_gets_one_answer() -> None:
+async def test_a_request_can_be_answered_only_once() -> None:
     heard: list[bytes] = []
 
     async def serve(host: failover.Host) -> None:
@@ -54,7 +54,7 @@ async def test_one_request_gets_one_answer() -> None:
     assert heard == [b"propose", b"refuse"]
 
 
-async def test_a_cancelled_proposal_did_not_happen() -> None:
+async def test_a_cancelled_proposal_has_no_effect() -> None:
     async def serve(host: failover.Host) -> None:
         async for request in host.requests():
             if request.body == b"cancelled":
@@ -71,7 +71,7 @@ async def test_a_cancelled_proposal_did_not_happen() -> None:
         assert await alone.request(b"a", timeout=2) == b"1"
 
 
-async def test_a_flood_that_waits_for_the_quorum_does_not_end_the_tenure() -> None:
+async def test_a_backlog_of_uncommitted_requests_does_not_depose_the_host() -> None:
     timing = failover.Timing(uncommitted_bytes=100_000)
     async with member(found=True, settings=failover.Settings(timing=timing)) as alone:
         await alone.request(b"first")
@@ -82,7 +82,7 @@ async def test_a_flood_that_waits_for_the_quorum_does_not_end_the_tenure() -> No
         assert alone.epoch == epoch and len(alone.state) == 41  # type: ignore[arg-type]
 
 
-async def test_every_method_of_a_host_is_refused_from_the_end_of_the_lease_on() -> None:
+async def test_every_host_method_raises_not_host_once_the_lease_has_expired() -> None:
     now = [0.0]
     kept: list[failover.Host] = []
     taken: list[failover.Request] = []
@@ -123,7 +123,7 @@ async def test_every_method_of_a_host_is_refused_from_the_end_of_the_lease_on() 
         nursery.cancel_scope.cancel()
 
 
-async def test_a_failed_server_function_is_replaced_though_the_chosen_successor_went_silent() -> None:
+async def test_a_failed_host_is_replaced_even_if_its_chosen_successor_is_unreachable() -> None:
     async def serve(host: failover.Host) -> None:
         async for request in host.requests():
             await request.propose()

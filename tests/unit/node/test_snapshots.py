@@ -43,7 +43,7 @@ async def test_a_restart_from_a_snapshot_applies_what_followed_it_exactly_once(w
         assert sorted(again.state) == sorted(map(str, range(100)))  # type: ignore[call-overload]
 
 
-def test_what_is_applied_before_the_first_piece_is_fetched_is_not_in_the_snapshot() -> None:
+def test_a_snapshot_excludes_changes_made_before_its_first_chunk_is_read() -> None:
     replica, machine = founded()
     machine.items.append("before")
     pieces = replica.snapshot()
@@ -61,7 +61,7 @@ class Failing(Tally):
         raise RuntimeError("no snapshot")
 
 
-async def test_a_snapshot_that_raises_stops_the_member_and_says_so() -> None:
+async def test_an_exception_in_snapshot_stops_the_member_and_is_reported() -> None:
     async with member(Failing(), found=True, settings=SOON) as alone:
         with trio.fail_after(5), pytest.raises((failover.OutcomeUnknown, failover.Closed)):
             while True:
@@ -72,7 +72,7 @@ async def test_a_snapshot_that_raises_stops_the_member_and_says_so() -> None:
         assert isinstance(stopped, failover.Stopped) and "no snapshot" in str(stopped.error)
 
 
-async def test_a_newcomer_begins_with_the_snapshot_and_what_followed_it() -> None:
+async def test_a_joiner_starts_from_the_snapshot_and_the_entries_after_it() -> None:
     async with member(found=True, settings=SOON) as founder:
         for number in range(50):
             await founder.request(str(number).encode())
@@ -83,7 +83,7 @@ async def test_a_newcomer_begins_with_the_snapshot_and_what_followed_it() -> Non
             assert newcomer.state == founder.state
 
 
-async def test_a_snapshot_that_replaces_the_one_to_be_sent_does_not_travel_under_its_index() -> None:
+async def test_a_replaced_snapshot_is_never_sent_under_the_old_index() -> None:
     """Otherwise the joiner would apply the entries between the two snapshots a second time."""
     storage = MemoryStorage()
     async with member(found=True, storage=storage, settings=SOON) as founder:
@@ -101,7 +101,7 @@ async def test_a_snapshot_that_replaces_the_one_to_be_sent_does_not_travel_under
         assert {call.args[1].last_index for call in send.call_args_list} == {stored[-1].last_index}
 
 
-async def test_a_snapshot_that_cannot_be_read_is_not_taken_and_the_next_one_is() -> None:
+async def test_an_unreadable_snapshot_is_dropped_and_the_retry_is_installed() -> None:
     async with member(found=True, settings=SOON) as founder:
         for number in range(50):
             await founder.request(str(number).encode())
@@ -125,7 +125,7 @@ class Choosy(Tally):
         raise failover.errors.MalformedBytes("not in this form")
 
 
-async def test_a_machine_that_cannot_take_a_snapshot_leaves_the_storage_as_it_was() -> None:
+async def test_a_failed_restore_leaves_the_storage_unchanged() -> None:
     storage = MemoryStorage()
     async with member(found=True, settings=SOON) as founder:
         for number in range(50):
@@ -138,7 +138,7 @@ async def test_a_machine_that_cannot_take_a_snapshot_leaves_the_storage_as_it_wa
             await until(lambda: repaired.state == founder.state)
 
 
-async def test_a_stored_snapshot_that_cannot_be_read_is_told_as_damage() -> None:
+async def test_an_unreadable_stored_snapshot_raises_storage_corrupt() -> None:
     storage = MemoryStorage()
     async with member(found=True, storage=storage, settings=SOON) as alone:
         for _ in range(40):
@@ -152,7 +152,7 @@ async def test_a_stored_snapshot_that_cannot_be_read_is_told_as_damage() -> None
             pass
 
 
-async def test_a_member_with_a_new_name_and_no_quorum_closes_in_peace() -> None:
+async def test_a_renamed_member_without_a_quorum_closes_cleanly() -> None:
     storage = MemoryStorage()
     async with (
         member(found=True, settings=SOON) as founder,
@@ -166,7 +166,7 @@ async def test_a_member_with_a_new_name_and_no_quorum_closes_in_peace() -> None:
         await trio.sleep(0.05)
 
 
-async def test_what_needs_a_host_ends_without_one() -> None:
+async def test_calls_that_need_a_host_time_out_without_one() -> None:
     storage = MemoryStorage()
     patient = failover.Settings(request_timeout_s=0.1)
     async with member(found=True) as founder, member(ticket=await founder.invite(), storage=storage) as other:
@@ -193,7 +193,7 @@ class LateDisk:
 
 
 @pytest.mark.parametrize("is_right", [True, False])
-def test_a_received_snapshot_is_put_together_in_any_order_and_compared_with_its_digest(is_right: bool) -> None:
+def test_a_received_snapshot_is_reassembled_in_any_order_and_its_digest_is_checked(is_right: bool) -> None:
     content = bytes(range(256)) * 24_000  # 6 MB, too large to be kept in memory
     disk = LateDisk()
     sink = FileSink(disk.run, MemoryStorage())
@@ -214,7 +214,7 @@ def test_a_received_snapshot_is_put_together_in_any_order_and_compared_with_its_
     sink.abort()
 
 
-def test_what_waits_for_a_slow_disk_is_bounded() -> None:
+def test_the_backlog_for_a_slow_disk_is_bounded() -> None:
     disk = LateDisk()
     sink = FileSink(disk.run, MemoryStorage())
     taken = 0
@@ -228,7 +228,7 @@ def test_what_waits_for_a_slow_disk_is_bounded() -> None:
     disk.catch_up()
 
 
-def test_a_temporary_folder_that_is_full_ends_the_transfer_and_not_the_member() -> None:
+def test_a_full_temporary_directory_fails_the_transfer_but_not_the_member() -> None:
     disk = LateDisk()
     sink = FileSink(disk.run, MemoryStorage())
     sink._file.write = _full  # type: ignore[method-assign]
@@ -243,7 +243,7 @@ def test_a_temporary_folder_that_is_full_ends_the_transfer_and_not_the_member() 
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="no limits on the size of files there")
-def test_a_disk_that_lacks_the_last_bytes_is_noticed_before_the_snapshot_counts(tmp_path: Path) -> None:
+def test_a_failure_to_write_the_last_bytes_is_detected_before_the_snapshot_is_used(tmp_path: Path) -> None:
     """The last chunk is still in Python's write buffer when the transfer completes, and no read flushes it."""
     import resource
 
@@ -273,7 +273,7 @@ def _full(data: bytes) -> int:
 
 
 @pytest.mark.parametrize("where", ["memory", "disk"])
-def test_no_folder_for_temporary_files_is_needed(
+def test_spooling_a_snapshot_needs_no_temporary_directory(
     where: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path / "missing"))

@@ -15,7 +15,9 @@ pytestmark = pytest.mark.virtual_time
 
 
 @pytest.mark.parametrize("storage", ["memory", "disk"])
-async def test_a_machine_that_raises_stops_its_member_and_not_the_event_loop(storage: str, tmp_path: Path) -> None:
+async def test_a_state_machine_exception_stops_its_member_but_not_the_event_loop(
+    storage: str, tmp_path: Path
+) -> None:
     path = tmp_path / "a.db" if storage == "disk" else None
     async with member(found=True, storage=path) as alone:
         with pytest.raises(failover.OutcomeUnknown):
@@ -28,13 +30,13 @@ async def test_a_machine_that_raises_stops_its_member_and_not_the_event_loop(sto
             await alone.request(b"after")
 
 
-async def test_nothing_is_heard_after_stopped(tmp_path: Path) -> None:
+async def test_stopped_is_the_last_event(tmp_path: Path) -> None:
     async with member(found=True, storage=tmp_path / "a.db") as alone:
         await alone.request(b"a")
     assert isinstance(alone.poll()[-1], failover.Stopped)
 
 
-async def test_an_exception_in_the_block_comes_out_as_itself() -> None:
+async def test_an_exception_in_the_block_propagates_unwrapped() -> None:
     cause = KeyError("cause")
     with pytest.raises(ValueError, match="mine") as raised:
         async with member(found=True):
@@ -42,13 +44,13 @@ async def test_an_exception_in_the_block_comes_out_as_itself() -> None:
     assert raised.value.__cause__ is cause
 
 
-async def test_a_keyboard_interrupt_in_the_block_comes_out_as_itself() -> None:
+async def test_a_keyboard_interrupt_in_the_block_propagates_unwrapped() -> None:
     with pytest.raises(KeyboardInterrupt):
         async with member(found=True):
             raise KeyboardInterrupt
 
 
-async def test_nobody_at_the_address_of_the_ticket_is_said_plainly(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_ticket_with_no_responding_member_raises_unreachable(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("failover.node.bootstrap.join_client.UNREACHABLE_AFTER_S", 0.1)
     async with member(found=True) as founder:
         ticket = await founder.invite()
@@ -57,7 +59,9 @@ async def test_nobody_at_the_address_of_the_ticket_is_said_plainly(monkeypatch: 
             pass
 
 
-async def test_a_member_that_cannot_begin_does_not_hang(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_member_that_fails_during_startup_raises_instead_of_hanging(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     def raising(self: MainLoop) -> None:
         raise RuntimeError("the first round")
 
@@ -67,7 +71,7 @@ async def test_a_member_that_cannot_begin_does_not_hang(monkeypatch: pytest.Monk
             pass
 
 
-async def test_stopped_is_there_as_soon_as_leave_has_returned() -> None:
+async def test_stopped_is_emitted_before_leave_returns() -> None:
     async with member(found=True) as founder, member(ticket=await founder.invite()) as other:
         await other.leave()
         assert isinstance(other.poll()[-1], failover.Stopped)

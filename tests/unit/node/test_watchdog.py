@@ -85,7 +85,7 @@ async def test_the_watchdog_is_detached_and_a_stopped_one_does_not_block_the_mem
 
 
 @pytest.mark.parametrize("command", [["no-such-program"], [sys.executable, "-S", "-c", "print('hello')"]])
-async def test_a_watchdog_that_cannot_start_costs_one_log_line(started, monkeypatch, caplog, command):
+async def test_a_watchdog_that_cannot_start_is_logged_once(started, monkeypatch, caplog, command):
     monkeypatch.setattr(watchdog_runner, "watchdog_command", lambda: command)
     async with host_with_guest() as host:
         await until(lambda: "cannot start the watchdog" in caplog.text)

@@ -28,7 +28,7 @@ def number(at: int) -> bytes:
     return at.to_bytes(8, "big")
 
 
-def test_a_key_is_new_until_it_was_carried_out():
+def test_a_key_is_new_until_its_request_is_applied():
     table = IdempotencyTable()
     assert table.status(A, mark(b"k")) is KeyStatus.NEW
     table.add(A, mark(b"k"), b"reply")
@@ -36,7 +36,7 @@ def test_a_key_is_new_until_it_was_carried_out():
     assert table.reply(A, b"k") == b"reply"
 
 
-def test_a_key_stands_for_one_body_alone():
+def test_reusing_a_key_with_a_different_body_is_misuse():
     table = IdempotencyTable()
     table.add(A, mark(b"k"), b"reply")
     assert table.status(A, mark(b"k", b"another body")) is KeyStatus.MISUSED
@@ -48,7 +48,7 @@ def test_a_key_belongs_to_the_member_that_used_it():
     assert table.status(B, mark(b"k")) is KeyStatus.NEW
 
 
-def test_a_key_below_what_was_forgotten_is_never_new_again():
+def test_a_key_at_or_below_the_highest_evicted_key_is_never_new_again():
     table = IdempotencyTable()
     for at in range(KEYS_MAX + 10):
         table.add(A, mark(number(2 * at)), b"")
@@ -60,7 +60,7 @@ def test_a_key_below_what_was_forgotten_is_never_new_again():
     assert table.status(A, mark(number(10_000))) is KeyStatus.NEW
 
 
-def test_a_member_that_is_gone_leaves_nothing():
+def test_forgetting_a_member_removes_all_its_keys():
     table = IdempotencyTable()
     table.add(A, mark(b"k"), b"reply")
     table.forget(A)
@@ -69,7 +69,7 @@ def test_a_member_that_is_gone_leaves_nothing():
     assert table.dump() == []
 
 
-def test_thousands_of_keys_of_many_members_with_the_largest_replies_stay_within_the_bound():
+def test_the_table_stays_within_its_size_limit_with_the_largest_replies():
     table, reply = IdempotencyTable(), bytes(65_536)
     for at in range(1, 300):
         for member in (MemberId(bytes([which]) * 32) for which in range(1, 21)):
@@ -80,7 +80,7 @@ def test_thousands_of_keys_of_many_members_with_the_largest_replies_stay_within_
     assert kept == KEPT_BYTES_MAX // (65_536 + 8 + 16 + 200), "as many as there is room for"
 
 
-def test_who_fills_the_table_pushes_out_its_own_keys_alone():
+def test_a_member_that_fills_the_table_evicts_only_its_own_keys():
     table = IdempotencyTable()
     for at in range(1, 11):
         table.add(A, mark(number(at)), b"small")
@@ -91,7 +91,7 @@ def test_who_fills_the_table_pushes_out_its_own_keys_alone():
     assert table.status(B, mark(number(999))) is KeyStatus.DONE
 
 
-def test_a_reply_that_finds_no_room_among_larger_keys_is_forgotten_and_known_to_be():
+def test_a_low_key_added_to_a_full_table_is_evicted_and_reported_as_unknown():
     table = IdempotencyTable()
     for at in range(KEYS_MAX):
         table.add(A, mark(number(100 + at)), b"")
@@ -180,7 +180,7 @@ def apply(
     return replica.apply(Entry(LogIndex(index), Term(1), RECORDS.encode(record)))
 
 
-def test_a_later_session_gets_the_reply_of_the_first_and_nothing_is_done():
+def test_a_later_session_gets_the_original_reply_without_reapplying():
     replica, machine = founded()
     assert apply(replica, 2, 1, 1, b"k", b"once") == b"1"
     assert apply(replica, 3, 2, 1, b"k", b"once") == b"1"
@@ -188,35 +188,35 @@ def test_a_later_session_gets_the_reply_of_the_first_and_nothing_is_done():
     assert machine.items == ["once"]
 
 
-def test_two_requests_with_one_key_in_the_log_are_one():
+def test_two_log_entries_with_the_same_key_are_applied_once():
     replica, machine = founded()
     assert apply(replica, 2, 1, 1, b"k", b"once") == b"1"
     assert apply(replica, 3, 1, 2, b"k", b"once") == b"1"
     assert machine.items == ["once"]
 
 
-def test_another_body_under_the_same_key_is_not_carried_out():
+def test_a_different_body_under_the_same_key_is_not_applied():
     replica, machine = founded()
     apply(replica, 2, 1, 1, b"k", b"once")
     assert apply(replica, 3, 2, 1, b"k", b"other") is None
     assert machine.items == ["once"]
 
 
-def test_the_host_may_propose_something_else_than_was_asked():
+def test_the_host_may_propose_a_command_that_differs_from_the_request():
     replica, machine = founded()
     assert apply(replica, 2, 1, 1, b"k", b"proposed", b"asked") == b"1"
     assert apply(replica, 3, 2, 1, b"k", b"proposed now", b"asked") == b"1"
     assert machine.items == ["proposed"]
 
 
-def test_what_an_earlier_session_left_in_the_log_is_not_carried_out_after_a_later_one_was():
+def test_an_entry_from_an_earlier_session_is_skipped_after_a_later_session():
     replica, machine = founded()
     apply(replica, 2, 2, 1, b"other", b"later")
     assert apply(replica, 3, 1, 1, b"k", b"earlier") is None
     assert machine.items == ["later"]
 
 
-def test_a_snapshot_takes_the_keys_along():
+def test_keys_survive_a_snapshot():
     replica, machine = founded()
     apply(replica, 2, 1, 1, b"k", b"once")
     fresh, same = founded()
@@ -225,7 +225,7 @@ def test_a_snapshot_takes_the_keys_along():
     assert same.items == machine.items == ["once"]
 
 
-def test_a_snapshot_of_a_version_without_keys_is_still_read():
+def test_a_snapshot_from_a_version_without_keys_can_be_restored():
     replica, _ = founded()
     replica.apply(Entry(LogIndex(2), Term(1), RECORDS.encode(AppCommand(7, None, b"a"))))
     whole = b"".join(replica.snapshot())
@@ -239,7 +239,7 @@ def test_a_snapshot_of_a_version_without_keys_is_still_read():
 
 @given(st.lists(st.tuples(st.integers(1, 4), st.integers(1, 6), st.integers(0, 3)), max_size=40))
 @settings(deadline=None)
-def test_whatever_stands_in_the_log_a_key_takes_effect_once_and_has_one_reply(calls):
+def test_for_any_log_each_key_is_applied_once_and_has_one_reply(calls):
     """Sessions and sequence numbers appear in any order, as they can in a log written by several hosts."""
     replica, machine = founded()
     heard: dict[int, bytes] = {}
@@ -251,7 +251,7 @@ def test_whatever_stands_in_the_log_a_key_takes_effect_once_and_has_one_reply(ca
 
 
 @pytest.mark.parametrize("count", [2, 3, 5])
-def test_the_same_keys_in_the_same_order_are_forgotten_by_all(count):
+def test_eviction_is_deterministic(count):
     tables = [IdempotencyTable() for _ in range(count)]
     for at in range(2 * KEYS_MAX):
         for member, size in ((A, 9), (B, 30_000)):

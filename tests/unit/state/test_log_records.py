@@ -32,13 +32,13 @@ FOUNDING = Founding(
 )
 
 
-def test_a_record_of_the_application_is_known_without_reading_it() -> None:
+def test_an_application_command_is_recognized_without_decoding_it() -> None:
     for caller in (None, CALLER):
         for size in (1, 23, 24, 255, 256, 65_536):
             assert is_app_command(RECORDS.encode(AppCommand(2, caller, b"\x02" * size)))
 
 
-def test_a_record_of_the_library_never_looks_like_one_of_the_application() -> None:
+def test_a_system_record_is_never_mistaken_for_an_application_command() -> None:
     for record in (FOUNDING, SystemCommand(2, CALLER, b"\x02"), SystemCommand(2, None, b"\x02" * 300)):
         assert not is_app_command(RECORDS.encode(record))
 
@@ -46,7 +46,7 @@ def test_a_record_of_the_library_never_looks_like_one_of_the_application() -> No
 @given(st.binary(max_size=80) | st.tuples(st.integers(0x80, 0x9F), st.binary(max_size=60)).map(
     lambda parts: bytes([parts[0]]) + parts[1]
 ))  # fmt: skip
-def test_whatever_is_taken_for_one_is_one_or_is_nothing(data: bytes) -> None:
+def test_bytes_recognized_as_an_application_command_are_one_or_are_malformed(data: bytes) -> None:
     if is_app_command(data):
         try:
             assert isinstance(RECORDS.decode_untrusted(data), AppCommand)

@@ -22,7 +22,7 @@ values = st.recursive(
     st.lists(values, max_size=300), st.binary(max_size=20), st.lists(st.binary(max_size=20), max_size=5), st.data()
 )
 @pytest.mark.slow
-def test_it_is_the_length_and_plain_cbor_and_the_machine_s_pieces_however_they_are_cut(tables, first, rest, data):
+def test_a_snapshot_is_length_cbor_and_state_chunks_however_it_is_split(tables, first, rest, data):
     whole = b"".join(framed(tables, first, iter(rest)))
     coded = cbor2.dumps(tables)
     assert whole == len(coded).to_bytes(4, "little") + coded + first + b"".join(rest)
@@ -34,13 +34,13 @@ def test_it_is_the_length_and_plain_cbor_and_the_machine_s_pieces_however_they_a
     assert beyond + b"".join(chunks) == first + b"".join(rest)
 
 
-def test_long_arrays_have_the_heads_that_the_rfc_gives_them():
+def test_long_arrays_have_standard_cbor_headers():
     for length in (23, 24, 255, 256, 65_535, 65_536):
         tables = [[0] * length]
         assert b"".join(framed(tables, b"", iter([])))[4:] == cbor2.dumps(tables)
 
 
-def test_large_tables_are_coded_a_little_at_a_time():
+def test_large_tables_are_encoded_incrementally():
     """Ten members with 128 replies of 64 KiB each are the most that the client session table holds."""
     tables = [[[member, [[number, bytes(65_536)] for number in range(128)]] for member in range(10)]]
     sizes = [len(piece) for piece in framed(tables, b"", iter([]))]

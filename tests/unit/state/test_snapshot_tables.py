@@ -33,7 +33,7 @@ SPOILT: dict[str, Callable[[list[Any]], object]] = {
 
 
 @pytest.mark.parametrize("how", SPOILT)
-def test_tables_that_break_a_rule_are_refused_and_nothing_is_changed(how: str) -> None:
+def test_invalid_tables_are_rejected_and_change_nothing(how: str) -> None:
     replica, machine = founded()
     tables = tables_of(replica)
     SPOILT[how](tables)
@@ -46,12 +46,12 @@ def test_tables_that_break_a_rule_are_refused_and_nothing_is_changed(how: str) -
 
 
 @pytest.mark.parametrize("content", [b"", b"\1", b"\xff\xff\xff\xff", b"\1\0\0\0\xf6", b"\1\0\0\0\x80"])
-def test_what_is_no_snapshot_at_all_is_refused(content: bytes) -> None:
+def test_data_that_is_not_a_snapshot_is_rejected(content: bytes) -> None:
     with pytest.raises(MalformedBytes):
         Replica(Tally()).restore(LogIndex(9), [content])
 
 
-def test_what_was_written_is_read() -> None:
+def test_snapshot_tables_round_trip() -> None:
     replica, _ = founded()
     other = Replica(Tally())
     other.restore(LogIndex(1), replica.snapshot())

@@ -94,12 +94,12 @@ def version_of(replica: Replica) -> int:
 # --- compatibility checks ---
 
 
-def test_every_kind_of_record_and_action_says_which_level_brought_it() -> None:
+def test_every_record_and_action_type_has_a_minimum_feature_level() -> None:
     assert {*RECORDS.kinds.values(), *ACTIONS.kinds.values()} == set(MIN_LEVEL)
     assert max(MIN_LEVEL.values()) == FEATURE_LEVEL, "a level that brings nothing, or a kind of a level to come"
 
 
-def test_no_kind_ever_comes_with_another_level_than_it_came_with() -> None:
+def test_the_feature_level_of_existing_types_never_changes() -> None:
     assert {kind.__name__ for kind, level in MIN_LEVEL.items() if level == 1} == {
         "CloseInvite",
         "NewSecrets",
@@ -108,7 +108,7 @@ def test_no_kind_ever_comes_with_another_level_than_it_came_with() -> None:
     }
 
 
-def test_what_is_appended_without_asking_is_known_to_all() -> None:
+def test_types_appended_without_a_feature_check_have_level_zero() -> None:
     for kind in (
         Founding,
         AppCommand,
@@ -122,7 +122,7 @@ def test_what_is_appended_without_asking_is_known_to_all() -> None:
         assert MIN_LEVEL[kind] == 0
 
 
-def test_a_newer_kind_waits_for_the_level_and_says_for_whom() -> None:
+def test_the_feature_gate_error_names_the_members_that_must_update() -> None:
     behind, ahead = MemberInfo(B, "Bob", (), Versions(level=0)), MemberInfo(A, "Ada", ())
     cluster_info = ClusterInfo(
         ClusterId(b"c" * 16), Generation(b"g" * 16), (SECRETS,), {A: ahead, B: behind}, {}, level=0
@@ -142,7 +142,7 @@ def test_a_newer_kind_waits_for_the_level_and_says_for_whom() -> None:
         (WitnessMachine(), (VERSION_MAX, 1)),
     ],
 )
-def test_a_machine_says_what_it_knows(machine: object, known: tuple[int, int]) -> None:
+def test_versions_are_read_from_the_state_machine(machine: object, known: tuple[int, int]) -> None:
     found = versions.versions_of(machine, 7)  # type: ignore[arg-type]
     assert found == Versions(*known, level=7)
 
@@ -158,12 +158,12 @@ def test_a_machine_says_what_it_knows(machine: object, known: tuple[int, int]) -
         SimpleNamespace(oldest_version=0),
     ],
 )
-def test_a_machine_that_says_nonsense_is_told_so(machine: object) -> None:
+def test_invalid_state_machine_versions_raise_usage_error(machine: object) -> None:
     with pytest.raises(UsageError, match=r"must be integers with 1 <= oldest_version <= version <= 65535"):
         versions.versions_of(machine, 1)  # type: ignore[arg-type]
 
 
-def test_the_reason_names_both_versions_and_fits_into_a_refusal() -> None:
+def test_the_incompatibility_message_names_both_versions_and_fits_in_a_refusal() -> None:
     for said, played, words in (
         (Versions(1, 1), (2, 1), "uses rules version 2, but this program supports version 1; update the game"),
         (Versions(3, 2), (4, 1), "uses rules version 4, but this program supports versions 2 to 3; update"),
@@ -178,7 +178,7 @@ def test_the_reason_names_both_versions_and_fits_into_a_refusal() -> None:
     )
 
 
-def test_a_library_of_an_older_level_does_not_know_the_newer_kinds() -> None:
+def test_an_older_feature_level_cannot_decode_newer_types() -> None:
     newer = {kind for kind, level in MIN_LEVEL.items() if level > 0}
     old = versions.kinds_of(0)
     assert not newer & {*old.records.kinds.values(), *old.actions.kinds.values()}
@@ -187,7 +187,7 @@ def test_a_library_of_an_older_level_does_not_know_the_newer_kinds() -> None:
     assert versions.kinds_of(FEATURE_LEVEL).action(ACTIONS.encode(CloseInvite(b"i"))) == CloseInvite(b"i")
 
 
-async def test_a_file_that_a_newer_program_has_written_is_not_changed_by_an_older_one(tmp_path: Path) -> None:
+async def test_an_older_program_leaves_a_newer_storage_file_unchanged(tmp_path: Path) -> None:
     path = tmp_path / "game.db"
     async with member(Rules(1, 2), storage=path, found=True) as founder:
         await founder.request(b"x")
@@ -205,19 +205,19 @@ async def test_a_file_that_a_newer_program_has_written_is_not_changed_by_an_olde
 # --- upgrades ---
 
 
-def test_a_cluster_begins_with_what_its_founder_knows() -> None:
+def test_a_cluster_starts_at_the_newest_version_that_its_creator_supports() -> None:
     replica = Log(Versions(3, 1)).then(b"x").applied_by(Replica(machine := Rules(1, 3)))
     assert version_of(replica) == 3
     assert machine.items == ["to 2", "to 3", "x by 3"], "the first state is that of the oldest version"
 
 
-def test_commands_are_applied_by_the_version_of_their_time() -> None:
+def test_each_command_is_applied_under_the_version_in_effect_at_its_index() -> None:
     log = Log(Versions(1, 1)).then(b"x", UpdateAddresses(info(A, 1, 3)), b"y", UpgradeVersion(3, 1), b"z")
     log.applied_by(Replica(machine := Rules(1, 3)))
     assert machine.items == ["x by 1", "y by 1", "to 2", "to 3", "z by 3"]
 
 
-def test_a_version_is_raised_as_far_as_all_members_know_it() -> None:
+def test_an_upgrade_stops_at_the_newest_version_that_all_members_support() -> None:
     log = Log(Versions(1, 1)).then(
         Admit(info(B, 1, 2), b""), UpdateAddresses(info(A, 1, 4)), UpgradeVersion(4, 1), b"x"
     )
@@ -225,7 +225,7 @@ def test_a_version_is_raised_as_far_as_all_members_know_it() -> None:
     assert version_of(replica) == 2 and machine.items == ["to 2", "x by 2"]
 
 
-def test_who_went_back_to_an_older_program_in_time_keeps_the_version() -> None:
+def test_a_downgrade_before_the_upgrade_entry_keeps_the_version() -> None:
     log = Log(Versions(1, 1)).then(
         UpdateAddresses(info(A, 1, 2)), UpdateAddresses(info(A, 1, 1)), UpgradeVersion(2, 1), b"x"
     )
@@ -233,7 +233,7 @@ def test_who_went_back_to_an_older_program_in_time_keeps_the_version() -> None:
     assert machine.items == ["x by 1"]
 
 
-def test_a_version_is_raised_once_though_two_hosts_raised_it_and_never_lowered() -> None:
+def test_a_duplicate_upgrade_is_applied_once_and_the_version_never_decreases() -> None:
     log = Log(Versions(2, 1)).then(
         UpdateAddresses(info(A, 1, 3)), UpgradeVersion(3, 1), UpgradeVersion(3, 1), UpgradeVersion(1, 0), b"x"
     )
@@ -242,7 +242,7 @@ def test_a_version_is_raised_once_though_two_hosts_raised_it_and_never_lowered()
     assert replica.cluster_info is not None and replica.cluster_info.level == FEATURE_LEVEL
 
 
-def test_nobody_is_raised_above_what_somebody_still_plays() -> None:
+def test_the_upgrade_target_is_a_version_that_every_member_supports() -> None:
     log = Log(Versions(3, 1)).then(Admit(info(B, 3, 5), b""), UpdateAddresses(info(A, 1, 4)))
     assert _known(log.applied_by(Replica(Rules(1, 5)))) == UpgradeVersion(4, 1)
     log.then(UpdateAddresses(info(B, 5, 5)))
@@ -254,7 +254,7 @@ def _known(replica: Replica) -> UpgradeVersion:
     return replica.cluster_info.supported_by_all()
 
 
-def test_an_old_program_stops_at_the_entry_that_it_cannot_follow_with_its_state_as_it_was() -> None:
+def test_an_old_program_stops_at_an_unsupported_upgrade_with_its_state_intact() -> None:
     log = Log(Versions(1, 1)).then(b"x", UpdateAddresses(info(A, 1, 2)), UpgradeVersion(2, 1), b"y")
     replica = Replica(machine := Rules(1, 1))
     with pytest.raises(WrongVersion, match="uses rules version 2, but this program supports version 1"):
@@ -286,7 +286,7 @@ STEPS = st.lists(
 
 
 @given(STEPS, st.integers(1, 4), st.integers(0, 14))
-def test_every_program_that_can_follow_comes_to_the_same_state_by_entries_and_by_a_snapshot(
+def test_compatible_programs_reach_the_same_state_from_the_log_or_a_snapshot(
     steps: list[SystemAction | bytes], known: int, restored_at: int
 ) -> None:
     log = Log(Versions(1, 1)).then(Admit(info(B, 1, 1), b""), *steps)
@@ -312,7 +312,7 @@ def raised() -> tuple[Log, Replica]:
     return log, log.applied_by(Replica(Rules(1, 2)))
 
 
-def test_a_snapshot_holds_what_is_played_and_what_all_members_know() -> None:
+def test_a_snapshot_holds_the_cluster_version_and_every_members_versions() -> None:
     log, replica = raised()
     restored = Replica(machine := Rules(1, 2))
     restored.restore(replica.applied_index, replica.snapshot())
@@ -321,7 +321,7 @@ def test_a_snapshot_holds_what_is_played_and_what_all_members_know() -> None:
     assert machine.items == ["x by 1", "to 2", "y by 2", "z by 2"]
 
 
-def test_a_snapshot_that_only_newer_programs_understand_is_refused_before_anything_is_touched() -> None:
+def test_a_snapshot_with_a_newer_rules_version_is_rejected_before_any_change() -> None:
     _, replica = raised()
     old = Log(Versions(1, 1)).then(b"mine").applied_by(Replica(machine := Rules(1, 1)))
     with pytest.raises(WrongVersion, match="uses rules version 2"):
@@ -329,7 +329,7 @@ def test_a_snapshot_that_only_newer_programs_understand_is_refused_before_anythi
     assert machine.items == ["mine by 1"] and old.applied_index == 2
 
 
-def test_a_snapshot_of_a_level_to_come_is_refused_whatever_else_is_in_it() -> None:
+def test_a_snapshot_with_a_future_feature_level_is_rejected_whatever_it_contains() -> None:
     """A future snapshot may have more and longer tables, but the rules version and feature level keep their
     positions.
     """
