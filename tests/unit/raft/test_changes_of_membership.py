@@ -1,4 +1,4 @@
-"""Changes of membership in the core (Raft, 6), and what others got wrong there."""
+"""Membership changes in the Raft core (Raft, 6). A "symptom" cites a bug in another Raft implementation."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def test_nothing_changes_before_the_own_no_op_is_committed():
 
 
 def test_one_change_at_a_time():
-    """Symptoms: legal refused and illegal admitted (etcd-io/raft#80)."""
+    """Symptoms: valid changes rejected and invalid ones accepted (etcd-io/raft#80)."""
     leader = Bench(A).lead()
     assert change(leader, (A, B)) is not None
     assert change(leader, (A, C)) is None and change(leader, (A, B, C), (D,)) is None
@@ -65,7 +65,7 @@ def test_one_change_at_a_time():
 
 
 def test_a_joint_membership_is_left_once_and_by_itself():
-    """Symptom: several entries that leave it are proposed (etcd-io/raft bd3c759)."""
+    """Symptom: the entry that leaves the joint membership is proposed several times (etcd-io/raft bd3c759)."""
     leader = Bench(A).lead()
     change(leader, (A, B))
     leader.propose()
@@ -91,18 +91,19 @@ def test_a_joint_entry_needs_both_halves():
 
 
 def test_no_change_under_which_the_lease_would_not_hold():
-    """design.md, section 4."""
     leader = Bench(A).lead((B,))
     assert change(leader, (A, C)) is None, "C has promised nothing"
 
 
 def test_a_leader_does_not_remove_itself():
-    """Symptoms: etcd-io/raft#79, #83; etcd-io/etcd#10563: it hands over first."""
+    """The leader hands over first. Symptoms: etcd-io/raft#79, #83; etcd-io/etcd#10563."""
     assert change(Bench(A).lead(), (B, C)) is None
 
 
 def test_shrinking_to_one_voter_commits():
-    """Symptom: hangs: a lower quorum is not looked at again (etcd-io/etcd#4246, NuRaft#488, raft-rs#363)."""
+    """Symptom: a hang because the commit index is not rechecked when the quorum shrinks (etcd-io/etcd#4246,
+    NuRaft#488, raft-rs#363).
+    """
     leader = Bench(A).lead()
     change(leader, (A,))
     answer(leader, B, C)
@@ -141,7 +142,7 @@ def test_progress_of_those_who_stay_is_kept():
 
 
 def test_an_answer_of_a_removed_member_does_nothing():
-    """Symptom: an answer that was under way (etcd-io/raft#79)."""
+    """Symptom: a response was still in flight when its sender was removed (etcd-io/raft#79)."""
     leader = Bench(A).lead()
     change(leader, (A, B))
     answer(answer(leader, B, C), B)

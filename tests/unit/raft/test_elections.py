@@ -1,4 +1,7 @@
-"""Standing and voting (Raft, 5.2 and 5.4.1; pre-vote: dissertation, 9.6), and what others got wrong there."""
+"""Campaigning, voting (Raft, 5.2 and 5.4.1) and pre-vote (dissertation, 9.6).
+
+A "symptom" cites a bug in another Raft implementation.
+"""
 
 from __future__ import annotations
 
@@ -61,9 +64,10 @@ def test_a_candidate_asks_all_others_while_its_own_vote_is_written_and_wins_with
 
 
 def test_a_candidate_asks_for_votes_with_a_log_that_no_crash_shortens():
-    """Found by exploring: a crash lost the entries and the own vote, and the member stood in the same term again.
+    """Regression test for a bug found by state-space exploration.
 
-    A late vote for the longer log then made it leader with the shorter one, without an entry that was committed.
+    A crash lost the candidate's entries and its own vote, and it campaigned in the same term again. A late vote
+    for the longer log then elected it with the shorter log, which lacked a committed entry.
     """
     member = Bench(A, timing=replace(TIMING, write_stall_s=FAR)).at(FAR)
     member.disk_is_slow = True
@@ -112,7 +116,9 @@ def test_a_vote_survives_a_crash_with_its_term():
     [((3, 2), True), ((4, 2), True), ((2, 3), True), ((2, 2), False), ((9, 1), False), ((1, 9), True)],
 )
 def test_only_a_log_at_least_as_up_to_date_gets_the_vote(last, granted):
-    """Raft, 5.4.1: compared as a pair, term first; symptom: nobody can win (openraft a48a3282)."""
+    """Raft, 5.4.1: logs are compared by last term, then last index. Symptom: no candidate can win (openraft
+    a48a3282).
+    """
     member = Bench(B, log=log_of(1, 2, 2)).oversleep(FAR)
     assert member.get(A, pre_vote(5, last)).last(PreVoteResponse).granted is granted
     assert member.get(A, vote(5, last)).last(VoteResponse).granted is granted
@@ -142,7 +148,7 @@ def test_a_higher_term_in_an_answer_ends_leading(kind):
 
 
 def test_a_pre_vote_changes_nothing_in_who_grants_it():
-    """Symptoms: voted_for cleared (canonical/raft#196); the election put off (hashicorp/raft#609)."""
+    """Symptoms: voted_for is cleared (canonical/raft#196); the election timer is reset (hashicorp/raft#609)."""
     member = Bench(B, term=4, voted_for=A).oversleep(FAR)
     due, writes = member.effects.deadline, len(member.writes)
     assert member.get(C, pre_vote(9)).last(PreVoteResponse).granted
@@ -151,7 +157,7 @@ def test_a_pre_vote_changes_nothing_in_who_grants_it():
 
 
 def test_answers_to_pre_votes_are_no_votes():
-    """Symptom: pre-vote answers taken for votes (canonical/raft#196)."""
+    """Symptom: pre-vote responses are counted as votes (canonical/raft#196)."""
     member = pre_yes(Bench(A).at(FAR).stand(), B)
     member.get(C, PreVoteResponse(Term(1), Term(2), True))
     assert member.core.role is Role.CANDIDATE
@@ -166,7 +172,9 @@ def test_answers_of_an_overlapping_round_do_nothing_to_a_leader():
 
 
 def test_a_member_behind_in_terms_is_answered_so_that_it_can_follow():
-    """Symptom: no leader for ever: answers of an old term are ignored (etcd-io/etcd#8243, canonical/raft#279)."""
+    """Symptom: no leader is ever elected because messages with an old term are ignored (etcd-io/etcd#8243,
+    canonical/raft#279).
+    """
     ahead = Bench(B, term=7).oversleep(FAR)
     answer = ahead.get(A, pre_vote(2)).last(PreVoteResponse)
     assert (answer.term, answer.request_term, answer.granted, answer.retry_after_s) == (7, 2, False, 0.0)
@@ -177,13 +185,13 @@ def test_a_member_behind_in_terms_is_answered_so_that_it_can_follow():
 
 
 def test_a_lagging_voter_grants_with_the_term_that_was_asked():
-    """Symptom: as above, the other way round (etcd-io/etcd#8243)."""
+    """Symptom: no leader is elected when the voter is the one with the old term (etcd-io/etcd#8243)."""
     answer = Bench(B, term=1).oversleep(FAR).get(A, pre_vote(9)).last(PreVoteResponse)
     assert answer.granted and answer.request_term == 9
 
 
 def test_the_grant_of_a_voter_that_is_behind_counts():
-    """Symptom: as above (etcd-io/etcd#8243): its answer bears its own, lower term."""
+    """The response carries the voter's own, lower term. Symptom: such grants are ignored (etcd-io/etcd#8243)."""
     member = Bench(A, term=7).at(FAR).stand()
     member.get(B, PreVoteResponse(Term(1), Term(8), granted=True))
     assert member.core.role is Role.CANDIDATE and member.core.term == 8
@@ -218,9 +226,10 @@ def test_the_former_leaders_pre_vote_is_granted_like_any_other():
 
 
 def test_followers_of_a_useless_leader_elect_another():
-    """Symptom: who still hears a leader without quorum refuses (cockroachdb/cockroach#107060, #92089).
+    """Symptom: members still in contact with a leader that has no quorum refuse to vote
+    (cockroachdb/cockroach#107060, #92089).
 
-    A leader that too few answer steps down by itself, and its promises end with its heartbeats.
+    Here, a leader with too few responses steps down. Its heartbeats stop, so the promises to it expire.
     """
     useless = Bench(A).lead().keep_lease(0.5)
     assert useless.core.role is not Role.LEADER
@@ -286,14 +295,16 @@ def test_a_learner_never_stands():
 
 
 def test_a_learner_that_must_vote_does():
-    """Symptom: no leader: the learner has not seen that it was promoted (etcd-io/raft abb533c, raft-rs#58)."""
+    """Symptom: no leader is elected because a learner has not yet seen its promotion (etcd-io/raft abb533c,
+    raft-rs#58).
+    """
     membership = Membership(frozenset((A, B)), learners=frozenset((C,)))
     learner = Bench(C, log=log_of(1, membership=membership)).oversleep(FAR)
     assert learner.get(A, vote(3)).last(VoteResponse).granted
 
 
 def test_who_stands_last_leads_all_the_same_where_nobody_else_can():
-    """Symptom: stuck when the member of priority zero alone holds the log (NuRaft#436)."""
+    """Symptom: the cluster is stuck when only a member of priority zero has the full log (NuRaft#436)."""
     member = Bench(A, log=log_of(1, 1, 1)).oversleep(FAR)
     member.core.deprioritize(FAR + 1000.0)
     member.get(C, beat(1)).stand().get(B, PreVoteResponse(Term(1), Term(2), True))
@@ -308,7 +319,7 @@ def test_a_newcomer_without_a_log_never_stands():
 
 
 def test_a_disk_that_hangs_keeps_a_member_from_standing_and_when_it_is_done_it_stands():
-    """design.md, section 4: a member with a write pending for 250 ms does not stand."""
+    """A disk counts as stalled once a write has been pending for 250 ms."""
     member = Bench(A, disk_is_slow=True).oversleep(FAR).get(B, append(2, (1, 1), 2))
     member.sent.clear()
     member.oversleep(FAR + 0.3).tick()
@@ -318,7 +329,7 @@ def test_a_disk_that_hangs_keeps_a_member_from_standing_and_when_it_is_done_it_s
 
 
 def test_a_single_voter_needs_its_own_vote_to_be_durable():
-    """Symptoms: completion of an older term counted (openraft#1960)."""
+    """Symptom: a write completion from an older term is counted as the vote (openraft#1960)."""
     lone = Bench(A, log=log_of(1, membership=Membership(frozenset((A,)))), disk_is_slow=True).at(0.15)
     assert lone.core.role is Role.CANDIDATE
     lone.finish_writes()
@@ -328,7 +339,9 @@ def test_a_single_voter_needs_its_own_vote_to_be_durable():
 
 
 def test_an_earlier_write_that_is_done_is_not_the_own_vote():
-    """Symptom: completion of an older term counted (openraft#1960); here entries that a leader had sent."""
+    """Symptom: a write completion from an older term is counted (openraft#1960). Here that write holds a leader's
+    entries.
+    """
     member = Bench(A, disk_is_slow=True).oversleep(FAR).get(B, append(1, (1, 1), 1))
     earlier = member.writes[-1].number
     pre_yes(member.stand(), B)
@@ -344,7 +357,7 @@ def test_a_restarted_member_stands_soon():
 
 
 def test_a_voter_whose_disk_hangs_is_asked_again_later():
-    """Else it would be asked for a vote that it cannot store in time, in one term after the other."""
+    """Otherwise the voter would be asked, term after term, for a vote that it cannot store in time."""
     voter = Bench(B, disk_is_slow=True, now=FAR).get(A, append(1, (1, 1), 1)).oversleep(FAR + 1)
     answer = voter.get(C, pre_vote(2)).last(PreVoteResponse)
     assert not answer.granted and answer.retry_after_s > 0
@@ -352,7 +365,7 @@ def test_a_voter_whose_disk_hangs_is_asked_again_later():
 
 
 def test_votes_that_came_too_late_are_waited_for_longer_the_next_time():
-    """Where a disk takes longer than a candidacy lasts, nobody could ever be elected."""
+    """Otherwise no candidate could ever win if disk writes take longer than an election round."""
     candidate = Bench(A)
     lasted = []
     for _ in range(3):
@@ -370,7 +383,9 @@ def test_votes_that_came_too_late_are_waited_for_longer_the_next_time():
 
 @pytest.mark.parametrize(("me", "yields"), [(A, False), (B, True)])
 def test_who_waits_for_anothers_promise_lets_a_better_rank_stand_first(me, yields):
-    """Two members wait for one to end its promise, which may stand then: asking at that moment makes a duel."""
+    """The other member may campaign as soon as its promise expires, so a retry at that moment would split the
+    vote.
+    """
     membership = Membership(frozenset((A, B)))
     other = B if me == A else A
     member = Bench(me, log=log_of(1, membership=membership)).oversleep(FAR).tick()
@@ -384,7 +399,9 @@ def test_who_waits_for_anothers_promise_lets_a_better_rank_stand_first(me, yield
 
 
 def test_duels_end_because_waits_differ():
-    """Symptom: timers in lock-step (openraft 5e15946d): rank and dice both part them."""
+    """Symptom: election timers run in lockstep (openraft 5e15946d). Here, both rank and randomness separate
+    them.
+    """
     dues = set()
     for me in (A, B, C):
         member = Bench(me).at(FAR).get(A if me != A else B, beat(2))
@@ -400,7 +417,6 @@ def test_a_duelling_candidate_of_a_lower_term_follows_the_higher():
 
 
 def test_a_late_own_vote_does_nothing_after_a_lost_election():
-    """Scenario: late self-vote after a lost election."""
     member = Bench(A).at(FAR).stand()
     member.disk_is_slow = True
     pre_yes(member, B)
@@ -453,21 +469,25 @@ def test_retried_pre_votes_do_not_flood():
 
 
 def test_a_removed_member_with_a_higher_term_stops_no_leader_by_asking():
-    """Symptom: a non-voter with a higher term makes leaders step down for ever (hashicorp/raft#524 to #526)."""
+    """Symptom: a non-voter with a higher term keeps forcing leaders to step down (hashicorp/raft#524 to #526)."""
     leader = Bench(A).lead()
     leader.get(D, pre_vote(99), vote(99))
     assert leader.core.role is Role.LEADER and leader.core.term == 2 and not leader.stops
 
 
 def test_a_voter_that_the_leader_cannot_hear_does_not_depose_it():
-    """Symptom: a leader cut from one voter that the rest still reach (cockroachdb/cockroach#92089)."""
+    """Symptom: the leader is cut off from one voter that the other members can still reach
+    (cockroachdb/cockroach#92089).
+    """
     leader = Bench(A).lead().keep_lease(0.3, B)
     leader.get(C, pre_vote(3), vote(3))
     assert leader.core.role is Role.LEADER and not leader.keep_lease(0.5, B).stops
 
 
 def test_a_vote_in_a_term_that_was_known_before_is_stored_too():
-    """Symptom: a vote given twice around a crash (willemt/raft#47): nothing but the vote has changed here."""
+    """Symptom: a member votes twice across a crash (willemt/raft#47). Here, the vote is the only state that
+    changes.
+    """
     member = Bench(B, term=5, disk_is_slow=True).oversleep(FAR).get(A, vote(5))
     assert not member.take(VoteResponse)
     state = member.writes[-1].hard_state
@@ -475,7 +495,9 @@ def test_a_vote_in_a_term_that_was_known_before_is_stored_too():
 
 
 def test_a_lost_vote_does_not_wait_for_the_dead():
-    """Two of three stand at once, the third is dead: a quarter of a second of silence followed each such vote."""
+    """Two of three members campaign at once while the third is down. Waiting for it would cost 250 ms each
+    time.
+    """
     member = pre_yes(Bench(A).at(FAR).stand(), B)
     assert member.core.role is Role.CANDIDATE
     member.get(B, VoteResponse(member.core.term, member.core.term, False))
@@ -484,21 +506,21 @@ def test_a_lost_vote_does_not_wait_for_the_dead():
 
 
 def test_a_vote_that_the_living_can_still_win_is_kept_up():
-    """C was silent in the pre-vote; D and E, who spoke, may only have slow disks."""
+    """C did not respond to the pre-vote. D and E did, so their votes may only be delayed by slow disks."""
     five = Membership(frozenset((A, B, C, D, E)))
     member = pre_yes(Bench(A, log=log_of(1, membership=five)).at(FAR).stand(), B, D)
     assert member.core.role is Role.CANDIDATE
-    member.get(E, PreVoteResponse(Term(1), member.core.term, True))  # too late to count, but a sign of life
+    member.get(E, PreVoteResponse(Term(1), member.core.term, True))  # too late to count, but shows that E is alive
     member.get(B, VoteResponse(member.core.term, member.core.term, False))
     member.at(member.now + 0.1)
     assert member.core.role is Role.CANDIDATE
 
 
-# --- members that are far apart ---
+# --- high latency ---
 
 
 def expiry(bench: Bench) -> float:
-    """Stand, and see how long the round of pre-votes is kept up without an answer."""
+    """Start a campaign, and measure how long the pre-vote round lasts without any response."""
     began = bench.stand().now
     while bench.core.role is Role.PRE_CANDIDATE:
         bench.at(bench.effects.deadline)
@@ -506,7 +528,7 @@ def expiry(bench: Bench) -> float:
 
 
 def test_answers_that_miss_their_round_make_the_next_one_longer():
-    """Symptom: no host at all where a round trip takes longer than the promises of a LAN."""
+    """Otherwise there would never be a host if the round-trip time exceeds the promise length of a LAN."""
     bench = Bench(A, now=FAR)
     assert expiry(bench) == pytest.approx(TIMING.promise_s)
     refusal = PreVoteResponse(bench.core.term, Term(bench.core.term + 1), False, 0.05)
@@ -515,7 +537,7 @@ def test_answers_that_miss_their_round_make_the_next_one_longer():
 
 
 def test_rounds_are_short_again_once_somebody_leads():
-    """A cut link or a pause may have been all that made the answers late."""
+    """The late responses may have been caused by a temporary partition or pause."""
     bench = Bench(A, now=FAR)
     expiry(bench)
     bench.get(B, PreVoteResponse(bench.core.term, Term(bench.core.term + 1), False, 0.05))

@@ -1,4 +1,7 @@
-"""What a follower does with appends that come twice, late, early or from another history (Raft, 5.3)."""
+"""How a follower handles duplicated, late, out-of-order and conflicting appends (Raft, 5.3).
+
+A "symptom" cites a bug in another Raft implementation.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,9 @@ def test_conflicting_entries_are_deleted_with_all_that_follow():
 
 
 def test_a_matching_suffix_is_not_truncated_by_a_late_append():
-    """Symptom: a duplicate drops what came after it (hashicorp/raft 0f31a01, openraft 9540c904, raftos#26)."""
+    """Symptom: a duplicate append truncates later entries (hashicorp/raft 0f31a01, openraft 9540c904,
+    raftos#26).
+    """
     first, second = append(2, (1, 1), 2), append(2, (2, 2), 2, 2)
     bench = follower(1).get(A, first, second)
     bench.get(A, first, append(2, (1, 1)))
@@ -80,7 +85,7 @@ def test_an_early_append_that_overlaps_closes_the_gap_too():
 
 
 def test_overtaken_early_appends_do_not_fill_the_room_for_new_ones():
-    """Symptom: after some reordering no early append is kept any more, as long as the term lasts."""
+    """Otherwise, after some reordering, no out-of-order append would be buffered for the rest of the term."""
     bench = follower(1)
     for n in range(BUFFERED_MESSAGES_MAX):
         bench.get(A, append(2, (2 + n, 2), 2))
@@ -137,7 +142,7 @@ def test_a_commit_notice_of_an_old_term_changes_nothing():
 
 
 def test_an_answer_waits_until_its_entries_are_durable():
-    """Symptom: acknowledged and then lost (PySyncObj#84; openraft docs io_ordering)."""
+    """Symptom: entries are acknowledged and then lost (PySyncObj#84; openraft docs io_ordering)."""
     bench = follower(1, disk_is_slow=True).get(A, append(2, (1, 1), 2))
     assert not bench.take(AppendResponse)
     assert bench.finish_writes().last(AppendResponse).index == 2
@@ -183,13 +188,15 @@ def rounds_answered_at_once(bench: Bench, rounds) -> list[int]:
 
 @pytest.mark.parametrize("term", [1, 2], ids=["in a new term", "in a known term"])
 def test_of_the_heartbeats_that_waited_through_a_pause_few_are_answered_and_the_newest_is(term):
-    """The leader would have to read all the answers before that of another member, on which its lease depends."""
+    """Otherwise the leader would have to read all these responses before another member's, which its lease depends
+    on.
+    """
     answered = rounds_answered_at_once(follower(1, term=term), range(1, 65))
     assert len(answered) <= 5 and answered[-1] == 64
 
 
 def test_a_few_heartbeats_that_come_together_are_all_answered():
-    """The leader takes a round without an answer for a lost datagram."""
+    """The leader treats an unanswered heartbeat as a lost datagram."""
     assert rounds_answered_at_once(follower(1, term=2), (1, 2, 3, 4)) == [1, 2, 3, 4]
 
 
@@ -198,7 +205,9 @@ def test_a_heartbeat_that_was_overtaken_does_not_take_the_answer_of_a_newer_one_
 
 
 def test_a_heartbeat_never_makes_a_short_log_look_reverted():
-    """Symptom: a heartbeat whose place is the commit index fakes a reversion (openraft#1500)."""
+    """Symptom: a heartbeat that uses the commit index as its log position makes the log appear to have lost
+    entries (openraft#1500).
+    """
     bench = follower(1).get(A, beat(2, commit=50))
     assert bench.core.commit_index == 1 and not bench.take(AppendResponse)
 
@@ -214,7 +223,7 @@ def test_much_that_is_committed_at_once_is_applied_in_parts_and_nobody_waits_for
 
 
 def test_two_leaders_in_one_term_are_a_mistake_of_our_own_and_stop_the_member():
-    """Symptom: tolerated instead of stopped (eBay/NuRaft#531)."""
+    """This can only be a bug. Symptom: the member tolerates two leaders instead of stopping (eBay/NuRaft#531)."""
     leader = Bench(A).lead()
     with pytest.raises(AssertionError):
         leader.get(B, beat(leader.core.term))
@@ -228,7 +237,7 @@ def test_a_committed_entry_is_never_replaced():
 
 
 def test_doubled_messages_change_nothing():
-    """Everything may come twice (UDP)."""
+    """UDP can duplicate any message."""
     bench = follower(1)
     for message in (beat(2), append(2, (1, 1), 2, 2, commit=3), CommitNotice(Term(2), LogIndex(3)), vote(2)):
         bench.get(A, message)
@@ -265,7 +274,7 @@ FIGURE_7 = {
 
 @pytest.mark.parametrize("name", "abcdef")
 def test_a_new_leader_makes_every_log_of_figure_7_equal_to_its_own(name):
-    """Raft, 5.3, figure 7; as many round trips as there are differing terms, not entries."""
+    """Raft, 5.3, figure 7. The repair takes one round trip per conflicting term, not one per entry."""
     leader = Bench(A, log=log_of(*FIGURE_7["leader"]), term=7).win()
     other = Bench(C, log=log_of(*FIGURE_7[name]), term=7).oversleep(FAR)
     rounds = 0
@@ -297,7 +306,7 @@ def test_back_up_finds_the_last_place_of_no_later_term(terms, index, term, compa
 
 @given(logs, logs)
 def test_probing_always_comes_to_an_end(ours, theirs):
-    """Both sides step back over whole conflicting terms until they agree; they never go round in circles."""
+    """Both sides skip back over whole conflicting terms until they agree, and never loop."""
     leader, other = Log(None, log_of(*ours)), Log(None, log_of(*theirs))
     place, steps = leader.last_index, 0
     while place and other.term_at(place) != leader.term_at(place):
@@ -317,7 +326,9 @@ def test_the_founding_membership_counts_from_the_moment_it_is_appended():
 
 
 def test_a_newcomer_without_a_log_forgets_a_leader_that_went_silent():
-    """Found by the simulation: it never stands, and else it would never ask the others who leads now."""
+    """The joiner never campaigns, so it would otherwise never ask the others for the new leader. Found by
+    simulation.
+    """
     newcomer = Bench(D, log=[]).get(A, beat(1))
     assert newcomer.core.leader == A
     newcomer.at(newcomer.now + 0.9)
@@ -339,7 +350,9 @@ def test_a_newcomer_without_a_log_forgets_a_leader_that_went_silent():
     ],
 )
 def test_an_append_whose_entries_do_not_follow_each_other_is_not_heard(entries):
-    """Found by fuzzing: half of it was in the log before the other half was looked at. No leader sends that."""
+    """No correct leader sends this. Fuzzing found that some entries were appended before the rest were
+    validated.
+    """
     bench = follower(1)
     bench.get(A, AppendEntries(Term(2), LogIndex(1), Term(1), entries, LogIndex(3)))
     assert bench.terms == [1] and bench.core.term == 1

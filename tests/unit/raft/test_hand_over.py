@@ -1,4 +1,7 @@
-"""Handing over, and what the application is told (design.md, section 4; dissertation, 3.10)."""
+"""Leadership transfer (dissertation, 3.10), and the effects that start and stop a host session.
+
+A "symptom" cites a bug in another Raft implementation.
+"""
 
 from __future__ import annotations
 
@@ -86,7 +89,7 @@ def test_a_slow_target_is_waited_for_while_play_goes_on():
 
 
 def test_a_target_that_never_catches_up_is_given_up_and_the_tenure_goes_on():
-    """Symptoms: the flag is not cleared (hashicorp/raft#493); the pause of writes never lifted (NuRaft#659)."""
+    """Symptoms: the transfer flag is never cleared (hashicorp/raft#493); writes stay paused (NuRaft#659)."""
     leader = host()
     for _ in range(100):
         leader.propose()
@@ -99,10 +102,12 @@ def test_a_target_that_never_catches_up_is_given_up_and_the_tenure_goes_on():
 
 @pytest.mark.parametrize("target", [A, D, E])
 def test_nobody_hands_over_to_itself_a_learner_or_a_stranger(target):
-    """Symptoms: leadership given to a learner (etcd-io/raft db54973, raft-rs#165); removed (hashicorp#816fc51)."""
+    """Symptoms: leadership goes to a learner (etcd-io/raft db54973, raft-rs#165) or a removed member
+    (hashicorp#816fc51).
+    """
     membership = Membership(frozenset((A, B, C)), learners=frozenset((D,)))
     leader = host(log=log_of(1, membership=membership))
-    leader.get(D, HeartbeatResponse(Term(2), 1, 0.075, LogIndex(1)))  # it lives, and is far behind
+    leader.get(D, HeartbeatResponse(Term(2), 1, 0.075, LogIndex(1)))  # D is alive but far behind
     assert not hand_over(leader, target)
     assert not leader.stops and leader.core._leader_role.transfer is None
 
@@ -126,7 +131,7 @@ def test_a_second_hand_over_to_another_member_is_refused_while_one_is_under_way(
 
 
 def test_the_flag_dies_with_the_term():
-    """Symptoms: writes refused much later (hashicorp/raft#696, redpanda#24404); NuRaft#357."""
+    """Symptoms: writes are still rejected much later (hashicorp/raft#696, redpanda#24404); NuRaft#357."""
     leader = host()
     leader.host_is_slow = True
     hand_over(leader, B)
@@ -150,7 +155,7 @@ def test_a_higher_term_met_meanwhile_ends_it():
 
 
 def test_the_word_is_repeated_until_the_target_stands():
-    """UDP loses the first one."""
+    """The first message may be lost."""
     leader = host()
     hand_over(leader, B)
     leader.sent.clear()
@@ -158,7 +163,9 @@ def test_the_word_is_repeated_until_the_target_stands():
 
 
 def test_a_target_that_dies_after_the_stop_leaves_the_way_free_for_an_election():
-    """Symptoms: stale reads and no recovery when the target is dead (openraft#1747): its heartbeats go on."""
+    """Symptoms: stale reads and no recovery, because heartbeats continue after the target has crashed
+    (openraft#1747).
+    """
     leader = host()
     hand_over(leader, B)
     leader.sent.clear()
@@ -171,7 +178,6 @@ def test_a_target_that_dies_after_the_stop_leaves_the_way_free_for_an_election()
 
 
 def test_the_host_that_handed_over_may_become_host_again():
-    """Scenario: hand-over, back again."""
     member = Bench(A).oversleep(FAR).get(B, append(5, (1, 1), 5, commit=2))
     member.oversleep(member.now + 0.01).get(B, HandOver(Term(5), Release(B, Term(5))))
     assert member.core.role is Role.CANDIDATE
@@ -190,14 +196,16 @@ def test_the_target_stands_at_once_without_a_pre_vote_and_with_the_release():
 
 
 def test_the_release_in_the_vote_request_lifts_the_voters_promise():
-    """Symptom: a campaign on request can never win: heartbeats renewed the leases (openraft 4490c678)."""
+    """Symptom: the target can never win, because heartbeats have renewed the leases (openraft 4490c678)."""
     voter = Bench(C).oversleep(FAR).get(A, beat(2))
     assert not voter.get(B, vote(3)).last(VoteResponse).granted
     assert voter.get(B, vote(3, (9, 9), RELEASE)).last(VoteResponse).granted
 
 
 def test_a_released_promise_does_not_bar_the_next_hand_over():
-    """B took over from A and hands on at once: the promise to A is void for good, not for B's request alone."""
+    """B takes over from A and immediately hands over again. The release voids the promise to A for all later
+    requests.
+    """
     voter = Bench(C).oversleep(FAR).get(A, beat(2)).get(B, vote(3, (9, 9), RELEASE)).get(B, beat(3))
     assert not voter.get(A, vote(4)).last(VoteResponse).granted
     assert voter.get(A, vote(4, (9, 9), Release(B, Term(3)))).last(VoteResponse).granted
@@ -273,7 +281,7 @@ def test_no_read_is_answered_after_the_release():
 
 
 def test_a_leader_whose_disk_hangs_hands_over_to_one_whose_disk_is_ahead():
-    """design.md, section 4; symptom: etcd-io/etcd#15247: a leader stuck in fdatasync."""
+    """Symptom: a leader stuck in fdatasync keeps leading (etcd-io/etcd#15247)."""
     leader = host()
     leader.disk_is_slow = True
     leader.propose()
@@ -285,7 +293,7 @@ def test_a_leader_whose_disk_hangs_hands_over_to_one_whose_disk_is_ahead():
 
 
 def test_a_leader_whose_disk_hangs_stays_where_the_others_are_no_quorum():
-    """They could neither elect nor commit without this disk: there would be no host in the end."""
+    """The others could neither elect nor commit without this disk, so stepping down would leave no host."""
     two = Membership(frozenset((A, B)))
     leader = Bench(A, log=log_of(1, membership=two)).lead((B,))
     leader.disk_is_slow = True
@@ -304,7 +312,7 @@ def test_a_leader_whose_disk_hangs_stays_where_too_few_of_the_others_are_in_reac
 
 
 def test_the_disk_timeout_doubles_with_each_hand_over_and_is_reset_much_later():
-    """If all disks were slow, the host would otherwise change on every write."""
+    """Otherwise, if all disks were slow, every write would cause a host migration."""
     timeout = DiskTimeout(0.25)
     for now, seconds in ((10.0, 2.0), (20.0, 4.0), (30.0, 8.0)):
         assert timeout.seconds(now) == seconds
@@ -321,7 +329,7 @@ def test_a_leader_whose_disk_hangs_stays_when_no_other_is_better():
     assert not leader.stops
 
 
-# --- what the application is told ---
+# --- starting and stopping a host session ---
 
 
 def test_become_host_comes_after_the_own_no_op_is_committed_and_applied():
@@ -339,7 +347,7 @@ def test_become_host_needs_the_lease():
 
 
 def test_become_host_waits_for_the_last_server_function_of_this_member():
-    """One at a time, even while an old one unwinds (design.md, section 4)."""
+    """A member runs one server function at a time, even while an old one is still shutting down."""
     leader = host()
     leader.host_is_slow = True
     leader.at(leader.core.lease_until)
@@ -403,7 +411,7 @@ def test_a_hand_over_waits_for_the_own_no_op():
 
 
 def joint_host() -> tuple[Bench, Entry]:
-    """A host in the middle of promoting D."""
+    """Return a host that is in the middle of promoting D."""
     leader = host(log=log_of(1, membership=Membership(THREE.voters, learners=frozenset((D,)))))
     leader.get(D, HeartbeatResponse(Term(2), 1, 0.075, LogIndex(1)))
     made = leader.core.change_membership((A, B, C, D), (), b"", leader.now)
@@ -464,7 +472,7 @@ def test_a_hand_over_after_a_snapshot():
 
 
 def test_another_one_takes_over_when_the_target_goes_silent_after_the_stop():
-    """Between stop and release the target has not answered for the last entries."""
+    """The target does not acknowledge the last entries between the stop and the release."""
     leader = host()
     leader.propose()
     assert hand_over(leader, B) and leader.stops
@@ -475,7 +483,7 @@ def test_another_one_takes_over_when_the_target_goes_silent_after_the_stop():
 
 
 def test_a_lease_that_outlasts_the_patience_with_the_target_leaves_no_deadline_behind():
-    """A deadline in the past would be met again and again."""
+    """A deadline in the past would cause a busy loop."""
     leader = Bench(A).win().answer_heartbeats(B, C, granted=0.4).answer_appends(B, C)
     leader.host_is_slow = True
     hand_over(leader, B)
@@ -484,7 +492,7 @@ def test_a_lease_that_outlasts_the_patience_with_the_target_leaves_no_deadline_b
 
 
 def test_with_nobody_ready_after_the_stop_the_leader_steps_down():
-    """There is no tenure to go back to."""
+    """The host session has ended and cannot be resumed."""
     leader = host()
     leader.propose()
     assert hand_over(leader, B) and leader.stops
@@ -504,7 +512,6 @@ def test_who_was_asked_in_vain_is_asked_last_the_next_time():
 
 
 def test_back_again_at_once():
-    """Scenario: the new host hands over to the old one."""
     leader = host()
     assert hand_over(leader, B)
     leader.get(B, vote(3, (9, 9), RELEASE), append(3, (2, 2), 3), beat(3))
@@ -514,7 +521,7 @@ def test_back_again_at_once():
 
 
 def test_a_target_without_a_word_of_it_is_no_candidate():
-    """The word is lost, and so are its repetitions: others elect, when the promises have ended."""
+    """The message and all its retransmissions are lost. An ordinary election follows once the promises expire."""
     leader = host()
     assert hand_over(leader, B)
     leader.at(leader.now + 0.3)

@@ -1,4 +1,4 @@
-"""Who stands first: the leader's order, and what a rank does and does not do (design.md, section 4: fitness)."""
+"""How the leader ranks members by fitness, and how rank affects elections and hand-overs."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def order(*seen: MemberHealth, voters=VOTERS) -> str:
     return "".join(each.member.decode() for each in fittest_first(seen, voters))
 
 
-# --- the order ---
+# --- ranking order ---
 
 
 @pytest.mark.parametrize(
@@ -61,7 +61,7 @@ def test_the_order_does_not_depend_on_who_is_looked_at_first(members, hints):
     assert fittest_first(seen, VOTERS) == fittest_first(shuffled, VOTERS)
 
 
-# --- calm ---
+# --- stability ---
 
 
 def look(ranking: Ranking, **hints: int) -> str:
@@ -119,11 +119,11 @@ def test_what_lasts_is_counted_from_its_beginning_and_what_changes_begins_anew()
     assert dwell.update("y", 8.0) == 0.0
 
 
-# --- told ---
+# --- distributing the ranking ---
 
 
 def hints(leader: Bench, **hints: int) -> Bench:
-    """The others say how fit they are, whenever they are asked."""
+    """Have the followers report these fitness scores in their heartbeat responses."""
     for _ in range(8):
         leader.at(leader.now + 0.03)
         round_ = max(m.round for _, m in leader.sent if isinstance(m, Heartbeat))
@@ -202,11 +202,11 @@ def test_a_hint_has_its_bounds(hint):
         Bench(B).core.set_fitness(hint)
 
 
-# --- what a rank does: it delays the own candidacy, and nothing else ---
+# --- rank only delays a member's own campaign ---
 
 
 def stands_after(rank: int | None, me: MemberId = B) -> float:
-    """How long after the end of its promise a member with this rank stands."""
+    """Return the delay between the end of its promise and the campaign of a member with this rank."""
     member = Bench(me).oversleep(FAR).get(A, Heartbeat(Term(2), 1, 0.075, LogIndex(0), rank))
     member.sent.clear()
     member.stand()
@@ -251,7 +251,7 @@ def test_the_fittest_voter_becomes_the_next_host():
 
 
 def test_a_fitter_voter_with_an_older_log_is_not_elected():
-    """Raft, 5.4.1: fitness never overrides it."""
+    """Raft, 5.4.1: fitness never overrides the election restriction."""
     newer = log_of(1, 1, 1)
     table = cluster_of(A, B, C, logs={A: newer, B: newer})
     for name, rank in ((A, 2), (B, 1), (C, 0)):
@@ -266,15 +266,15 @@ def with_hints(table: Cluster, given: dict[MemberId, int]) -> Cluster:
     return table
 
 
-# --- bugs of others (raft-bugs.md, 51 to 53) ---
+# --- bugs in other implementations (docs/internals/bugs-of-others.md, 51 to 53) ---
 
 
 @pytest.mark.parametrize("rank", [0, 1, None])
 def test_nobody_is_refused_for_its_rank(rank):
-    """Symptoms: priorities that refuse end in elections that nobody wins (NuRaft#661); who has none left to hear
-    a heartbeat from still says that one is alive.
+    """Symptoms: denying votes by priority leads to elections that no candidate wins (NuRaft#661); a member keeps
+    reporting a live leader after the heartbeats have stopped.
 
-    A vote looks at promises, terms and logs; what the voter knows of ranks changes nothing.
+    A vote depends only on promises, terms and logs, never on rank.
     """
     voter = Bench(C).oversleep(FAR).get(A, Heartbeat(Term(1), 1, 0.075, LogIndex(0), rank))
     voter.core._state.policy.fitness.order = (Ranked(A, 255), Ranked(C, 250), Ranked(B, 1))
@@ -293,13 +293,13 @@ def test_the_last_of_all_ranks_is_elected_if_only_it_stands():
     host.core._step_down(table.now)
     host.round()
     table.run(0.01)  # the last heartbeats arrive
-    for name in (A, B):  # these are there, and vote; they only do not stand
+    for name in (A, B):  # these members are alive and vote, but do not campaign
         table[name].core._candidate_role.back_off(table.now, at_least_s=60)
     assert table.with_host(2.0).core.me == C
 
 
 def test_a_joiner_of_high_rank_that_cannot_stand_yet_stops_nobody():
-    """Symptom: a joiner with its election timer off keeps its high priority and refuses everybody (NuRaft#270)."""
+    """Symptom: a joiner with its election timer off keeps its high priority and denies all votes (NuRaft#270)."""
     membership = Membership(VOTERS, learners=frozenset((D,)))
     table = Cluster(*(Bench(name, log=log_of(1, membership=membership)) for name in (A, B, C)))
     table.benches[D] = Bench(D, log=[], term=0)
@@ -312,8 +312,9 @@ def test_a_joiner_of_high_rank_that_cannot_stand_yet_stops_nobody():
 
 
 def test_the_least_fit_member_leads_when_it_alone_holds_the_log_or_is_left():
-    """Symptoms: a member of priority 0 leads by accident, or its cluster is stuck, when it alone holds the log or
-    the cluster has shrunk to it (NuRaft#436)."""
+    """Symptoms: a member of priority 0 leads by accident or blocks the cluster, when it is the only one with the
+    full log or the only one left (NuRaft#436).
+    """
     newest = log_of(1, 1, 1, 1)
     table = with_hints(cluster_of(A, B, C, logs={C: newest}), {A: 255, B: 255, C: 1})
     table[C].core.deprioritize(60.0)
@@ -327,13 +328,13 @@ def test_the_least_fit_member_leads_when_it_alone_holds_the_log_or_is_left():
     assert table.with_host().core.me == C, "nobody else is left to vote"
 
 
-# --- making way for a fitter host ---
+# --- handing over to a fitter member ---
 
 WILLING = replace(TIMING, fitter_margin=64, fitter_dwell_s=2.0, fitter_rest_s=5.0)
 
 
 def hosts_over(table: Cluster, seconds: float) -> list[MemberId]:
-    """Who hosts, in turn."""
+    """Run the cluster for a while, and return the sequence of hosts."""
     hosts: list[MemberId] = []
     for _ in range(int(seconds / 0.05)):
         table.run(0.05)
@@ -369,7 +370,7 @@ def test_a_short_advantage_is_not_worth_a_change_of_host():
 
 
 def test_hosts_that_become_less_fit_by_hosting_take_turns_slowly():
-    """The rate limit: a new host stays for its rest, whatever it finds."""
+    """A new host stays for its cooldown period, regardless of fitness scores."""
     table = with_hints(cluster_of(A, B, C, timing=WILLING), {A: 200, B: 200, C: 1})
     changes, host = 0, table.with_host()
     for _ in range(600):
@@ -403,7 +404,6 @@ def test_a_member_whose_server_function_failed_is_the_last_to_hand_over_to():
 
 
 def test_who_stands_asks_everybody_whatever_its_rank():
-    """A rank of its own keeps nobody from asking everybody."""
     member = Bench(B).oversleep(FAR).get(A, Heartbeat(Term(2), 1, 0.075, LogIndex(0), 1))
     member.sent.clear()
     assert {to for to, m in member.stand().sent if isinstance(m, PreVoteRequest)} == {A, C}

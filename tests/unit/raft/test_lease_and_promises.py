@@ -1,4 +1,4 @@
-"""Promises and leases (design.md, section 4), and what others got wrong in reads, leases and clocks."""
+"""Promises, leases and lease-based reads. A "symptom" cites a bug in another Raft implementation."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from failover.raft.timing import LEASE_FRACTION
 
 
 def test_a_lease_ends_before_its_promise_whatever_the_clocks_do_within_their_bound():
-    """Promise from s on, at the soonest until s + P/1.1; lease at the latest until s + L/0.9."""
+    """Starting at time s, a promise P lasts at least until s + P/1.1, and a lease L at most until s + L/0.9."""
     assert LEASE_FRACTION / 0.9 < 1 / 1.1
 
 
@@ -48,7 +48,9 @@ def test_the_ceiling_is_raised_and_durable_before_it_is_first_exceeded():
 
 
 def test_a_ceiling_that_is_being_raised_holds_no_answer_back():
-    """The disk has much to write when promises grow: answers that wait for it would lose the lease."""
+    """Promises grow when the disk is busy, so responses that waited for the write would cost the leader its
+    lease.
+    """
     follower = Bench(B, ceiling=0.1, disk_is_slow=True, now=FAR).get(A, beat(2)).finish_writes()
     follower.sent.clear()
     follower.get(A, append(2, (1, 1), 2)).get(A, beat(2, 2, promise=0.3))
@@ -114,7 +116,7 @@ def test_a_release_ends_the_wait_after_a_restart_unless_a_later_term_was_stored(
 
 
 def test_a_learner_promises_too():
-    """It may be promoted by an entry that this member has not seen (design.md, section 4)."""
+    """The learner may have been promoted by an entry that it has not received yet."""
     membership = Membership(frozenset((A, C)), learners=frozenset((B,)))
     learner = Bench(B, log=log_of(1, membership=membership), now=FAR).get(A, beat(2))
     assert learner.last(HeartbeatResponse).promise_s == 0.075
@@ -122,7 +124,7 @@ def test_a_learner_promises_too():
 
 
 def test_the_lease_counts_from_the_sending_and_not_from_the_answer():
-    """Symptom: the lease outlives reality when ticks are late (etcd-io/etcd#6005, tikv/tikv#964, #1301)."""
+    """Symptom: the lease lasts too long when ticks are late (etcd-io/etcd#6005, tikv/tikv#964, #1301)."""
     leader = Bench(A).win()
     sent_at = leader.now
     leader.oversleep(sent_at + 0.02).answer_heartbeats(B)
@@ -131,7 +133,7 @@ def test_the_lease_counts_from_the_sending_and_not_from_the_answer():
 
 
 def test_an_old_answer_renews_nothing():
-    """Symptom: a stale read, confirmed by old delayed answers (etcd-io/etcd#20418, etcd-io/raft#397)."""
+    """Symptom: a stale read is confirmed by delayed responses (etcd-io/etcd#20418, etcd-io/raft#397)."""
     lease = Lease(A, TIMING, first_due=1.0)
     membership = Membership(frozenset((A, B, C)))
     first = lease.begin_round(0.0)
@@ -148,7 +150,7 @@ def test_an_old_answer_renews_nothing():
 
 
 def test_nobody_promises_more_than_was_asked():
-    """Milliseconds taken for seconds would make two hosts."""
+    """Mistaking milliseconds for seconds would otherwise allow two hosts."""
     lease = Lease(A, TIMING, first_due=1.0)
     lease.record_promise(B, lease.begin_round(0.0, 0.1), 100.0)
     assert lease.until(Membership(frozenset((A, B, C)))) == pytest.approx(0.1 * LEASE_FRACTION)
@@ -201,7 +203,9 @@ def test_the_host_is_stopped_a_margin_before_its_lease_ends():
 
 
 def test_a_leader_that_lost_its_lease_is_not_given_it_back_by_a_late_answer():
-    """Check-quorum is the lease: who loses it steps down for good; a term has at most one tenure."""
+    """The lease doubles as check-quorum: a leader that loses it steps down, so a term has at most one host
+    session.
+    """
     leader = Bench(A).lead()
     leader.at(leader.now + 0.02)
     beats = leader.take(Heartbeat)
@@ -215,7 +219,7 @@ def test_a_leader_that_lost_its_lease_is_not_given_it_back_by_a_late_answer():
 @pytest.mark.parametrize("pause_s", [0.075, 1.0, 30.0, 2**31 / 1000, 25 * 86_400.0])
 @pytest.mark.parametrize("first", ["tick", "message", "propose", "stored"])
 def test_the_first_thing_after_waking_is_that_the_host_stops(pause_s, first):
-    """Also: a dead member counted alive after 24.8 days (NuRaft#660); tikv/tikv#1301; etcd-io/etcd#15247."""
+    """Symptoms: a dead member counts as alive after 24.8 days (NuRaft#660); tikv/tikv#1301; etcd-io/etcd#15247."""
     host = Bench(A).lead()
     host.sent.clear()
     host.oversleep(host.now + pause_s)
@@ -234,7 +238,7 @@ def test_the_first_thing_after_waking_is_that_the_host_stops(pause_s, first):
 
 
 def test_a_lease_that_runs_out_between_two_messages_of_one_round_is_not_given_back():
-    """The first comes late, which the core notes, and in time for the lease; the second does not."""
+    """The first message arrives just before the lease expires, and the renewal arrives just after."""
     host = Bench(A).lead()
     ends, answer = host.core.lease_until, HeartbeatResponse(host.core.term, 1, 1.0, host.core.log.last_index)
     host.core.receive(C, AppendResponse(host.core.term, True, LogIndex(1)), ends - 0.011)
@@ -294,7 +298,9 @@ def test_a_higher_term_ends_the_tenure_at_once():
 
 
 def test_a_deposed_host_helps_nobody_until_its_server_function_has_unwound():
-    """Found by exploring: its lease rests on its own word too, and still ran while it made another one host."""
+    """The old lease relies on the host's own support, so its vote could elect a second host. Found by
+    exploration.
+    """
     host = Bench(A).lead()
     host.host_is_slow = True
     host.get(B, HeartbeatResponse(Term(3), 1, 0.0, 0))
@@ -318,7 +324,7 @@ def test_a_deposed_host_waits_no_longer_than_its_old_lease_for_its_server_functi
 
 
 def test_who_was_deposed_does_not_stand_while_its_server_function_unwinds():
-    """Its own word is part of the quorum that the lease rests on."""
+    """The host is itself part of the quorum that backs its old lease."""
     host = Bench(A).lead()
     host.host_is_slow = True
     host.get(B, HeartbeatResponse(Term(9), 1, 0.0, 1))
@@ -326,7 +332,7 @@ def test_who_was_deposed_does_not_stand_while_its_server_function_unwinds():
     lease_ends = host.core._state.promise.unwinding_until
     assert lease_ends > host.now
     host.sent.clear()
-    host.core._candidate_role._due = host.now - 1.0  # whatever it was waiting for is over
+    host.core._candidate_role._due = host.now - 1.0  # make the election timer expire
     assert not host.at(lease_ends - 0.001).take(PreVoteRequest)
     assert host.at(lease_ends + 1.0).take(PreVoteRequest)
 
