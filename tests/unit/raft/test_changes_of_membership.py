@@ -85,7 +85,7 @@ def test_a_joint_entry_needs_both_halves():
     made = change(leader, (A, C, D))
     assert made is not None
     leader.get(C, AppendResponse(leader.core.term, True, made.index))
-    assert leader.core.commit_index < made.index, "B is missing in the outgoing half"
+    assert leader.core.commit_index < made.index, "the outgoing voters have no majority without B"
     leader.get(B, AppendResponse(leader.core.term, True, made.index))
     assert leader.core.commit_index >= made.index
 

@@ -174,7 +174,7 @@ def test_a_target_that_dies_after_the_stop_leaves_the_way_free_for_an_election()
     assert not leader.take(Heartbeat), "no new promises for a leader that will not host again"
     leader.at(began + 0.2)
     assert leader.core.role is not Role.LEADER
-    assert len(leader.hosted) == 1, "a term has one tenure"
+    assert len(leader.hosted) == 1, "a term has at most one host session"
 
 
 def test_the_host_that_handed_over_may_become_host_again():
@@ -407,7 +407,7 @@ def test_a_hand_over_waits_for_the_own_no_op():
     leader = Bench(A).win().answer_heartbeats(B, C)
     assert hand_over(leader, B) and not leader.take(HandOver)
     assert leader.answer_appends(B, C).take(HandOver, B)
-    assert not leader.hosted, "no tenure begins only to be stopped"
+    assert not leader.hosted, "a host session must not start only to be stopped"
 
 
 def joint_host() -> tuple[Bench, Entry]:
@@ -423,7 +423,7 @@ def test_a_hand_over_waits_for_the_end_of_a_change_of_membership():
     leader, _ = joint_host()
     assert hand_over(leader, B) and leader.propose() is not None
     leader.answer_appends(B, C, D)
-    assert not leader.stops and not leader.core.log.membership.is_joint, "it was left, and that is to be committed"
+    assert not leader.stops and not leader.core.log.membership.is_joint, "the final entry is not committed yet"
     leader.answer_appends(B, C, D)
     assert leader.stops == [StopReason.HANDED_OVER] and leader.take(HandOver, B)
 
@@ -441,7 +441,7 @@ def test_a_just_promoted_learner_gets_the_entry_of_its_promotion_before_it_is_as
     leader, made = joint_host()
     assert hand_over(leader, D)
     leader.answer_appends(B, C).answer_appends(B, C)
-    assert not leader.core._leader_role.is_changing_membership and not leader.stops, "D has said nothing yet"
+    assert not leader.core._leader_role.is_changing_membership and not leader.stops, "D has not responded yet"
     leader.get(D, AppendResponse(Term(2), True, made.index))
     assert leader.stops == [StopReason.HANDED_OVER] and not leader.take(HandOver), "it lacks the last entry"
     leader.answer_appends(D)

@@ -172,7 +172,7 @@ def test_who_hosts_next_is_told_in_the_order_that_is_known_without_leader_and_wi
         follower.core._state.policy.fitness,
         Membership(frozenset((A, B, C, D, E)), witnesses=frozenset((E,))),
     )
-    assert fitness.next_hosts(five, A) == (C, B, D), "of whom nothing was told comes last"
+    assert fitness.next_hosts(five, A) == (C, B, D), "an unranked member comes last"
     assert fitness.next_hosts(five, None) == (C, B, A, D)
     assert fitness.next_hosts(None, None) == ()
     assert follower.core.status(follower.now).fitness == {C: 9, B: 0}
@@ -350,7 +350,7 @@ def test_a_healthy_host_stays_whoever_is_fitter_unless_that_is_wished():
 
 def test_a_host_makes_way_for_a_clearly_fitter_voter_after_a_while():
     table = with_hints(cluster_of(A, B, C, timing=WILLING), {A: 50, B: 114, C: 60})
-    assert hosts_over(table, 4.5) == [A], "it is young"
+    assert hosts_over(table, 4.5) == [A], "the host was elected too recently"
     assert hosts_over(table, 30.0) == [A, B]
 
 

@@ -56,7 +56,7 @@ def test_a_ceiling_that_is_being_raised_holds_no_answer_back():
     follower.get(A, append(2, (1, 1), 2)).get(A, beat(2, 2, promise=0.3))
     assert follower.last(HeartbeatResponse).promise_s == 0.1
     follower.get(A, beat(3, 3, promise=0.3))
-    assert not follower.take(HeartbeatResponse), "of a new term it must not speak before that is durable"
+    assert not follower.take(HeartbeatResponse), "a response in a new term must wait until that term is durable"
 
 
 def test_no_promise_is_longer_than_the_bound_of_the_cluster():
@@ -68,7 +68,7 @@ def test_a_restarted_member_waits_out_its_ceiling_before_it_votes():
     member = Bench(B, ceiling=0.4).at(0.39).get(C, vote(7))
     refusal = member.last(VoteResponse)
     assert not refusal.granted and refusal.retry_after_s == pytest.approx(0.01)
-    assert member.core.term == 1, "a barred request does not even raise the term"
+    assert member.core.term == 1, "a withheld vote must not raise the term"
     assert member.at(0.4).get(C, vote(7)).last(VoteResponse).granted
 
 
@@ -306,7 +306,7 @@ def test_a_deposed_host_helps_nobody_until_its_server_function_has_unwound():
     host.get(B, HeartbeatResponse(Term(3), 1, 0.0, 0))
     assert host.stops == [StopReason.HIGHER_TERM] and host.core.term == 3
     host.get(B, vote(3, (2, 2)))
-    assert not host.last(VoteResponse).granted, "B would host beside it"
+    assert not host.last(VoteResponse).granted, "B would become a second host"
     host.core.on_host_stopped(host.now)
     host.get(B, vote(3, (2, 2)))
     assert host.last(VoteResponse).granted
