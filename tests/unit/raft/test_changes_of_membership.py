@@ -27,7 +27,7 @@ def memberships(bench: Bench) -> list[Membership]:
     return [e.membership for e in log.between(log.base_index, log.last_index) if e.membership]
 
 
-def test_a_membership_counts_from_the_moment_it_is_appended():
+def test_a_membership_takes_effect_as_soon_as_it_is_appended():
     """Raft, 6; symptoms: etcd-io/etcd#7280, #11284, #12359 (membership applied at commit)."""
     follower = Bench(B).oversleep(FAR)
     two = Membership(frozenset((A, B)))
@@ -36,7 +36,7 @@ def test_a_membership_counts_from_the_moment_it_is_appended():
     assert follower.core.commit_index < 2
 
 
-def test_a_truncated_membership_is_taken_back():
+def test_a_truncated_membership_is_rolled_back():
     """Raft, 6; symptom: canonical/raft#250, #323."""
     follower = Bench(B).oversleep(FAR)
     two = Membership(frozenset((A, B)))
@@ -45,7 +45,7 @@ def test_a_truncated_membership_is_taken_back():
     assert follower.core.log.membership == THREE
 
 
-def test_nothing_changes_before_the_own_no_op_is_committed():
+def test_no_membership_change_starts_before_the_leaders_no_op_is_committed():
     """Symptom: the single-server bug (Ongaro, raft-dev, 2015)."""
     member = Bench(A).oversleep(FAR).get(B, append(2, (1, 1), 2, commit=2))
     assert member.core.commit_index == 2, "the membership is committed, by another leader"
@@ -54,7 +54,7 @@ def test_nothing_changes_before_the_own_no_op_is_committed():
     assert change(answer(leader, B, C), (A, B)) is not None
 
 
-def test_one_change_at_a_time():
+def test_only_one_membership_change_runs_at_a_time():
     """Symptoms: valid changes rejected and invalid ones accepted (etcd-io/raft#80)."""
     leader = Bench(A).lead()
     assert change(leader, (A, B)) is not None
@@ -64,7 +64,7 @@ def test_one_change_at_a_time():
     assert change(leader, (A, B), (D,)) is not None
 
 
-def test_a_joint_membership_is_left_once_and_by_itself():
+def test_the_leader_leaves_a_joint_membership_automatically_and_only_once():
     """Symptom: the entry that leaves the joint membership is proposed several times (etcd-io/raft bd3c759)."""
     leader = Bench(A).lead()
     change(leader, (A, B))
@@ -74,7 +74,7 @@ def test_a_joint_membership_is_left_once_and_by_itself():
     assert [m.is_joint for m in memberships(leader)] == [False, True, False]
 
 
-def test_a_joint_entry_needs_both_halves():
+def test_a_joint_entry_needs_a_majority_of_both_voter_sets():
     """Symptoms: openraft 6c0ccaf3, beb0302b; databendlabs/openraft#1802."""
     leader = Bench(A, log=log_of(1, membership=Membership(frozenset((A, B)), learners=frozenset((C, D))))).lead(
         (B,)
@@ -90,7 +90,7 @@ def test_a_joint_entry_needs_both_halves():
     assert leader.core.commit_index >= made.index
 
 
-def test_no_change_under_which_the_lease_would_not_hold():
+def test_a_change_that_would_invalidate_the_lease_is_rejected():
     leader = Bench(A).lead((B,))
     assert change(leader, (A, C)) is None, "C has promised nothing"
 
@@ -112,7 +112,7 @@ def test_shrinking_to_one_voter_commits():
     assert proposed is not None and leader.core.commit_index == proposed.index
 
 
-def test_a_learner_counts_for_nothing_in_commits_and_is_promoted_when_caught_up():
+def test_a_learner_does_not_count_toward_commits_and_is_promoted_when_caught_up():
     """Symptoms: openraft a10d9906; a member added before it exists freezes commits (EastGuard#150)."""
     leader = Bench(A, log=log_of(1, membership=Membership(frozenset((A, B)), learners=frozenset((D,))))).lead((B,))
     proposed = leader.propose()
@@ -125,13 +125,13 @@ def test_a_learner_counts_for_nothing_in_commits_and_is_promoted_when_caught_up(
     assert D in leader.core.log.membership.all_voters
 
 
-def test_a_silent_newcomer_is_not_promoted():
+def test_an_unresponsive_joiner_is_not_promoted():
     leader = Bench(A, log=log_of(1, membership=WITH_D)).lead()
     leader.keep_lease(0.5, B, C)
     assert D not in leader.core.log.membership.all_voters
 
 
-def test_progress_of_those_who_stay_is_kept():
+def test_replication_progress_survives_a_membership_change():
     """Symptoms: progress reset when a learner is promoted (openraft#584); NuRaft#473."""
     leader = Bench(A).lead()
     before = leader.core._leader_role.replication.progress[B]
@@ -141,7 +141,7 @@ def test_progress_of_those_who_stay_is_kept():
     assert set(leader.core._leader_role.replication.progress) == {B}
 
 
-def test_an_answer_of_a_removed_member_does_nothing():
+def test_a_response_from_a_removed_member_is_ignored():
     """Symptom: a response was still in flight when its sender was removed (etcd-io/raft#79)."""
     leader = Bench(A).lead()
     change(leader, (A, B))
@@ -158,11 +158,11 @@ def test_a_new_member_does_not_cost_the_leader_its_lease():
     assert not leader.keep_lease(0.5, B, C).stops
 
 
-def test_who_does_not_lead_changes_nothing():
+def test_only_the_leader_can_change_the_membership():
     assert Bench(B).core.change_membership(frozenset((A, B)), frozenset(), b"", 0.0) is None
 
 
-def test_a_removed_member_that_knows_it_never_stands():
+def test_a_member_that_knows_of_its_removal_never_campaigns():
     """Symptom: a removed member disrupts (hashicorp/raft#477)."""
     removed = Bench(C).oversleep(FAR)
     two = Membership(frozenset((A, B)))
@@ -171,14 +171,14 @@ def test_a_removed_member_that_knows_it_never_stands():
     assert not removed.at(FAR + 10).take(PreVoteRequest)
 
 
-def test_a_role_follows_from_the_log_after_a_restart():
+def test_a_restarted_member_derives_its_role_from_its_log():
     """Symptoms: openraft 39690593; dragonboat#204, #94."""
     promoted = WITH_D.enter_joint((A, B, C, D), ()).leave_joint()
     member = Bench(D, log=[*log_of(1, membership=WITH_D), entry(2, 1, membership=promoted)]).at(FAR)
     assert member.take(PreVoteRequest)
 
 
-def test_learners_next_become_learners():
+def test_demoted_voters_become_learners_when_the_joint_membership_ends():
     """Scenario: demote and promote (etcd's confchange tests)."""
     leader = Bench(A).lead()
     leader.core._leader_role.replication.progress[C].is_leaving = True

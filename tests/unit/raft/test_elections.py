@@ -41,7 +41,7 @@ def test_a_member_starts_as_a_follower():
     assert Bench(A).core.role is Role.FOLLOWER
 
 
-def test_a_follower_that_hears_nothing_stands_but_raises_no_term_before_a_pre_vote():
+def test_an_election_timeout_starts_a_pre_vote_without_raising_the_term():
     """Raft, 5.2; dissertation, 9.6."""
     member = Bench(A).at(FAR)
     member.sent.clear()
@@ -50,7 +50,7 @@ def test_a_follower_that_hears_nothing_stands_but_raises_no_term_before_a_pre_vo
     assert {to for to, m in member.sent if isinstance(m, PreVoteRequest)} == {B, C}
 
 
-def test_a_candidate_asks_all_others_while_its_own_vote_is_written_and_wins_with_it_only():
+def test_a_candidate_requests_votes_at_once_but_wins_only_when_its_own_is_durable():
     """Raft, 5.2: "increments its current term ... votes for itself and issues RequestVote RPCs"."""
     member = Bench(A).at(FAR).stand()
     member.disk_is_slow = True
@@ -63,7 +63,7 @@ def test_a_candidate_asks_all_others_while_its_own_vote_is_written_and_wins_with
     assert member.core.role is Role.LEADER
 
 
-def test_a_candidate_asks_for_votes_with_a_log_that_no_crash_shortens():
+def test_a_candidate_requests_votes_only_with_a_durable_log():
     """Regression test for a bug found by state-space exploration.
 
     A crash lost the candidate's entries and its own vote, and it campaigned in the same term again. A late vote
@@ -79,7 +79,7 @@ def test_a_candidate_asks_for_votes_with_a_log_that_no_crash_shortens():
 
 
 @pytest.mark.parametrize(("size", "needed"), [(2, 2), (3, 2), (4, 3), (5, 3)])
-def test_a_majority_makes_the_leader_and_one_less_does_not(size, needed):
+def test_a_majority_elects_a_leader_and_one_vote_fewer_does_not(size, needed):
     """Raft, 5.2; symptom: off by one in even-sized clusters (hashicorp/raft 163a55f)."""
     names = (A, B, C, D, E)[:size]
     member = Bench(A, log=log_of(1, membership=Membership(frozenset(names)))).at(FAR).stand()
@@ -124,7 +124,7 @@ def test_only_a_log_at_least_as_up_to_date_gets_the_vote(last, granted):
     assert member.get(A, vote(5, last)).last(VoteResponse).granted is granted
 
 
-def test_a_candidate_that_hears_the_leader_of_its_term_follows():
+def test_a_candidate_follows_a_leader_of_its_own_term():
     """Raft, 5.2."""
     member = pre_yes(Bench(A).at(FAR).stand(), B)
     member.get(C, append(member.core.term, (1, 1)))
@@ -139,7 +139,7 @@ def test_a_candidate_is_not_stopped_by_a_leader_of_an_older_term():
 
 
 @pytest.mark.parametrize("kind", [AppendResponse, HeartbeatResponse])
-def test_a_higher_term_in_an_answer_ends_leading(kind):
+def test_a_leader_steps_down_on_a_response_with_a_higher_term(kind):
     """Raft, 5.1; symptom: two leaders tolerated (eBay/NuRaft#531)."""
     leader = Bench(A).lead()
     no = kind(Term(9), False, LogIndex(1)) if kind is AppendResponse else kind(Term(9), 1, 0.0, LogIndex(1))
@@ -147,7 +147,7 @@ def test_a_higher_term_in_an_answer_ends_leading(kind):
     assert leader.core.role is Role.FOLLOWER and leader.core.term == 9 and leader.stops
 
 
-def test_a_pre_vote_changes_nothing_in_who_grants_it():
+def test_granting_a_pre_vote_changes_no_state():
     """Symptoms: voted_for is cleared (canonical/raft#196); the election timer is reset (hashicorp/raft#609)."""
     member = Bench(B, term=4, voted_for=A).oversleep(FAR)
     due, writes = member.effects.deadline, len(member.writes)
@@ -156,14 +156,14 @@ def test_a_pre_vote_changes_nothing_in_who_grants_it():
     assert member.effects.deadline == due
 
 
-def test_answers_to_pre_votes_are_no_votes():
+def test_pre_vote_responses_do_not_count_as_votes():
     """Symptom: pre-vote responses are counted as votes (canonical/raft#196)."""
     member = pre_yes(Bench(A).at(FAR).stand(), B)
     member.get(C, PreVoteResponse(Term(1), Term(2), True))
     assert member.core.role is Role.CANDIDATE
 
 
-def test_answers_of_an_overlapping_round_do_nothing_to_a_leader():
+def test_a_leader_ignores_responses_from_an_overlapping_election_round():
     """Symptom: a new leader campaigns against itself (openraft PR #1839, 511f33c7)."""
     leader = Bench(A).lead()
     leader.get(C, PreVoteResponse(Term(1), Term(2), True), VoteResponse(Term(2), Term(2), True))
@@ -171,7 +171,7 @@ def test_answers_of_an_overlapping_round_do_nothing_to_a_leader():
     assert (leader.core.role, leader.core.term) == (Role.LEADER, 2)
 
 
-def test_a_member_behind_in_terms_is_answered_so_that_it_can_follow():
+def test_a_member_with_an_old_term_gets_a_response_so_that_it_can_catch_up():
     """Symptom: no leader is ever elected because messages with an old term are ignored (etcd-io/etcd#8243,
     canonical/raft#279).
     """
@@ -184,20 +184,20 @@ def test_a_member_behind_in_terms_is_answered_so_that_it_can_follow():
     assert behind.stand().last(PreVoteRequest).term == 8
 
 
-def test_a_lagging_voter_grants_with_the_term_that_was_asked():
+def test_a_lagging_voter_grants_a_pre_vote_for_the_requested_term():
     """Symptom: no leader is elected when the voter is the one with the old term (etcd-io/etcd#8243)."""
     answer = Bench(B, term=1).oversleep(FAR).get(A, pre_vote(9)).last(PreVoteResponse)
     assert answer.granted and answer.request_term == 9
 
 
-def test_the_grant_of_a_voter_that_is_behind_counts():
+def test_a_pre_vote_from_a_voter_with_a_lower_term_counts():
     """The response carries the voter's own, lower term. Symptom: such grants are ignored (etcd-io/etcd#8243)."""
     member = Bench(A, term=7).at(FAR).stand()
     member.get(B, PreVoteResponse(Term(1), Term(8), granted=True))
     assert member.core.role is Role.CANDIDATE and member.core.term == 8
 
 
-def test_longer_log_of_a_lower_term_and_shorter_log_of_a_higher_one_find_a_leader():
+def test_a_leader_is_elected_when_the_longer_log_has_the_lower_term():
     """Symptoms: deadlock in a rolling change (etcd-io/etcd#8501), openraft#1796."""
     longer, higher = Bench(A, log=log_of(1, 1, 1)), Bench(B, log=log_of(1), term=6)
     longer.at(FAR).stand()
@@ -212,7 +212,7 @@ def test_longer_log_of_a_lower_term_and_shorter_log_of_a_higher_one_find_a_leade
     assert longer.core.term > 6 and longer.core.role is Role.LEADER
 
 
-def test_a_member_whose_promise_ended_helps_though_it_still_knows_a_leader():
+def test_a_member_whose_promise_expired_votes_even_if_it_still_knows_a_leader():
     """Symptom: a pre-candidate refused because the voter "has a leader" (etcd-io/etcd#8334, raft-rs#84)."""
     voter = Bench(B).oversleep(FAR).get(A, beat(2, promise=0.075)).oversleep(FAR + 0.0751)
     assert voter.core.leader == A
@@ -225,7 +225,7 @@ def test_the_former_leaders_pre_vote_is_granted_like_any_other():
     assert voter.get(A, pre_vote(3)).last(PreVoteResponse).granted
 
 
-def test_followers_of_a_useless_leader_elect_another():
+def test_followers_replace_a_leader_that_has_lost_its_quorum():
     """Symptom: members still in contact with a leader that has no quorum refuse to vote
     (cockroachdb/cockroach#107060, #92089).
 
@@ -244,7 +244,7 @@ def test_a_half_connected_member_does_not_raise_the_term_of_the_others():
     assert voter.core.term == 2
 
 
-def test_a_barred_request_says_when_to_ask_again_and_then_it_is_asked_again():
+def test_a_withheld_pre_vote_is_requested_again_after_its_retry_delay():
     member = Bench(A).at(FAR).stand()
     member.sent.clear()
     member.get(B, PreVoteResponse(Term(1), Term(2), False, retry_after_s=0.03))
@@ -254,7 +254,7 @@ def test_a_barred_request_says_when_to_ask_again_and_then_it_is_asked_again():
     assert member.now - began == pytest.approx(0.03)
 
 
-def test_a_refusal_from_before_a_grant_does_not_take_it_back():
+def test_a_delayed_rejection_does_not_undo_a_later_grant():
     five = Membership(frozenset((A, B, C, D, E)))
     member = Bench(A, log=log_of(1, membership=five)).at(FAR).stand()
     pre_yes(member, B)
@@ -263,7 +263,7 @@ def test_a_refusal_from_before_a_grant_does_not_take_it_back():
     assert member.core.role is Role.CANDIDATE
 
 
-def test_enough_refusals_end_a_round_and_the_next_one_waits():
+def test_enough_rejections_end_an_election_round_and_delay_the_next():
     member = Bench(A).at(FAR).stand()
     member.get(B, PreVoteResponse(Term(1), Term(2), False)).get(C, PreVoteResponse(Term(1), Term(2), False))
     assert member.core.role is Role.FOLLOWER
@@ -271,13 +271,13 @@ def test_enough_refusals_end_a_round_and_the_next_one_waits():
     assert member.now < member.effects.deadline <= member.now + 0.1
 
 
-def test_unreachable_is_not_a_grant_and_says_that_quorum_is_lost():
+def test_unreachable_voters_grant_nothing_and_quorum_loss_is_reported():
     member = Bench(A).at(FAR)
     assert member.core.role is not Role.LEADER and member.core.term == 1
     assert member.core._candidate_role.quorum_loss
 
 
-def test_a_stranger_and_a_learner_count_for_nothing():
+def test_votes_from_learners_and_non_members_do_not_count():
     """Symptoms: non-voters counted (openraft a10d9906, d882e743, 4d58a51e; hashicorp/raft#477)."""
     membership = Membership(frozenset((A, B, C)), learners=frozenset((D,)))
     member = Bench(A, log=log_of(1, membership=membership)).at(FAR).stand()
@@ -288,13 +288,13 @@ def test_a_stranger_and_a_learner_count_for_nothing():
     assert member.core.role is Role.CANDIDATE
 
 
-def test_a_learner_never_stands():
+def test_a_learner_never_campaigns():
     """Symptoms: etcd-io/raft db54973, tikv/raft-rs#165; openraft 39690593."""
     membership = Membership(frozenset((A, B)), learners=frozenset((C,)))
     assert not Bench(C, log=log_of(1, membership=membership)).at(FAR).take(PreVoteRequest)
 
 
-def test_a_learner_that_must_vote_does():
+def test_a_learner_grants_its_vote_when_asked():
     """Symptom: no leader is elected because a learner has not yet seen its promotion (etcd-io/raft abb533c,
     raft-rs#58).
     """
@@ -303,7 +303,7 @@ def test_a_learner_that_must_vote_does():
     assert learner.get(A, vote(3)).last(VoteResponse).granted
 
 
-def test_who_stands_last_leads_all_the_same_where_nobody_else_can():
+def test_a_deprioritized_member_is_elected_if_no_other_member_can_be():
     """Symptom: the cluster is stuck when only a member of priority zero has the full log (NuRaft#436)."""
     member = Bench(A, log=log_of(1, 1, 1)).oversleep(FAR)
     member.core.deprioritize(FAR + 1000.0)
@@ -312,13 +312,13 @@ def test_who_stands_last_leads_all_the_same_where_nobody_else_can():
     assert member.core.role is Role.LEADER and member.now < FAR + 0.5
 
 
-def test_a_newcomer_without_a_log_never_stands():
+def test_a_joiner_without_a_log_never_campaigns():
     """Symptom: two fresh members invite each other and wedge (NuRaft#629, #631)."""
     newcomer = Bench(C, log=[], term=0).at(FAR)
     assert not newcomer.take(PreVoteRequest) and newcomer.core.term == 0
 
 
-def test_a_disk_that_hangs_keeps_a_member_from_standing_and_when_it_is_done_it_stands():
+def test_a_member_does_not_campaign_while_its_disk_is_stalled():
     """A disk counts as stalled once a write has been pending for 250 ms."""
     member = Bench(A, disk_is_slow=True).oversleep(FAR).get(B, append(2, (1, 1), 2))
     member.sent.clear()
@@ -338,7 +338,7 @@ def test_a_single_voter_needs_its_own_vote_to_be_durable():
     assert lone.hosted == [2]
 
 
-def test_an_earlier_write_that_is_done_is_not_the_own_vote():
+def test_completing_an_earlier_write_does_not_make_the_candidates_vote_durable():
     """Symptom: a write completion from an older term is counted (openraft#1960). Here that write holds a leader's
     entries.
     """
@@ -350,13 +350,13 @@ def test_an_earlier_write_that_is_done_is_not_the_own_vote():
     assert member.finish_writes().core.role is Role.LEADER
 
 
-def test_a_restarted_member_stands_soon():
+def test_a_restarted_member_campaigns_promptly():
     """Symptom: a long first timer hangs the cluster (openraft 228077a6)."""
     member = Bench(A, ceiling=0.1).at(0.15)
     assert member.take(PreVoteRequest)
 
 
-def test_a_voter_whose_disk_hangs_is_asked_again_later():
+def test_a_voter_with_a_stalled_disk_asks_the_candidate_to_retry_later():
     """Otherwise the voter would be asked, term after term, for a vote that it cannot store in time."""
     voter = Bench(B, disk_is_slow=True, now=FAR).get(A, append(1, (1, 1), 1)).oversleep(FAR + 1)
     answer = voter.get(C, pre_vote(2)).last(PreVoteResponse)
@@ -364,7 +364,7 @@ def test_a_voter_whose_disk_hangs_is_asked_again_later():
     assert voter.finish_writes().get(C, pre_vote(2)).last(PreVoteResponse).granted
 
 
-def test_votes_that_came_too_late_are_waited_for_longer_the_next_time():
+def test_late_votes_lengthen_the_next_election_round():
     """Otherwise no candidate could ever win if disk writes take longer than an election round."""
     candidate = Bench(A)
     lasted = []
@@ -382,7 +382,7 @@ def test_votes_that_came_too_late_are_waited_for_longer_the_next_time():
 
 
 @pytest.mark.parametrize(("me", "yields"), [(A, False), (B, True)])
-def test_who_waits_for_anothers_promise_lets_a_better_rank_stand_first(me, yields):
+def test_a_candidate_waiting_for_a_promise_to_expire_yields_to_a_better_rank(me, yields):
     """The other member may campaign as soon as its promise expires, so a retry at that moment would split the
     vote.
     """
@@ -398,7 +398,7 @@ def test_who_waits_for_anothers_promise_lets_a_better_rank_stand_first(me, yield
     assert bool(member.take(PreVoteRequest)) is yields
 
 
-def test_duels_end_because_waits_differ():
+def test_competing_candidates_are_separated_by_different_timeouts():
     """Symptom: election timers run in lockstep (openraft 5e15946d). Here, both rank and randomness separate
     them.
     """
@@ -409,14 +409,14 @@ def test_duels_end_because_waits_differ():
     assert len(dues) >= 2
 
 
-def test_a_duelling_candidate_of_a_lower_term_follows_the_higher():
+def test_a_competing_candidate_adopts_a_higher_term():
     """Raft, 5.1."""
     member = pre_yes(Bench(A).at(FAR).stand(), B)
     member.get(C, vote(5))
     assert member.core.role is Role.FOLLOWER and member.core._state.voted_for == C
 
 
-def test_a_late_own_vote_does_nothing_after_a_lost_election():
+def test_a_late_self_vote_after_a_lost_election_is_ignored():
     member = Bench(A).at(FAR).stand()
     member.disk_is_slow = True
     pre_yes(member, B)
@@ -426,7 +426,7 @@ def test_a_late_own_vote_does_nothing_after_a_lost_election():
     assert member.core.role is Role.FOLLOWER and member.core.term == 3
 
 
-def test_a_leader_appends_its_no_op_first_and_commits_by_counting_in_its_own_term_only():
+def test_a_leader_appends_a_no_op_and_counts_replicas_only_for_its_own_term():
     """Raft, 5.4.2, figure 8; symptoms: bakwc/PySyncObj#110, #169, logcabin#44."""
     leader = Bench(A, log=log_of(1, 2, 2), term=3).win()
     assert leader.terms == [1, 2, 2, 4]
@@ -437,7 +437,7 @@ def test_a_leader_appends_its_no_op_first_and_commits_by_counting_in_its_own_ter
     assert leader.core.commit_index == 4
 
 
-def test_a_leader_counts_its_own_log_only_as_far_as_it_is_durable():
+def test_a_leader_counts_only_the_durable_part_of_its_own_log():
     """Raft dissertation, 10.2.1; symptom: the leader's own unsynced entries counted."""
     leader = Bench(A).lead()
     leader.disk_is_slow = True
@@ -456,7 +456,7 @@ def test_the_followers_alone_can_commit_while_the_leaders_disk_is_slow():
     assert leader.core.commit_index == proposed.index
 
 
-def test_a_member_that_lost_all_contact_keeps_its_term():
+def test_an_isolated_member_keeps_its_term():
     member = Bench(A).at(60.0)
     assert member.core.term == 1
 
@@ -468,14 +468,14 @@ def test_retried_pre_votes_do_not_flood():
     assert len(member.take(PreVoteRequest)) < 10.0 * 2 * 60
 
 
-def test_a_removed_member_with_a_higher_term_stops_no_leader_by_asking():
+def test_a_removed_member_with_a_higher_term_cannot_depose_the_leader():
     """Symptom: a non-voter with a higher term keeps forcing leaders to step down (hashicorp/raft#524 to #526)."""
     leader = Bench(A).lead()
     leader.get(D, pre_vote(99), vote(99))
     assert leader.core.role is Role.LEADER and leader.core.term == 2 and not leader.stops
 
 
-def test_a_voter_that_the_leader_cannot_hear_does_not_depose_it():
+def test_a_voter_cut_off_from_the_leader_does_not_depose_it():
     """Symptom: the leader is cut off from one voter that the other members can still reach
     (cockroachdb/cockroach#92089).
     """
@@ -484,7 +484,7 @@ def test_a_voter_that_the_leader_cannot_hear_does_not_depose_it():
     assert leader.core.role is Role.LEADER and not leader.keep_lease(0.5, B).stops
 
 
-def test_a_vote_in_a_term_that_was_known_before_is_stored_too():
+def test_a_vote_is_stored_even_if_the_term_is_unchanged():
     """Symptom: a member votes twice across a crash (willemt/raft#47). Here, the vote is the only state that
     changes.
     """
@@ -494,7 +494,7 @@ def test_a_vote_in_a_term_that_was_known_before_is_stored_too():
     assert state is not None and (state.term, state.voted_for) == (5, A)
 
 
-def test_a_lost_vote_does_not_wait_for_the_dead():
+def test_a_split_vote_ends_without_waiting_for_a_crashed_voter():
     """Two of three members campaign at once while the third is down. Waiting for it would cost 250 ms each
     time.
     """
@@ -505,7 +505,7 @@ def test_a_lost_vote_does_not_wait_for_the_dead():
     assert member.core.role is not Role.CANDIDATE
 
 
-def test_a_vote_that_the_living_can_still_win_is_kept_up():
+def test_an_election_continues_while_responsive_voters_can_still_decide_it():
     """C did not respond to the pre-vote. D and E did, so their votes may only be delayed by slow disks."""
     five = Membership(frozenset((A, B, C, D, E)))
     member = pre_yes(Bench(A, log=log_of(1, membership=five)).at(FAR).stand(), B, D)
@@ -527,7 +527,7 @@ def expiry(bench: Bench) -> float:
     return bench.now - began
 
 
-def test_answers_that_miss_their_round_make_the_next_one_longer():
+def test_late_responses_lengthen_the_next_pre_vote_round():
     """Otherwise there would never be a host if the round-trip time exceeds the promise length of a LAN."""
     bench = Bench(A, now=FAR)
     assert expiry(bench) == pytest.approx(TIMING.promise_s)
@@ -536,7 +536,7 @@ def test_answers_that_miss_their_round_make_the_next_one_longer():
     assert expiry(bench) == pytest.approx(2 * TIMING.promise_s)
 
 
-def test_rounds_are_short_again_once_somebody_leads():
+def test_election_rounds_are_short_again_once_there_is_a_leader():
     """The late responses may have been caused by a temporary partition or pause."""
     bench = Bench(A, now=FAR)
     expiry(bench)

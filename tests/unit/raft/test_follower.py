@@ -20,21 +20,21 @@ def follower(*terms: int, **options) -> Bench:
     return Bench(B, log=log_of(*terms), **options).oversleep(FAR)
 
 
-def test_an_append_that_follows_is_taken_and_answered():
+def test_a_matching_append_is_accepted_and_acknowledged():
     """Raft, figure 2, AppendEntries 3 and 4."""
     bench = follower(1).get(A, append(2, (1, 1), 2, 2))
     assert bench.terms == [1, 2, 2]
     assert bench.last(AppendResponse) == AppendResponse(Term(2), True, LogIndex(3))
 
 
-def test_an_append_of_an_older_term_is_refused_with_the_newer_one():
+def test_an_append_of_an_older_term_is_rejected_with_the_current_term():
     """Raft, figure 2, AppendEntries 1; 5.1."""
     bench = follower(1, term=5).get(A, append(4, (1, 1), 4))
     answer = bench.last(AppendResponse)
     assert not answer.success and answer.term == 5 and bench.terms == [1]
 
 
-def test_an_append_whose_place_does_not_match_is_refused():
+def test_an_append_that_fails_the_consistency_check_is_rejected():
     """Raft, figure 2, AppendEntries 2."""
     bench = follower(1, 2).get(A, append(3, (2, 1), 3))
     assert not bench.last(AppendResponse).success and bench.terms == [1, 2]
@@ -59,7 +59,7 @@ def test_a_matching_suffix_is_not_truncated_by_a_late_append():
 
 
 @given(st.permutations(range(5)), st.lists(st.integers(0, 4), max_size=5))
-def test_reordered_and_doubled_appends_end_in_the_same_log(order, again):
+def test_reordered_and_duplicated_appends_produce_the_same_log(order, again):
     """Symptom: match or commit index go backwards under reordering (PySyncObj#166, #167, raftos#25)."""
     messages = [append(2, (1 + n, 2 if n else 1), 2, commit=n) for n in range(5)]
     bench = follower(1)
@@ -71,7 +71,7 @@ def test_reordered_and_doubled_appends_end_in_the_same_log(order, again):
     assert commits == sorted(commits)
 
 
-def test_an_append_that_came_too_early_is_kept_until_the_gap_is_closed():
+def test_an_out_of_order_append_is_buffered_until_the_gap_is_filled():
     bench = follower(1).get(A, append(2, (2, 2), 2), append(2, (3, 2), 2))
     assert bench.terms == [1]
     bench.get(A, append(2, (1, 1), 2))
@@ -79,12 +79,12 @@ def test_an_append_that_came_too_early_is_kept_until_the_gap_is_closed():
     assert bench.last(AppendResponse).index == 4
 
 
-def test_an_early_append_that_overlaps_closes_the_gap_too():
+def test_an_overlapping_buffered_append_is_used_too():
     bench = follower(1).get(A, append(2, (2, 2), 2, 2, 2)).get(A, append(2, (1, 1), 2, 2))
     assert bench.terms == [1, 2, 2, 2, 2]
 
 
-def test_overtaken_early_appends_do_not_fill_the_room_for_new_ones():
+def test_obsolete_appends_do_not_fill_up_the_reorder_buffer():
     """Otherwise, after some reordering, no out-of-order append would be buffered for the rest of the term."""
     bench = follower(1)
     for n in range(BUFFERED_MESSAGES_MAX):
@@ -95,7 +95,7 @@ def test_overtaken_early_appends_do_not_fill_the_room_for_new_ones():
     assert bench.core.log.last_index == last + 2
 
 
-def test_early_appends_are_bounded_in_number():
+def test_the_reorder_buffer_is_bounded_in_messages():
     bench = follower(1)
     for n in range(3 * BUFFERED_MESSAGES_MAX):
         bench.get(A, append(2, (2 + n, 2), 2))
@@ -103,7 +103,7 @@ def test_early_appends_are_bounded_in_number():
     assert bench.core.log.last_index == 2 + BUFFERED_MESSAGES_MAX
 
 
-def test_early_appends_are_bounded_in_bytes():
+def test_the_reorder_buffer_is_bounded_in_bytes():
     big = bytes(BUFFERED_BYTES_MAX)
     bench = follower(1)
     bench.get(A, AppendEntries(Term(2), LogIndex(2), Term(2), (entry(3, 2, big),), LogIndex(0)))
@@ -111,12 +111,12 @@ def test_early_appends_are_bounded_in_bytes():
     assert bench.core.log.last_index == 2
 
 
-def test_early_appends_die_with_the_term():
+def test_a_new_term_clears_the_reorder_buffer():
     bench = follower(1).get(A, append(2, (2, 2), 2)).get(C, beat(3)).get(C, append(3, (1, 1), 2))
     assert bench.terms == [1, 2]
 
 
-def test_only_what_a_message_proved_to_match_is_committed_on_its_word():
+def test_an_append_commits_only_entries_that_it_proves_to_match():
     """Raft, figure 2, AppendEntries 5: min(leaderCommit, index of last new entry)."""
     bench = follower(1, 1, 1).get(A, append(2, (1, 1), commit=3))
     assert bench.core.commit_index == 1
@@ -124,14 +124,14 @@ def test_only_what_a_message_proved_to_match_is_committed_on_its_word():
     assert bench.core.commit_index == 2
 
 
-def test_the_commit_index_never_falls():
+def test_the_commit_index_never_decreases():
     """Symptom: the commit index regresses (etcd-io/raft 8ecce32; PySyncObj#166)."""
     bench = follower(1).get(A, append(2, (1, 1), 2, 2, commit=3))
     bench.get(A, append(2, (1, 1), 2, commit=1), CommitNotice(Term(2), LogIndex(1)), beat(2, 5, commit=0))
     assert bench.core.commit_index == 3 and [e.index for e in bench.applied] == [1, 2, 3]
 
 
-def test_a_commit_notice_beyond_the_log_commits_the_log_only():
+def test_a_commit_notice_is_capped_at_the_end_of_the_log():
     bench = follower(1).get(A, append(2, (1, 1), 2)).get(A, CommitNotice(Term(2), LogIndex(9)))
     assert bench.core.commit_index == 2
 
@@ -141,7 +141,7 @@ def test_a_commit_notice_of_an_old_term_changes_nothing():
     assert bench.core.commit_index == 0
 
 
-def test_an_answer_waits_until_its_entries_are_durable():
+def test_an_append_is_acknowledged_only_when_its_entries_are_durable():
     """Symptom: entries are acknowledged and then lost (PySyncObj#84; openraft docs io_ordering)."""
     bench = follower(1, disk_is_slow=True).get(A, append(2, (1, 1), 2))
     assert not bench.take(AppendResponse)
@@ -158,7 +158,7 @@ def test_a_late_completion_does_not_make_replaced_entries_durable():
     assert bench.finish_writes().core._state.disk_progress.durable_index == 3
 
 
-def test_the_durable_index_falls_with_a_truncation():
+def test_a_truncation_lowers_the_durable_index():
     """Symptom: entries acknowledged as durable after a truncation (ClickHouse#102629)."""
     bench = follower(1, 2, 2, 2)
     bench.disk_is_slow = True
@@ -166,14 +166,14 @@ def test_the_durable_index_falls_with_a_truncation():
     assert bench.core._state.disk_progress.durable_index == 2
 
 
-def test_a_heartbeat_answer_need_not_wait_for_entries_once_the_term_is_durable():
+def test_a_heartbeat_response_does_not_wait_for_entries_once_the_term_is_durable():
     bench = follower(1, disk_is_slow=True).get(A, beat(2)).finish_writes()
     bench.sent.clear()
     bench.get(A, append(2, (1, 1), 2), beat(2, 2))
     assert bench.last(HeartbeatResponse).round == 2
 
 
-def test_a_heartbeat_answer_waits_for_a_new_term_to_be_durable():
+def test_a_heartbeat_response_waits_for_a_new_term_to_be_durable():
     """Symptom: term never stored (PySyncObj#201, #202)."""
     bench = follower(1, disk_is_slow=True).get(A, beat(2))
     assert not bench.take(HeartbeatResponse)
@@ -187,7 +187,7 @@ def rounds_answered_at_once(bench: Bench, rounds) -> list[int]:
 
 
 @pytest.mark.parametrize("term", [1, 2], ids=["in a new term", "in a known term"])
-def test_of_the_heartbeats_that_waited_through_a_pause_few_are_answered_and_the_newest_is(term):
+def test_heartbeats_queued_during_a_pause_get_few_responses_including_the_newest(term):
     """Otherwise the leader would have to read all these responses before another member's, which its lease depends
     on.
     """
@@ -195,12 +195,12 @@ def test_of_the_heartbeats_that_waited_through_a_pause_few_are_answered_and_the_
     assert len(answered) <= 5 and answered[-1] == 64
 
 
-def test_a_few_heartbeats_that_come_together_are_all_answered():
+def test_a_small_burst_of_heartbeats_is_answered_in_full():
     """The leader treats an unanswered heartbeat as a lost datagram."""
     assert rounds_answered_at_once(follower(1, term=2), (1, 2, 3, 4)) == [1, 2, 3, 4]
 
 
-def test_a_heartbeat_that_was_overtaken_does_not_take_the_answer_of_a_newer_one_away():
+def test_a_reordered_old_heartbeat_does_not_suppress_the_response_to_a_newer_one():
     assert 64 in rounds_answered_at_once(follower(1, term=2), (*range(2, 65), 1))
 
 
@@ -212,7 +212,7 @@ def test_a_heartbeat_never_makes_a_short_log_look_reverted():
     assert bench.core.commit_index == 1 and not bench.take(AppendResponse)
 
 
-def test_much_that_is_committed_at_once_is_applied_in_parts_and_nobody_waits_for_the_next():
+def test_a_large_commit_is_applied_in_batches_without_delay_between_them():
     bench = follower(1)
     bench.core.receive(A, append(2, (1, 1), *[2] * 299, commit=300), bench.now)
     for upto in (256, 300):
@@ -222,7 +222,7 @@ def test_much_that_is_committed_at_once_is_applied_in_parts_and_nobody_waits_for
         bench.core.on_applied(LogIndex(upto), bench.now)
 
 
-def test_two_leaders_in_one_term_are_a_mistake_of_our_own_and_stop_the_member():
+def test_a_second_leader_in_the_same_term_fails_an_assertion():
     """This can only be a bug. Symptom: the member tolerates two leaders instead of stopping (eBay/NuRaft#531)."""
     leader = Bench(A).lead()
     with pytest.raises(AssertionError):
@@ -236,7 +236,7 @@ def test_a_committed_entry_is_never_replaced():
     assert bench.terms == [1, 2]
 
 
-def test_doubled_messages_change_nothing():
+def test_duplicated_messages_change_nothing():
     """UDP can duplicate any message."""
     bench = follower(1)
     for message in (beat(2), append(2, (1, 1), 2, 2, commit=3), CommitNotice(Term(2), LogIndex(3)), vote(2)):
@@ -290,7 +290,7 @@ logs = st.lists(st.integers(1, 5), min_size=1, max_size=12).map(sorted)
 
 
 @given(logs, st.integers(0, 14), st.integers(0, 6), st.integers(0, 4))
-def test_back_up_finds_the_last_place_of_no_later_term(terms, index, term, compacted):
+def test_find_conflict_returns_the_last_index_with_no_higher_term(terms, index, term, compacted):
     log = Log(None, log_of(*terms))
     compacted = min(compacted, len(terms))
     if compacted:
@@ -305,7 +305,7 @@ def test_back_up_finds_the_last_place_of_no_later_term(terms, index, term, compa
 
 
 @given(logs, logs)
-def test_probing_always_comes_to_an_end(ours, theirs):
+def test_probing_always_terminates(ours, theirs):
     """Both sides skip back over whole conflicting terms until they agree, and never loop."""
     leader, other = Log(None, log_of(*ours)), Log(None, log_of(*theirs))
     place, steps = leader.last_index, 0
@@ -317,7 +317,7 @@ def test_probing_always_comes_to_an_end(ours, theirs):
     assert steps <= len(set(ours)) + len(set(theirs))
 
 
-def test_the_founding_membership_counts_from_the_moment_it_is_appended():
+def test_the_initial_membership_takes_effect_as_soon_as_it_is_appended():
     """Raft, 6."""
     bench = Bench(B, log=[], term=0).oversleep(FAR)
     assert bench.core.log.membership is None
@@ -325,7 +325,7 @@ def test_the_founding_membership_counts_from_the_moment_it_is_appended():
     assert bench.get(A, founding).core.log.membership == THREE
 
 
-def test_a_newcomer_without_a_log_forgets_a_leader_that_went_silent():
+def test_a_joiner_without_a_log_forgets_an_unresponsive_leader():
     """The joiner never campaigns, so it would otherwise never ask the others for the new leader. Found by
     simulation.
     """
@@ -349,7 +349,7 @@ def test_a_newcomer_without_a_log_forgets_a_leader_that_went_silent():
         (entry(2, 3),),
     ],
 )
-def test_an_append_whose_entries_do_not_follow_each_other_is_not_heard(entries):
+def test_an_append_with_non_consecutive_entries_is_ignored(entries):
     """No correct leader sends this. Fuzzing found that some entries were appended before the rest were
     validated.
     """

@@ -43,14 +43,14 @@ def hand_over(bench: Bench, target) -> bool:
     return begun
 
 
-def test_an_up_to_date_member_is_asked_to_stand_as_soon_as_the_host_has_stopped():
+def test_an_up_to_date_target_is_asked_to_campaign_as_soon_as_the_host_stops():
     leader = host()
     assert hand_over(leader, B)
     assert leader.stops == [StopReason.HANDED_OVER]
     assert leader.last(HandOver, B) == HandOver(Term(2), RELEASE)
 
 
-def test_the_release_waits_until_the_server_function_has_unwound():
+def test_the_release_waits_until_the_server_function_has_stopped():
     leader = host()
     leader.host_is_slow = True
     hand_over(leader, B)
@@ -77,7 +77,7 @@ def test_nothing_is_proposed_while_handing_over():
     assert leader.propose() is None
 
 
-def test_a_slow_target_is_waited_for_while_play_goes_on():
+def test_the_host_keeps_running_while_a_slow_target_catches_up():
     leader = host()
     for _ in range(100):
         leader.propose()
@@ -88,7 +88,7 @@ def test_a_slow_target_is_waited_for_while_play_goes_on():
     assert leader.stops == [StopReason.HANDED_OVER] and leader.take(HandOver, B)
 
 
-def test_a_target_that_never_catches_up_is_given_up_and_the_tenure_goes_on():
+def test_the_transfer_is_aborted_and_hosting_continues_if_the_target_never_catches_up():
     """Symptoms: the transfer flag is never cleared (hashicorp/raft#493); writes stay paused (NuRaft#659)."""
     leader = host()
     for _ in range(100):
@@ -101,7 +101,7 @@ def test_a_target_that_never_catches_up_is_given_up_and_the_tenure_goes_on():
 
 
 @pytest.mark.parametrize("target", [A, D, E])
-def test_nobody_hands_over_to_itself_a_learner_or_a_stranger(target):
+def test_the_target_cannot_be_the_leader_a_learner_or_a_non_member(target):
     """Symptoms: leadership goes to a learner (etcd-io/raft db54973, raft-rs#165) or a removed member
     (hashicorp#816fc51).
     """
@@ -112,7 +112,7 @@ def test_nobody_hands_over_to_itself_a_learner_or_a_stranger(target):
     assert not leader.stops and leader.core._leader_role.transfer is None
 
 
-def test_a_member_that_was_not_heard_for_long_is_no_target():
+def test_an_unresponsive_member_cannot_be_the_target():
     leader = Bench(A).lead((B,))
     assert not hand_over(leader, C)
 
@@ -121,7 +121,7 @@ def test_a_follower_cannot_hand_over():
     assert not hand_over(Bench(B).at(FAR).get(A, beat(2)), A)
 
 
-def test_a_second_hand_over_to_another_member_is_refused_while_one_is_under_way():
+def test_a_hand_over_to_another_member_is_rejected_while_one_is_in_progress():
     leader = host()
     for _ in range(100):
         leader.propose()
@@ -130,7 +130,7 @@ def test_a_second_hand_over_to_another_member_is_refused_while_one_is_under_way(
     assert not hand_over(leader, C)
 
 
-def test_the_flag_dies_with_the_term():
+def test_a_pending_transfer_does_not_outlive_its_term():
     """Symptoms: writes are still rejected much later (hashicorp/raft#696, redpanda#24404); NuRaft#357."""
     leader = host()
     leader.host_is_slow = True
@@ -145,7 +145,7 @@ def test_the_flag_dies_with_the_term():
     assert leader.hosted and leader.propose() is not None
 
 
-def test_a_higher_term_met_meanwhile_ends_it():
+def test_a_higher_term_ends_a_transfer_in_progress():
     leader = host()
     hand_over(leader, B)
     leader.sent.clear()
@@ -154,7 +154,7 @@ def test_a_higher_term_met_meanwhile_ends_it():
     assert not leader.take(HandOver) and leader.stops == [StopReason.HANDED_OVER]
 
 
-def test_the_word_is_repeated_until_the_target_stands():
+def test_the_hand_over_message_is_retransmitted_until_the_target_campaigns():
     """The first message may be lost."""
     leader = host()
     hand_over(leader, B)
@@ -162,7 +162,7 @@ def test_the_word_is_repeated_until_the_target_stands():
     assert len(leader.at(leader.now + 0.03).take(HandOver, B)) >= 3
 
 
-def test_a_target_that_dies_after_the_stop_leaves_the_way_free_for_an_election():
+def test_an_election_is_possible_if_the_target_crashes_after_the_host_stopped():
     """Symptoms: stale reads and no recovery, because heartbeats continue after the target has crashed
     (openraft#1747).
     """
@@ -186,7 +186,7 @@ def test_the_host_that_handed_over_may_become_host_again():
     assert member.hosted == [6]
 
 
-def test_the_target_stands_at_once_without_a_pre_vote_and_with_the_release():
+def test_the_target_campaigns_at_once_with_the_release_and_without_a_pre_vote():
     """Symptom: the transfer never works with pre-vote on (lni/dragonboat#223)."""
     target = Bench(B).oversleep(FAR).get(A, append(2, (1, 1), 2), beat(2))
     target.sent.clear()
@@ -202,7 +202,7 @@ def test_the_release_in_the_vote_request_lifts_the_voters_promise():
     assert voter.get(B, vote(3, (9, 9), RELEASE)).last(VoteResponse).granted
 
 
-def test_a_released_promise_does_not_bar_the_next_hand_over():
+def test_a_released_promise_does_not_block_the_next_hand_over():
     """B takes over from A and immediately hands over again. The release voids the promise to A for all later
     requests.
     """
@@ -211,7 +211,7 @@ def test_a_released_promise_does_not_bar_the_next_hand_over():
     assert voter.get(A, vote(4, (9, 9), Release(B, Term(3)))).last(VoteResponse).granted
 
 
-def test_the_target_of_a_hand_over_may_hand_on_at_once():
+def test_the_target_of_a_hand_over_can_hand_over_again_at_once():
     target = Bench(B).oversleep(FAR).get(A, beat(2), HandOver(Term(2), RELEASE))
     target.get(C, VoteResponse(Term(3), Term(3), True))
     assert target.core.role is Role.LEADER
@@ -220,7 +220,7 @@ def test_the_target_of_a_hand_over_may_hand_on_at_once():
     assert target.get(C, vote(4, (9, 9), Release(B, Term(3)))).last(VoteResponse).granted
 
 
-def test_a_release_of_an_earlier_term_lifts_nothing():
+def test_a_release_from_an_earlier_term_has_no_effect():
     voter = Bench(C).oversleep(FAR).get(A, beat(2))
     assert not voter.get(B, vote(3, (9, 9), Release(A, Term(1)))).last(VoteResponse).granted
 
@@ -231,7 +231,7 @@ def test_a_hand_over_of_an_old_term_is_ignored():
     assert target.core.role is Role.FOLLOWER and target.core.term == 4
 
 
-def test_a_hand_over_that_is_not_the_senders_own_is_ignored():
+def test_a_hand_over_with_another_members_release_is_ignored():
     target = Bench(B).oversleep(FAR).get(A, beat(2)).get(C, HandOver(Term(2), RELEASE))
     assert target.core.role is Role.FOLLOWER
 
@@ -243,7 +243,7 @@ def test_a_learner_or_removed_member_ignores_a_hand_over():
     assert target.get(A, HandOver(Term(2), RELEASE)).core.role is Role.FOLLOWER
 
 
-def test_a_doubled_word_to_a_candidate_or_leader_changes_nothing():
+def test_a_duplicate_hand_over_to_a_candidate_or_leader_changes_nothing():
     """Symptom: a transfer to a candidate blocks for ever (hashicorp/raft#413)."""
     target = Bench(B).oversleep(FAR).get(A, append(2, (1, 1), 2), beat(2)).get(A, HandOver(Term(2), RELEASE))
     term = target.core.term
@@ -264,7 +264,7 @@ def test_the_released_leader_grants_its_target_the_vote():
     assert leader.get(B, vote(3, (9, 9), RELEASE)).last(VoteResponse).granted
 
 
-def test_a_leader_that_has_not_released_helps_nobody():
+def test_a_leader_grants_no_votes_before_it_releases_its_lease():
     leader = host()
     leader.host_is_slow = True
     hand_over(leader, B)
@@ -280,7 +280,7 @@ def test_no_read_is_answered_after_the_release():
     assert leader.core.read_index(leader.now) is None
 
 
-def test_a_leader_whose_disk_hangs_hands_over_to_one_whose_disk_is_ahead():
+def test_a_leader_with_a_stalled_disk_hands_over_to_a_member_that_is_further_ahead():
     """Symptom: a leader stuck in fdatasync keeps leading (etcd-io/etcd#15247)."""
     leader = host()
     leader.disk_is_slow = True
@@ -292,7 +292,7 @@ def test_a_leader_whose_disk_hangs_hands_over_to_one_whose_disk_is_ahead():
     assert leader.stops == [StopReason.HANDED_OVER] and leader.take(HandOver)
 
 
-def test_a_leader_whose_disk_hangs_stays_where_the_others_are_no_quorum():
+def test_a_leader_with_a_stalled_disk_stays_if_the_others_are_not_a_quorum():
     """The others could neither elect nor commit without this disk, so stepping down would leave no host."""
     two = Membership(frozenset((A, B)))
     leader = Bench(A, log=log_of(1, membership=two)).lead((B,))
@@ -302,7 +302,7 @@ def test_a_leader_whose_disk_hangs_stays_where_the_others_are_no_quorum():
     assert not leader.stops
 
 
-def test_a_leader_whose_disk_hangs_stays_where_too_few_of_the_others_are_in_reach():
+def test_a_leader_with_a_stalled_disk_stays_if_too_few_others_are_reachable():
     leader = host()
     leader.keep_lease(1.1, B)
     leader.disk_is_slow = True
@@ -321,7 +321,7 @@ def test_the_disk_timeout_doubles_with_each_hand_over_and_is_reset_much_later():
     assert timeout.seconds(630.1) == 2.0
 
 
-def test_a_leader_whose_disk_hangs_stays_when_no_other_is_better():
+def test_a_leader_with_a_stalled_disk_stays_if_no_other_member_is_better():
     leader = host()
     leader.disk_is_slow = True
     leader.propose()
@@ -332,7 +332,7 @@ def test_a_leader_whose_disk_hangs_stays_when_no_other_is_better():
 # --- starting and stopping a host session ---
 
 
-def test_become_host_comes_after_the_own_no_op_is_committed_and_applied():
+def test_become_host_comes_after_the_leaders_no_op_is_committed_and_applied():
     """Symptom: BecomeLeader delivered before the state machine caught up (NuRaft#662)."""
     leader = Bench(A, log=log_of(1, 1, 1)).win().answer_heartbeats(B, C)
     assert not leader.hosted
@@ -346,7 +346,7 @@ def test_become_host_needs_the_lease():
     assert leader.answer_heartbeats(B).hosted == [2]
 
 
-def test_become_host_waits_for_the_last_server_function_of_this_member():
+def test_become_host_waits_for_the_previous_server_function_to_stop():
     """A member runs one server function at a time, even while an old one is still shutting down."""
     leader = host()
     leader.host_is_slow = True
@@ -357,7 +357,7 @@ def test_become_host_waits_for_the_last_server_function_of_this_member():
     assert leader.round().hosted == [2, leader.core.term]
 
 
-def test_every_become_host_has_its_stop_and_no_stop_comes_alone():
+def test_become_host_and_stop_host_effects_come_in_pairs():
     """Symptom: missed notifications (hashicorp/raft#384, vault#8547)."""
     member = Bench(A)
     for _ in range(3):
@@ -378,13 +378,13 @@ def test_a_leader_whose_server_function_failed_can_resign():
     assert leader.at(leader.now + 0.5).take(PreVoteRequest)
 
 
-def test_what_is_proposed_bears_the_term_of_the_tenure():
+def test_a_proposal_carries_the_term_of_the_host_session():
     """Symptom: a request accepted by the old leader under the new term (NuRaft#294)."""
     leader = host()
     assert leader.propose().term == leader.core.host_term == 2
 
 
-def test_an_answer_to_a_heartbeat_of_an_earlier_leadership_backs_no_later_one():
+def test_a_heartbeat_response_from_an_earlier_term_does_not_back_a_later_lease():
     leader = host()
     old = HeartbeatResponse(Term(2), 1, 0.1, LogIndex(2))
     leader.at(leader.core.lease_until)
@@ -393,7 +393,7 @@ def test_an_answer_to_a_heartbeat_of_an_earlier_leadership_backs_no_later_one():
     assert not leader.hosted
 
 
-def test_a_bounded_tail_may_be_uncommitted():
+def test_the_uncommitted_tail_of_the_log_is_bounded():
     """Scenario: bounded log growth in a partition."""
     leader = host()
     big = "x" * (1 << 20)
@@ -403,7 +403,7 @@ def test_a_bounded_tail_may_be_uncommitted():
     assert leader.propose() is not None
 
 
-def test_a_hand_over_waits_for_the_own_no_op():
+def test_a_hand_over_waits_for_the_leaders_no_op_to_commit():
     leader = Bench(A).win().answer_heartbeats(B, C)
     assert hand_over(leader, B) and not leader.take(HandOver)
     assert leader.answer_appends(B, C).take(HandOver, B)
@@ -419,7 +419,7 @@ def joint_host() -> tuple[Bench, Entry]:
     return leader.round(), made
 
 
-def test_a_hand_over_waits_for_the_end_of_a_change_of_membership():
+def test_a_hand_over_waits_for_a_membership_change_to_complete():
     leader, _ = joint_host()
     assert hand_over(leader, B) and leader.propose() is not None
     leader.answer_appends(B, C, D)
@@ -428,7 +428,7 @@ def test_a_hand_over_waits_for_the_end_of_a_change_of_membership():
     assert leader.stops == [StopReason.HANDED_OVER] and leader.take(HandOver, B)
 
 
-def test_it_does_not_wait_for_a_change_of_membership_for_ever():
+def test_a_hand_over_does_not_wait_forever_for_a_membership_change():
     leader, _ = joint_host()
     assert hand_over(leader, B)
     leader.keep_lease(1.1, B, C, D)
@@ -436,7 +436,7 @@ def test_it_does_not_wait_for_a_change_of_membership_for_ever():
     assert not leader.stops and leader.propose() is not None
 
 
-def test_a_just_promoted_learner_gets_the_entry_of_its_promotion_before_it_is_asked_to_stand():
+def test_a_newly_promoted_target_receives_its_promotion_before_it_must_campaign():
     """Symptom: transfer to a just promoted learner panics or fails (openraft#1805)."""
     leader, made = joint_host()
     assert hand_over(leader, D)
@@ -449,7 +449,7 @@ def test_a_just_promoted_learner_gets_the_entry_of_its_promotion_before_it_is_as
 
 
 @pytest.mark.parametrize("learners", [(), (B,)], ids=["removed", "demoted"])
-def test_a_target_that_stops_being_a_voter_is_given_up(learners):
+def test_the_transfer_is_aborted_if_the_target_loses_its_vote(learners):
     """Scenario: hand-over to a removed or demoted member (etcd's raft tests)."""
     leader = host()
     assert leader.core.change_membership((A, C), learners, b"", leader.now) is not None
@@ -457,7 +457,7 @@ def test_a_target_that_stops_being_a_voter_is_given_up(learners):
     assert hand_over(leader, C)
 
 
-def test_a_hand_over_after_a_snapshot():
+def test_a_hand_over_works_after_the_target_needed_a_snapshot():
     """Scenario: the target needed a snapshot (etcd's raft tests)."""
     leader = Bench(A, log=log_of(*[1] * 50), timing=replace(TIMING, snapshot_entries=10, kept_entries=0)).lead(
         (C,)
@@ -471,7 +471,7 @@ def test_a_hand_over_after_a_snapshot():
     assert leader.stops and leader.take(HandOver, B)
 
 
-def test_another_one_takes_over_when_the_target_goes_silent_after_the_stop():
+def test_another_member_takes_over_if_the_target_fails_after_the_host_stopped():
     """The target does not acknowledge the last entries between the stop and the release."""
     leader = host()
     leader.propose()
@@ -482,7 +482,7 @@ def test_another_one_takes_over_when_the_target_goes_silent_after_the_stop():
     assert not leader.take(HandOver, B) and leader.core._leader_role.transfer.target == C
 
 
-def test_a_lease_that_outlasts_the_patience_with_the_target_leaves_no_deadline_behind():
+def test_a_lease_that_outlasts_the_transfer_timeout_leaves_no_expired_deadline():
     """A deadline in the past would cause a busy loop."""
     leader = Bench(A).win().answer_heartbeats(B, C, granted=0.4).answer_appends(B, C)
     leader.host_is_slow = True
@@ -491,7 +491,7 @@ def test_a_lease_that_outlasts_the_patience_with_the_target_leaves_no_deadline_b
     assert leader.stops == [StopReason.HANDED_OVER] and leader.effects.deadline > leader.now
 
 
-def test_with_nobody_ready_after_the_stop_the_leader_steps_down():
+def test_the_leader_steps_down_if_no_target_is_ready_after_the_host_stopped():
     """The host session has ended and cannot be resumed."""
     leader = host()
     leader.propose()
@@ -500,7 +500,7 @@ def test_with_nobody_ready_after_the_stop_the_leader_steps_down():
     assert leader.core.role is not Role.LEADER
 
 
-def test_who_was_asked_in_vain_is_asked_last_the_next_time():
+def test_a_target_that_failed_to_take_over_is_tried_last_the_next_time():
     leader = host()
     assert hand_over(leader, C)
     leader.at(leader.now + 0.16)
@@ -511,7 +511,7 @@ def test_who_was_asked_in_vain_is_asked_last_the_next_time():
     assert leader.take(HandOver, C) == []
 
 
-def test_back_again_at_once():
+def test_the_new_host_can_hand_back_to_the_old_one_at_once():
     leader = host()
     assert hand_over(leader, B)
     leader.get(B, vote(3, (9, 9), RELEASE), append(3, (2, 2), 3), beat(3))
@@ -520,7 +520,7 @@ def test_back_again_at_once():
     assert leader.core.role is Role.CANDIDATE and leader.core.term == 4
 
 
-def test_a_target_without_a_word_of_it_is_no_candidate():
+def test_others_can_be_elected_if_the_hand_over_message_never_arrives():
     """The message and all its retransmissions are lost. An ordinary election follows once the promises expire."""
     leader = host()
     assert hand_over(leader, B)

@@ -46,16 +46,16 @@ def order(*seen: MemberHealth, voters=VOTERS) -> str:
         ({A: {"hint": 255, "is_witness": True}, B: {"is_leaving": True}}, "cba"),
     ],
 )
-def test_in_reach_and_caught_up_first_then_the_hint_then_the_id(marks, expected):
+def test_members_are_ranked_by_readiness_then_fitness_then_id(marks, expected):
     assert order(*(MemberHealth(member=member, **marks.get(member, {})) for member in (C, A, B))) == expected
 
 
-def test_who_has_no_vote_comes_behind_all_who_have():
+def test_non_voters_rank_behind_all_voters():
     assert order(MemberHealth(member=D, hint=255), MemberHealth(member=A, is_leaving=True), voters={A}) == "ad"
 
 
 @given(st.permutations([A, B, C, D, E]), st.lists(st.integers(0, 255), min_size=5, max_size=5))
-def test_the_order_does_not_depend_on_who_is_looked_at_first(members, hints):
+def test_the_ranking_does_not_depend_on_input_order(members, hints):
     seen = [MemberHealth(member=member, hint=hint) for member, hint in zip((A, B, C, D, E), hints, strict=True)]
     shuffled = sorted(seen, key=lambda each: members.index(each.member))
     assert fittest_first(seen, VOTERS) == fittest_first(shuffled, VOTERS)
@@ -70,7 +70,7 @@ def look(ranking: Ranking, **hints: int) -> str:
     return "".join(each.member.decode() for each in ranking.order)
 
 
-def test_noise_reorders_nobody():
+def test_noise_in_fitness_scores_does_not_reorder_members():
     ranking = Ranking(A, ())
     assert look(ranking, b=100, c=101) == "cba"
     for noise in (1, -3, HINT_STEP - 2, -HINT_STEP + 2):
@@ -79,25 +79,25 @@ def test_noise_reorders_nobody():
 
 
 @given(st.lists(st.integers(100, 100 + HINT_STEP - 1), min_size=1, max_size=50))
-def test_whatever_the_noise_an_order_that_is_there_stays(noise):
+def test_an_established_ranking_survives_arbitrary_noise(noise):
     ranking = Ranking(A, ())
     first = look(ranking, b=100, c=100)
     assert all(look(ranking, b=b, c=100) == first for b in noise)
 
 
-def test_that_a_hint_is_unknown_is_news():
+def test_a_fitness_score_that_becomes_unknown_changes_the_ranking_at_once():
     ranking = Ranking(A, ())
     assert look(ranking, b=5, c=1) == "bca"
     assert look(ranking, b=0, c=1) == "cab"
     assert look(ranking, b=5, c=1) == "bca"
 
 
-def test_a_new_leader_begins_with_the_hints_that_the_last_one_told():
+def test_a_new_leader_starts_with_the_fitness_scores_from_its_predecessor():
     ranking = Ranking(C, (Ranked(A, 9), Ranked(B, 200)))
     assert ranking.smooth(B, None) == 200 and ranking.smooth(C, None) == 0
 
 
-def test_a_look_that_finds_nothing_new_says_so():
+def test_update_reports_whether_the_ranking_changed():
     ranking = Ranking(A, ())
     seen = [MemberHealth(member=member) for member in (A, B, C)]
     assert ranking.update(seen, VOTERS) and not ranking.update(seen, VOTERS)
@@ -106,13 +106,13 @@ def test_a_look_that_finds_nothing_new_says_so():
     )
 
 
-def test_ranks_count_the_other_voters_and_neither_the_leader_nor_who_is_warm():
+def test_ranks_exclude_the_leader_and_learners():
     ranking = Ranking(B, ())
     ranking.update([MemberHealth(member=member) for member in (A, B, C, D)], VOTERS)
     assert [ranking.rank(member) for member in (A, B, C, D)] == [0, None, 1, None]
 
 
-def test_what_lasts_is_counted_from_its_beginning_and_what_changes_begins_anew():
+def test_debounce_measures_how_long_a_value_has_been_unchanged():
     dwell = Debounce()
     assert [dwell.update("x", now) for now in (1.0, 2.0, 4.0)] == [0.0, 1.0, 3.0]
     assert dwell.update("y", 5.0) == 0.0 and dwell.update(None, 6.0) == 0.0 and dwell.update(None, 7.0) == 0.0
@@ -142,7 +142,7 @@ def test_each_voter_learns_its_rank_with_the_heartbeat():
     assert ranks == {B: 1, C: 0}
 
 
-def test_the_whole_order_is_told_when_it_changes_and_now_and_then_again():
+def test_the_ranking_is_sent_when_it_changes_and_repeated_periodically():
     leader = Bench(A).lead()
     leader.core.set_fitness(7)
     hints(leader, b=50, c=100)
@@ -158,7 +158,7 @@ def test_the_whole_order_is_told_when_it_changes_and_now_and_then_again():
     assert 2 <= sum(counts) <= 3, "14 seconds: it is repeated about every five, since datagrams get lost"
 
 
-def test_a_follower_shows_the_order_that_its_leader_told_and_no_stranger():
+def test_a_follower_accepts_a_ranking_only_from_its_leader():
     told = (Ranked(C, 9), Ranked(B, 3))
     follower = Bench(B).oversleep(FAR).get(A, beat(2), RankingNotice(Term(2), told))
     assert follower.core._state.policy.fitness.order == told
@@ -166,7 +166,7 @@ def test_a_follower_shows_the_order_that_its_leader_told_and_no_stranger():
     assert follower.core._state.policy.fitness.order == told
 
 
-def test_who_hosts_next_is_told_in_the_order_that_is_known_without_leader_and_witnesses():
+def test_next_hosts_follow_the_ranking_and_exclude_the_leader_and_witnesses():
     follower = Bench(B).oversleep(FAR).get(A, beat(2), RankingNotice(Term(2), (Ranked(C, 9), Ranked(B, 3))))
     fitness, five = (
         follower.core._state.policy.fitness,
@@ -178,7 +178,7 @@ def test_who_hosts_next_is_told_in_the_order_that_is_known_without_leader_and_wi
     assert follower.core.status(follower.now).fitness == {C: 9, B: 0}
 
 
-def test_the_order_makes_nobody_follow():
+def test_a_ranking_notice_does_not_turn_a_candidate_into_a_follower():
     member = Bench(B).at(FAR).stand().get(A, RankingNotice(member_term := Term(1), (Ranked(A, 1),)))
     assert (
         member.core._candidate_role.election is not None
@@ -187,7 +187,7 @@ def test_the_order_makes_nobody_follow():
     )
 
 
-def test_a_member_says_with_its_promise_how_fit_it_is():
+def test_a_member_reports_its_fitness_in_heartbeat_responses():
     follower = Bench(B).oversleep(FAR)
     follower.core.set_fitness(123)
     assert follower.get(A, beat(2)).last(HeartbeatResponse).hint == 123
@@ -197,7 +197,7 @@ def test_a_member_says_with_its_promise_how_fit_it_is():
 
 
 @pytest.mark.parametrize("hint", [-1, 256])
-def test_a_hint_has_its_bounds(hint):
+def test_a_fitness_score_out_of_range_is_rejected(hint):
     with pytest.raises(AssertionError):
         Bench(B).core.set_fitness(hint)
 
@@ -213,7 +213,7 @@ def stands_after(rank: int | None, me: MemberId = B) -> float:
     return round(member.now - FAR - 0.075, 6)
 
 
-def test_the_best_rank_stands_at_once_and_the_others_in_their_turn():
+def test_the_best_rank_campaigns_at_once_and_the_others_in_rank_order():
     stagger = TIMING.stagger_s
     assert [stands_after(rank) for rank in (0, 1)] == [0.0, stagger]
 
@@ -222,11 +222,11 @@ def test_an_unknown_rank_is_the_last():
     assert stands_after(None) >= stands_after(1)
 
 
-def test_a_rank_beyond_all_reason_delays_no_more_than_the_last():
+def test_an_out_of_range_rank_delays_no_more_than_the_last_rank():
     assert stands_after(63) == 1 * TIMING.stagger_s
 
 
-def test_members_that_know_no_rank_stand_at_different_times():
+def test_members_without_a_rank_campaign_at_different_times():
     stood = set()
     for me in (A, B, C):
         member = Bench(me)
@@ -236,7 +236,7 @@ def test_members_that_know_no_rank_stand_at_different_times():
     assert len(stood) == 3
 
 
-def test_alone_nobody_is_waited_for():
+def test_a_single_voter_campaigns_without_a_rank_delay():
     alone = Bench(A, log=log_of(1, membership=Membership(frozenset((A,)))))
     alone.core._state.policy.fitness.rank = None
     alone.core._candidate_role.reset_timer(0.0)
@@ -270,7 +270,7 @@ def with_hints(table: Cluster, given: dict[MemberId, int]) -> Cluster:
 
 
 @pytest.mark.parametrize("rank", [0, 1, None])
-def test_nobody_is_refused_for_its_rank(rank):
+def test_a_vote_is_never_denied_because_of_rank(rank):
     """Symptoms: denying votes by priority leads to elections that no candidate wins (NuRaft#661); a member keeps
     reporting a live leader after the heartbeats have stopped.
 
@@ -283,7 +283,7 @@ def test_nobody_is_refused_for_its_rank(rank):
     assert voter.get(B, vote(2)).last(VoteResponse).granted
 
 
-def test_the_last_of_all_ranks_is_elected_if_only_it_stands():
+def test_the_lowest_ranked_member_is_elected_if_it_is_the_only_candidate():
     """Symptom: priorities decay to values that no peer has, and the election stalls (NuRaft#661)."""
     table = with_hints(cluster_of(A, B, C), {A: 255, B: 200, C: 1})
     table.with_host()
@@ -298,7 +298,7 @@ def test_the_last_of_all_ranks_is_elected_if_only_it_stands():
     assert table.with_host(2.0).core.me == C
 
 
-def test_a_joiner_of_high_rank_that_cannot_stand_yet_stops_nobody():
+def test_a_fit_joiner_that_cannot_campaign_yet_does_not_block_elections():
     """Symptom: a joiner with its election timer off keeps its high priority and denies all votes (NuRaft#270)."""
     membership = Membership(VOTERS, learners=frozenset((D,)))
     table = Cluster(*(Bench(name, log=log_of(1, membership=membership)) for name in (A, B, C)))
@@ -311,7 +311,7 @@ def test_a_joiner_of_high_rank_that_cannot_stand_yet_stops_nobody():
     assert table.with_host(1.0).core.me in VOTERS - {old.core.me}
 
 
-def test_the_least_fit_member_leads_when_it_alone_holds_the_log_or_is_left():
+def test_the_least_fit_member_leads_if_it_is_the_only_eligible_one():
     """Symptoms: a member of priority 0 leads by accident or blocks the cluster, when it is the only one with the
     full log or the only one left (NuRaft#436).
     """
@@ -343,23 +343,23 @@ def hosts_over(table: Cluster, seconds: float) -> list[MemberId]:
     return hosts
 
 
-def test_a_healthy_host_stays_whoever_is_fitter_unless_that_is_wished():
+def test_by_default_a_healthy_host_does_not_hand_over_to_a_fitter_member():
     table = with_hints(cluster_of(A, B, C), {A: 1, B: 255, C: 1})
     assert hosts_over(table, 20.0) == [A]
 
 
-def test_a_host_makes_way_for_a_clearly_fitter_voter_after_a_while():
+def test_a_host_hands_over_to_a_clearly_fitter_voter_after_a_delay():
     table = with_hints(cluster_of(A, B, C, timing=WILLING), {A: 50, B: 114, C: 60})
     assert hosts_over(table, 4.5) == [A], "the host was elected too recently"
     assert hosts_over(table, 30.0) == [A, B]
 
 
-def test_a_voter_that_is_a_little_fitter_is_not_worth_a_change_of_host():
+def test_a_slightly_fitter_voter_causes_no_host_migration():
     table = with_hints(cluster_of(A, B, C, timing=WILLING), {A: 50, B: 113, C: 60})
     assert hosts_over(table, 20.0) == [A]
 
 
-def test_a_short_advantage_is_not_worth_a_change_of_host():
+def test_a_brief_fitness_advantage_causes_no_host_migration():
     table = with_hints(cluster_of(A, B, C, timing=WILLING), {A: 50, B: 60, C: 60})
     assert hosts_over(table, 10.0) == [A]
     for _ in range(10):
@@ -369,7 +369,7 @@ def test_a_short_advantage_is_not_worth_a_change_of_host():
         assert hosts_over(table, 1.0) == [A]
 
 
-def test_hosts_that_become_less_fit_by_hosting_take_turns_slowly():
+def test_migrations_are_rate_limited_when_hosting_lowers_fitness():
     """A new host stays for its cooldown period, regardless of fitness scores."""
     table = with_hints(cluster_of(A, B, C, timing=WILLING), {A: 200, B: 200, C: 1})
     changes, host = 0, table.with_host()
@@ -382,7 +382,7 @@ def test_hosts_that_become_less_fit_by_hosting_take_turns_slowly():
     assert 2 <= changes <= 30 / WILLING.fitter_rest_s
 
 
-def test_the_one_to_hand_over_to_is_the_fittest_that_lacks_little():
+def test_the_hand_over_target_is_the_fittest_member_that_is_nearly_caught_up():
     leader = hints(Bench(A, log=log_of(1, membership=THREE)).lead(), b=200, c=100)
     leader.core.hand_over(None, leader.now)
     assert leader.core._leader_role.transfer.target == B
@@ -394,7 +394,7 @@ def test_the_one_to_hand_over_to_is_the_fittest_that_lacks_little():
     assert late.core._leader_role.transfer.target == C
 
 
-def test_a_member_whose_server_function_failed_is_the_last_to_hand_over_to():
+def test_a_member_whose_server_function_failed_is_the_last_choice_of_target():
     leader = Bench(A).lead()
     leader.get(B, HeartbeatResponse(leader.core.term, 1, 0.075, leader.core.log.last_index, False, 255, True))
     leader.get(C, HeartbeatResponse(leader.core.term, 1, 0.075, leader.core.log.last_index, False, 1))
@@ -403,7 +403,7 @@ def test_a_member_whose_server_function_failed_is_the_last_to_hand_over_to():
     assert leader.core._leader_role.transfer.target == C
 
 
-def test_who_stands_asks_everybody_whatever_its_rank():
+def test_a_candidate_asks_all_voters_regardless_of_its_rank():
     member = Bench(B).oversleep(FAR).get(A, Heartbeat(Term(2), 1, 0.075, LogIndex(0), 1))
     member.sent.clear()
     assert {to for to, m in member.stand().sent if isinstance(m, PreVoteRequest)} == {A, C}

@@ -22,7 +22,7 @@ from failover.raft.messages import (
 from failover.raft.timing import LEASE_FRACTION
 
 
-def test_a_lease_ends_before_its_promise_whatever_the_clocks_do_within_their_bound():
+def test_a_lease_ends_before_its_promise_under_any_tolerated_clock_drift():
     """Starting at time s, a promise P lasts at least until s + P/1.1, and a lease L at most until s + L/0.9."""
     assert LEASE_FRACTION / 0.9 < 1 / 1.1
 
@@ -36,7 +36,7 @@ def test_a_promise_is_granted_up_to_the_durable_ceiling():
     assert follower.last(HeartbeatResponse).promise_s == 0.1, "0.1 was durable when it was asked"
 
 
-def test_the_ceiling_is_raised_and_durable_before_it_is_first_exceeded():
+def test_a_raised_ceiling_is_durable_before_a_promise_exceeds_the_old_one():
     follower = Bench(B, ceiling=0.1, disk_is_slow=True, now=FAR).get(A, beat(2)).finish_writes()
     follower.get(A, beat(2, 2, promise=0.3))
     written = follower.writes[-1].hard_state
@@ -47,7 +47,7 @@ def test_the_ceiling_is_raised_and_durable_before_it_is_first_exceeded():
     assert follower.last(HeartbeatResponse).promise_s == 0.3
 
 
-def test_a_ceiling_that_is_being_raised_holds_no_answer_back():
+def test_raising_the_ceiling_does_not_delay_heartbeat_responses():
     """Promises grow when the disk is busy, so responses that waited for the write would cost the leader its
     lease.
     """
@@ -59,7 +59,7 @@ def test_a_ceiling_that_is_being_raised_holds_no_answer_back():
     assert not follower.take(HeartbeatResponse), "a response in a new term must wait until that term is durable"
 
 
-def test_no_promise_is_longer_than_the_bound_of_the_cluster():
+def test_no_promise_exceeds_the_cluster_maximum():
     follower = Bench(B, ceiling=TIMING.promise_max_s, now=FAR).get(A, beat(2, promise=50.0))
     assert follower.last(HeartbeatResponse).promise_s == TIMING.promise_max_s
 
@@ -72,13 +72,13 @@ def test_a_restarted_member_waits_out_its_ceiling_before_it_votes():
     assert member.at(0.4).get(C, vote(7)).last(VoteResponse).granted
 
 
-def test_a_restarted_member_waits_out_its_ceiling_before_it_stands():
+def test_a_restarted_member_waits_out_its_ceiling_before_it_campaigns():
     member = Bench(A, ceiling=0.4).at(0.399)
     assert not member.take(PreVoteRequest)
     assert member.at(0.5).take(PreVoteRequest)
 
 
-def test_a_promise_bars_votes_and_pre_votes_and_states_the_time_that_remains():
+def test_a_promise_withholds_votes_and_pre_votes_and_reports_the_remaining_time():
     member = Bench(B).oversleep(FAR).get(A, beat(2, promise=0.075))
     member.oversleep(FAR + 0.025).sent.clear()
     refusal = member.get(C, pre_vote(3)).last(PreVoteResponse)
@@ -88,7 +88,7 @@ def test_a_promise_bars_votes_and_pre_votes_and_states_the_time_that_remains():
     assert member.core.term == 2
 
 
-def test_a_promise_is_kept_in_every_role_and_towards_oneself():
+def test_a_promise_binds_a_member_in_every_role_including_its_own_campaign():
     member = Bench(A, now=FAR).get(B, beat(2, promise=0.1)).oversleep(FAR + 0.099).tick()
     assert not member.take(PreVoteRequest)
 
@@ -123,7 +123,7 @@ def test_a_learner_promises_too():
     assert not learner.get(C, vote(3)).last(VoteResponse).granted
 
 
-def test_the_lease_counts_from_the_sending_and_not_from_the_answer():
+def test_the_lease_is_measured_from_the_heartbeat_and_not_from_the_response():
     """Symptom: the lease lasts too long when ticks are late (etcd-io/etcd#6005, tikv/tikv#964, #1301)."""
     leader = Bench(A).win()
     sent_at = leader.now
@@ -132,7 +132,7 @@ def test_the_lease_counts_from_the_sending_and_not_from_the_answer():
     assert until == pytest.approx(sent_at + LEASE_FRACTION * 0.075, abs=1e-3)
 
 
-def test_an_old_answer_renews_nothing():
+def test_an_old_response_does_not_renew_the_lease():
     """Symptom: a stale read is confirmed by delayed responses (etcd-io/etcd#20418, etcd-io/raft#397)."""
     lease = Lease(A, TIMING, first_due=1.0)
     membership = Membership(frozenset((A, B, C)))
@@ -149,14 +149,14 @@ def test_an_old_answer_renews_nothing():
     assert lease.record_promise(C, first, 0.1) is None, "too old to be remembered counts for nothing"
 
 
-def test_nobody_promises_more_than_was_asked():
+def test_a_promise_never_counts_for_longer_than_requested():
     """Mistaking milliseconds for seconds would otherwise allow two hosts."""
     lease = Lease(A, TIMING, first_due=1.0)
     lease.record_promise(B, lease.begin_round(0.0, 0.1), 100.0)
     assert lease.until(Membership(frozenset((A, B, C)))) == pytest.approx(0.1 * LEASE_FRACTION)
 
 
-def test_an_answer_of_another_term_renews_nothing():
+def test_a_response_from_another_term_does_not_renew_the_lease():
     leader = Bench(A).lead()
     until = leader.core.lease_until
     leader.at(leader.now + 0.02)
@@ -169,7 +169,7 @@ def test_a_refused_promise_backs_no_lease():
     assert not leader.hosted
 
 
-def test_in_a_joint_membership_the_lease_is_the_minimum_over_both_halves():
+def test_a_joint_lease_is_the_minimum_over_both_voter_sets():
     lease = Lease(A, TIMING, first_due=1.0)
     joint = Membership(frozenset((A, B, C)), outgoing=frozenset((A, E)))
     round_ = lease.begin_round(0.0)
@@ -179,12 +179,12 @@ def test_in_a_joint_membership_the_lease_is_the_minimum_over_both_halves():
     assert lease.until(Membership(joint.voters)) == pytest.approx(0.81)
 
 
-def test_a_leader_alone_needs_nobody():
+def test_a_single_voter_needs_no_promises_for_its_lease():
     lone = Bench(A, log=log_of(1, membership=Membership(frozenset((A,))))).at(FAR)
     assert lone.hosted == [2] and lone.core.lease_until == float("inf")
 
 
-def test_a_leader_without_a_lease_a_promise_after_its_election_steps_down():
+def test_a_new_leader_steps_down_if_it_has_no_lease_after_one_promise_length():
     leader = Bench(A).win()
     began = leader.now
     leader.at(began + 0.074)
@@ -202,7 +202,7 @@ def test_the_host_is_stopped_a_margin_before_its_lease_ends():
     assert leader.stops == [StopReason.LEASE_LOST]
 
 
-def test_a_leader_that_lost_its_lease_is_not_given_it_back_by_a_late_answer():
+def test_a_late_response_does_not_restore_a_lost_lease():
     """The lease doubles as check-quorum: a leader that loses it steps down, so a term has at most one host
     session.
     """
@@ -218,7 +218,7 @@ def test_a_leader_that_lost_its_lease_is_not_given_it_back_by_a_late_answer():
 
 @pytest.mark.parametrize("pause_s", [0.075, 1.0, 30.0, 2**31 / 1000, 25 * 86_400.0])
 @pytest.mark.parametrize("first", ["tick", "message", "propose", "stored"])
-def test_the_first_thing_after_waking_is_that_the_host_stops(pause_s, first):
+def test_a_host_that_wakes_from_a_long_pause_stops_before_doing_anything_else(pause_s, first):
     """Symptoms: a dead member counts as alive after 24.8 days (NuRaft#660); tikv/tikv#1301; etcd-io/etcd#15247."""
     host = Bench(A).lead()
     host.sent.clear()
@@ -237,7 +237,7 @@ def test_the_first_thing_after_waking_is_that_the_host_stops(pause_s, first):
     assert not any(isinstance(message, Heartbeat) for _, message in effects.messages_now)
 
 
-def test_a_lease_that_runs_out_between_two_messages_of_one_round_is_not_given_back():
+def test_a_lease_that_expires_between_two_messages_of_one_round_stays_lost():
     """The first message arrives just before the lease expires, and the renewal arrives just after."""
     host = Bench(A).lead()
     ends, answer = host.core.lease_until, HeartbeatResponse(host.core.term, 1, 1.0, host.core.log.last_index)
@@ -246,7 +246,7 @@ def test_a_lease_that_runs_out_between_two_messages_of_one_round_is_not_given_ba
     assert host.core.take_effects(ends + 0.001).stop_host is StopReason.LEASE_LOST
 
 
-def test_a_fresh_leader_answers_no_read_before_its_own_no_op_is_committed():
+def test_a_new_leader_serves_no_read_before_its_no_op_is_committed():
     """Symptom: a stale read by a fresh leader (etcd-io/etcd#7331, tikv/tikv#6340, #9239; Raft, 8)."""
     leader = Bench(A).win().answer_heartbeats(B, C)
     assert leader.core.read_index(leader.now) is None
@@ -254,7 +254,7 @@ def test_a_fresh_leader_answers_no_read_before_its_own_no_op_is_committed():
     assert leader.core.read_index(leader.now) == leader.core.commit_index
 
 
-def test_no_read_by_lease_after_the_lease_or_by_a_deposed_leader():
+def test_a_deposed_leader_or_an_expired_lease_serves_no_reads():
     """Symptom: a stale read from a deposed leader (etcd-io/etcd#20418); leases without check-quorum
     (tikv/raft-rs#141)."""
     leader = Bench(A).lead()
@@ -274,12 +274,12 @@ def test_a_read_needs_a_majority_not_one_less():
     assert leader.answer_heartbeats(C).core.read_index(leader.now) is not None
 
 
-def test_a_host_whose_clock_only_runs_on_keeps_its_lease_while_a_quorum_answers():
+def test_a_host_keeps_its_lease_while_a_quorum_responds():
     host = Bench(A).lead().keep_lease(2.0, B)
     assert host.hosted == [2] and not host.stops
 
 
-def test_a_blocked_disk_does_not_keep_a_lost_lease():
+def test_a_stalled_disk_does_not_delay_the_loss_of_the_lease():
     """Symptom: leases revoked by a leader stuck in fdatasync (etcd-io/etcd#15247, #12528)."""
     host = Bench(A).lead()
     host.disk_is_slow = True
@@ -288,7 +288,7 @@ def test_a_blocked_disk_does_not_keep_a_lost_lease():
     assert host.stops == [StopReason.LEASE_LOST]
 
 
-def test_a_higher_term_ends_the_tenure_at_once():
+def test_a_higher_term_ends_the_host_session_at_once():
     """Symptom: a request accepted by the old leader under the new term (NuRaft#294)."""
     host = Bench(A).lead()
     host.get(B, append(9, (1, 1)))
@@ -297,7 +297,7 @@ def test_a_higher_term_ends_the_tenure_at_once():
     assert all(e.term < 9 for e in host.core.log.between(1, host.core.log.last_index))
 
 
-def test_a_deposed_host_helps_nobody_until_its_server_function_has_unwound():
+def test_a_deposed_host_grants_no_votes_until_its_server_function_has_stopped():
     """The old lease relies on the host's own support, so its vote could elect a second host. Found by
     exploration.
     """
@@ -323,7 +323,7 @@ def test_a_deposed_host_waits_no_longer_than_its_old_lease_for_its_server_functi
     assert host.last(VoteResponse).granted
 
 
-def test_who_was_deposed_does_not_stand_while_its_server_function_unwinds():
+def test_a_deposed_host_does_not_campaign_until_its_server_function_has_stopped():
     """The host is itself part of the quorum that backs its old lease."""
     host = Bench(A).lead()
     host.host_is_slow = True
@@ -337,7 +337,7 @@ def test_who_was_deposed_does_not_stand_while_its_server_function_unwinds():
     assert host.at(lease_ends + 1.0).take(PreVoteRequest)
 
 
-def test_members_without_a_vote_that_are_away_are_asked_now_and_then():
+def test_unresponsive_learners_get_heartbeats_at_a_reduced_rate():
     membership = Membership(frozenset((A, B, C)), learners=frozenset((D,)))
     leader = Bench(A, log=log_of(1, membership=membership)).lead()
     leader.keep_lease(1.0, B, C)
