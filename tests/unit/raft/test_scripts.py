@@ -30,7 +30,7 @@ def test_a_story_goes_as_it_is_written(path):
         path.write_text(real, encoding="utf-8")
     elif real != written:
         lines = difflib.unified_diff(
-            written.splitlines(), real.splitlines(), f"{path.name} as written", "as it goes", lineterm=""
+            written.splitlines(), real.splitlines(), f"{path.name} (recorded)", "actual", lineterm=""
         )
         pytest.fail("\n".join(lines), pytrace=False)
 
@@ -40,16 +40,16 @@ def test_a_story_goes_as_it_is_written(path):
     [
         ("", "a title"),
         ("A title\n\n> expect nobody hosts\n", "a sentence"),
-        (HEAD + "> cluster a b\n", "without any `expect`"),
-        (HEAD + "> cluster a b\nstray\n> expect nobody hosts\n", "line 5: neither"),
-        (HEAD + "    a trace of nothing\n> expect nobody hosts\n", "line 4: neither"),
+        (HEAD + "> cluster a b\n", "at least one `expect`"),
+        (HEAD + "> cluster a b\nstray\n> expect nobody hosts\n", "line 5: expected a command"),
+        (HEAD + "    a trace of nothing\n> expect nobody hosts\n", "line 4: expected a command"),
         (HEAD + "> cluster a b\n> make tea\n> expect nobody hosts\n", "line 5.*'make tea'"),
         (HEAD + "> cluster a b\n> expect tea\n", "line 5.*'tea'"),
         (HEAD + "> cluster a b\n> expect z leads\n", "line 5.*no member 'z'"),
         (HEAD + "> cluster a b\n> cluster a b\n> expect nobody hosts\n", "line 5.*one cluster"),
         (HEAD + "> settings speed=5\n> expect nobody hosts\n", "line 4.*speed"),
-        (HEAD + "> cluster a b\n> wait soon\n> expect nobody hosts\n", "line 5.*'soon' is no time"),
-        (HEAD + "> cluster a b\n> cut a -> b Nonsense\n> expect nobody hosts\n", "line 5.*no link"),
+        (HEAD + "> cluster a b\n> wait soon\n> expect nobody hosts\n", "line 5.*invalid duration 'soon'"),
+        (HEAD + "> cluster a b\n> cut a -> b Nonsense\n> expect nobody hosts\n", "line 5.*invalid link"),
         (HEAD + "> cluster a b\n> drop a -> b\n> expect nobody hosts\n", "line 5.*no such message"),
         (HEAD + "> cluster a b\n> crash a\n> a proposes x\n> expect nobody hosts\n", "line 6.*down"),
     ],
@@ -75,7 +75,7 @@ def test_a_script_that_is_wrong_says_where(text, complaint):
 def test_an_expectation_that_does_not_hold_fails_the_script(sentence):
     """No condition is true of everything: each of these is false of a leader whose newest entry nobody got."""
     start = HEAD + "> cluster a b c led by a\n> cut a -> all\n> a proposes x\n"
-    with pytest.raises(AssertionError, match="it is not so"):
+    with pytest.raises(AssertionError, match="expectation failed"):
         script_language.run(script_language.read(f"{start}> expect {sentence}\n"))
 
 
