@@ -58,7 +58,7 @@ class Trio:
         backup = await self.world.open(name="backup", storage=self.backup)
         await until(lambda: backup.events(failover.Stopped))
         (stopped,) = backup.events(failover.Stopped)
-        assert backup.events() == [stopped], "it has heard of something else"
+        assert backup.events() == [stopped], "the backup emitted an event other than Stopped"
         with pytest.raises(failover.Closed):
             await backup.member.request(b"of the backup")
         await backup.close()

@@ -134,7 +134,7 @@ async def test_a_game_survives_many_sessions_with_crashes_lost_storages_and_visi
         coming = dice.sample(names, dice.randint(2, 6))
         while needed and len(needed & set(coming)) <= len(needed) // 2:
             coming = dice.sample(names, dice.randint(2, 6))
-        # A player without a storage needs a ticket from a running member.
+        # A player that has no storage file needs a ticket from a running member.
         coming.sort(key=lambda name: name not in needed)
         for count, name in enumerate(coming, 1):
             await friends.come(name)

@@ -191,7 +191,7 @@ async def test_a_custom_fitness_is_used_unchanged_and_invalid_values_count_as_ze
     with trio.move_on_after(3.0 * 11.5):
         await watch(hints, own=own).run()
     assert hints == [200, 1, 0, 255, 0, 0, 0, 0, 0, 7, 0, 0]
-    assert len(caplog.records) == 1, "it is complained of once"
+    assert len(caplog.records) == 1, "an invalid fitness must be logged only once"
 
 
 # --- members ---

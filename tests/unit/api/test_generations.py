@@ -176,7 +176,7 @@ async def test_two_forked_generations_stay_separate_until_one_rejoins_the_other(
             await until(lambda player=player: player.events(GenerationMet))
         assert all(event.has_host for player in (host, other) for event in player.events(GenerationMet))
         await trio.sleep(30)
-        assert host.member.is_host and other.member.is_host, "each in its own generation"
+        assert host.member.is_host and other.member.is_host, "each member must host its own generation"
         assert host.machine.commands == [b"shared", host.member.id[:4]]
         assert other.machine.commands == [b"shared", other.member.id[:4]]
         theirs = other.events(GenerationMet)[0].generation

@@ -41,7 +41,7 @@ class Disk(MemoryStorage):
 
 
 class Machines:
-    """Several computers that share a cluster file, each with a storage that survives restarts."""
+    """Several computers that share a cluster file and keep their storages across restarts."""
 
     def __init__(self, world: World, count: int, **group) -> None:
         self.world, self.count = world, count
@@ -286,7 +286,7 @@ async def test_in_memory_members_create_a_new_cluster_after_losing_the_majority(
         for number in range(3):
             nursery.start_soon(machines.keep, number)
         await until(lambda: len(machines.running) == 3 and machines.agree(), 60)
-        assert machines.host().member.epoch.term > epoch.term, "a fencing token only rises"
+        assert machines.host().member.epoch.term > epoch.term, "a fencing token must only increase"
         nursery.cancel_scope.cancel()
 
 

@@ -104,7 +104,7 @@ async def test_a_full_cluster_of_connected_members_rejects_a_joiner_with_a_reaso
     await gone.close()
     late = await world.open(ticket=ticket)
     assert EVICT_AFTER_CLOSE_S < trio.current_time() - began < EVICT_AFTER_CLOSE_S + 5, (
-        "it may have been back in a moment"
+        "a member that closed gets a grace period before it is evicted"
     )
     assert len(late.member.status().members) == 4
 
@@ -128,7 +128,9 @@ async def test_after_a_full_crash_a_third_member_introduces_two_that_never_met(w
         await player.close()
     back = [await world.open(storage=storages[number], at=players[number].address) for number in (2, 3, 4)]
     await until(lambda: back[1].member._parts.engine._peers.is_connected(back[2].member.id), 5)
-    assert back[0].member.status().applied_index == 0, "it knew of them by its stored log alone"
+    assert back[0].member.status().applied_index == 0, (
+        "the third member must know the others only from its stored log"
+    )
 
 
 # --- evicted members return ---

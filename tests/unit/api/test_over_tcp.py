@@ -69,7 +69,7 @@ async def test_members_over_tcp_commit_fail_over_and_send_no_plaintext(tcp, over
             await member.read_barrier()
             assert member.state == (*(COMMAND + member.id for member in members), COMMAND)
     assert len(overheard) > 20_000
-    assert transports[1].name in overheard, "it listens at the right place"
+    assert transports[1].name in overheard, "the recording must contain the members' traffic"
     for secret in (COMMAND, COMMAND[:12], b"benjamin", b"christabel", ticket.encode(), members[2].id):
         assert secret not in overheard
 

@@ -143,7 +143,7 @@ async def test_a_refused_request_may_be_retried_with_the_same_key(world):
     mood[0] = "yes"
     assert await ada.request(b"buy", key=b"order 1") == b"0"
     mood[0] = "no"
-    assert await ada.request(b"buy", key=b"order 1") == b"0", "the server function is not asked again"
+    assert await ada.request(b"buy", key=b"order 1") == b"0", "a retry must not reach the server function"
     await settled(players)
     assert players[0].machine.commands == [b"<buy>"]
 
@@ -215,7 +215,7 @@ async def test_a_delayed_duplicate_is_not_applied_after_a_retry_was_refused(worl
         await trio.sleep(0.5)
         assert players[0].machine.commands == []
         await ask(ada, heard, 5.0)
-        assert heard[-1] == b"0", "a new call is a new question"
+        assert heard[-1] == b"0", "a new call must be decided on its own"
         nursery.cancel_scope.cancel()
 
 

@@ -140,5 +140,5 @@ async def test_a_long_absent_member_catches_up_from_a_snapshot(game):
     await until(lambda: game.storages[0].load().entries[0].index > missing + 1)
     await game.resume(2)
     await settled(game.players)
-    assert game.players[2].machine.restored == 1, "it was sent the log, not a snapshot"
+    assert game.players[2].machine.restored == 1, "the member must catch up from a snapshot"
     assert game.players[2].machine.commands == game.players[0].machine.commands

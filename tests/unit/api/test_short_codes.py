@@ -100,7 +100,7 @@ async def test_a_short_code_admits_one_member_like_a_ticket(lan):
         with pytest.raises(failover.Unreachable, match="no game on this network"):
             await world.open(ticket=code)
         await trio.sleep(30)
-        assert not any(end.is_open for end in lan.ends.values()), "who has no code open listens to nobody"
+        assert not any(end.is_open for end in lan.ends.values()), "the socket must close with the code"
         nursery.cancel_scope.cancel()
 
 
@@ -235,7 +235,7 @@ async def test_a_listed_game_can_be_discovered_and_joined(lan):
         bob = await world.open(ticket=(await listed(lan))[0][1])
         assert len(bob.member.status().members) == 2
         await world.open(ticket=codes[0])
-        assert await listed(lan) == [("Eve · 1 of 4", codes[1])], "who is full is not listed"
+        assert await listed(lan) == [("Eve · 1 of 4", codes[1])], "a used-up code must not be listed"
         ada.member.relist("Ada · 4 of 4")  # a no-op: the game need not know that the code was just used up
         eve.member.close_short_code()
         assert await listed(lan) == []
@@ -289,7 +289,7 @@ async def test_an_invalid_title_or_duration_raises_and_changes_nothing(lan):
         for wrong in ("ä" * 48 + "b", "\u200b", "\x00\ud800"):
             with pytest.raises(failover.UsageError, match="1 to 96 bytes"):
                 await ada.member.short_code(listed=wrong)
-        assert await listed(lan) == [("ä" * 48, code)], "the code that was open still is"
+        assert await listed(lan) == [("ä" * 48, code)], "the previous code must stay open"
         for within_s in (0.0, -1.0, 61.0, float("nan")):
             with pytest.raises(failover.UsageError, match=r"0\.1 to 60 seconds"):
                 await failover.listed_games(within_s=within_s)

@@ -112,7 +112,7 @@ async def test_a_five_second_write_on_a_follower_does_not_delay_the_others(slow_
         await players[1].member.request(b"play goes on")
         longest = max(longest, trio.current_time() - sent)
         await trio.sleep(0.05)
-    assert writers[2].written <= before + 1, "its disk was not slow: this test tests nothing"
+    assert writers[2].written <= before + 1, "the disk was not slow, so the test proves nothing"
     assert longest < 0.1
     assert players[0].member.is_host
     assert [player.events(failover.StopHost, failover.HostChanged, failover.QuorumLost) for player in players] == [
@@ -120,7 +120,7 @@ async def test_a_five_second_write_on_a_follower_does_not_delay_the_others(slow_
     ]  # fmt: skip
     moments = [now for sender, now in answers if sender == players[2].member.id and now > began]
     gaps = [after - before for before, after in pairwise(moments)]
-    assert len(moments) >= 48 and max(gaps) < 0.15, "it has missed heartbeats"
+    assert len(moments) >= 48 and max(gaps) < 0.15, "the slow member missed heartbeats"
     writers[2].takes_s = 0.0
     await settled(players)
 
@@ -136,7 +136,7 @@ async def test_a_slow_disk_needed_for_the_quorum_delays_commits_but_keeps_the_le
     sent = trio.current_time()
     await players[0].member.request(b"needs both disks")
     took = trio.current_time() - sent
-    assert 2.9 < took < 7.0, "it was accepted before it was stored"
+    assert 2.9 < took < 7.0, "the commit must wait for the slow disk"
     assert players[0].member.is_host and not players[0].events(failover.StopHost, failover.QuorumLost)
 
 

@@ -40,7 +40,7 @@ async def test_members_on_loopback_with_sqlite_commit_hand_over_and_resume(tmp_p
         failover.open_member(Ledger(), storage=tmp_path / "one.db", bind="127.0.0.1") as first,
         failover.open_member(Ledger(), storage=tmp_path / "two.db", bind="127.0.0.1") as second,
     ):
-        assert first.address.port == port, "a member comes back where it was"
+        assert first.address.port == port, "a restarted member must reuse its port"
         assert await second.request(b"again") == b"2"
         await first.read_barrier()
         assert first.state == (b"move", b"another", b"again")

@@ -30,7 +30,7 @@ async def test_members_that_join_get_the_state_and_vote(world):
     await until(lambda: founder.member.is_host)
     await founder.member.request(b"early")
     guest = await world.open(ticket=await founder.member.invite(), name="Bob")
-    assert guest.member.state == (b"early",), "a newcomer's block begins when its state has come"
+    assert guest.member.state == (b"early",), "a joiner must have the state when open_member yields"
     assert await guest.member.request(b"late") == b"1"
     await until(lambda: voters(founder) == 2)
     await settled([founder, guest])
@@ -242,7 +242,7 @@ async def test_a_late_joiner_gets_a_snapshot(world):
     await settled([*players, late])
     assert late.machine.restored == 1
     assert late.machine.commands == players[0].machine.commands
-    assert len(late.machine.contexts) < 100, "most of it came in the snapshot"
+    assert len(late.machine.contexts) < 100, "most commands must come from the snapshot"
     assert await late.member.request(b"after") == b"200"
 
 

@@ -81,7 +81,7 @@ async def test_failures_survived_does_not_dip_during_a_voter_change(world, nurse
     while trio.current_time() < until_s:
         seen.add(host.status().failures_survived)
         await trio.sleep(0.0002)  # shorter than the network latency
-    assert seen == {2, 1}, "of five voters, then of three"
+    assert seen == {2, 1}, "five voters survive two failures, and three survive one"
 
 
 @pytest.mark.parametrize("size", by_tier(1, [3, 5]))

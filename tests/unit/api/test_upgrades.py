@@ -220,7 +220,7 @@ async def test_a_joiner_during_an_upgrade_is_checked_against_the_new_version() -
         await players.settled()
         assert asked
         assert asked[0] not in {info.member for info in host.member.status().members}
-        assert not changing._changes, "it was answered"
+        assert not changing._changes, "the join request must have been answered"
 
 
 def cut_off_when_it_raises(host: Player, after_s: float) -> list[float]:
@@ -282,7 +282,7 @@ async def test_the_version_is_upgraded_when_the_last_outdated_member_is_removed(
         gone = players.players.pop(2)
         await gone.close()
         await trio.sleep(5)
-        assert players.versions() == {1}, "who is away counts: it may come back"
+        assert players.versions() == {1}, "an absent member blocks the upgrade, because it may return"
         await players.players[0].member.remove(gone.member.id)
         await until(lambda: players.versions() == {2})
 
@@ -375,7 +375,7 @@ async def test_an_old_program_stops_when_it_learns_of_an_upgrade_and_loses_no_da
         await until(lambda: old.events(Stopped))
         [stopped] = old.events(Stopped)
         assert isinstance(stopped.error, failover.WrongVersion) and "update the game" in str(stopped.error)
-        assert old.machine.commands in ([], [b"before"]), "nothing by rules that it does not know"
+        assert old.machine.commands in ([], [b"before"]), "no command may be applied under unsupported rules"
         await old.close()
         back = await players.open(2, Rules())
         await players.settled()
@@ -455,7 +455,9 @@ async def test_a_cluster_with_an_older_library_works_but_refuses_newer_features(
         world = World(nursery, Air())
         players, _ = await one_behind(world)
         [invite] = players[1].member.invites()
-        assert "does not support this action" in await refused(players[1], invite.id), "an old host says so, too"
+        assert "does not support this action" in await refused(players[1], invite.id), (
+            "an older host must also refuse the action"
+        )
         await hosts(players, players[1])
         last = players[1].member.status().last_log_index
         reason = await refused(players[2], invite.id)

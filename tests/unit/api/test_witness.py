@@ -79,7 +79,7 @@ async def test_a_witness_votes_only_when_it_makes_the_number_of_voters_odd(world
     assert votes == {f"member {each}" if each != "w" else "w" for each in voting}
     for player in (*members, witness):
         told = {info.name for info in player.member.status().members if info.votes}
-        assert told == votes, f"{player.member.status().name} is told otherwise"
+        assert told == votes, f"{player.member.status().name} reports different voters"
 
 
 async def test_a_lone_player_does_not_depend_on_a_witness(world, air):
@@ -271,7 +271,7 @@ async def test_a_restarted_witness_keeps_the_membership_and_the_committed_entrie
     await until(lambda: witness.member.status().snapshot_index > 60)
     await witness.close()
     again = await world.open(is_witness=True, storage=storage, settings=SHORT_LOGS)
-    assert len(again.member.status().members) == 3, "from the head of the snapshot"
+    assert len(again.member.status().members) == 3, "the members must be read from the snapshot header"
     await until(lambda: survives([ada, ben]) == 1)
     air.cut.add(ada.address)
     await until(lambda: ben.member.is_host)

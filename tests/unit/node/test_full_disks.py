@@ -73,9 +73,11 @@ async def test_a_full_disk_is_reported_blocks_commits_and_recovers(sent_by: list
             await host.request(b"needs both", 1.0)
         await until(lambda: FULL in other.status().trouble)
         answers = [m for sender, m in sent_by if sender == other.id and isinstance(m, AppendResponse)]
-        assert "needs both" not in (*host.state, *other.state), "accepted though it is not stored"  # type: ignore[misc]
+        assert "needs both" not in (*host.state, *other.state), "the entry was committed without being stored"  # type: ignore[misc]
         last = host.status().last_log_index
-        assert not [each for each in answers if each.success and each.index >= last], "said to be stored"
+        assert not [each for each in answers if each.success and each.index >= last], (
+            "the member acknowledged an entry that it had not stored"
+        )
         await until(lambda: disk.refused >= 2)  # it retries
         disk.is_full = False
         await until(lambda: other.status().trouble == "")
@@ -104,7 +106,7 @@ async def test_a_member_with_a_full_disk_grants_no_votes_and_the_others_continue
         await host.hand_over()
         await until(lambda: second.is_host)
         votes = [m for sender, m in sent_by if sender == other.id and isinstance(m, VoteResponse) and m.granted]
-        assert votes == [], "it gave a vote that a crash would take back"
+        assert votes == [], "the member granted a vote that it could not store"
         await host.request(b"5")
         assert not other.is_host
         disk.is_full = False

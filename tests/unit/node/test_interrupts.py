@@ -136,7 +136,7 @@ def test_ki_protected_covers_every_kind_of_method_but_not_the_callers_code():
         marked = Marked()
         with marked.block() as inside:
             assert [marked.method(), marked.value, marked.static(), marked.of_class(), inside] == [True] * 5
-            assert not bare(), "the block itself is the game's"
+            assert not bare(), "the body of the with block must stay interruptible"
 
     trio.run(main)
 

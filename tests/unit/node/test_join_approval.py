@@ -135,7 +135,7 @@ def test_a_departure_triggers_secret_rotation_and_the_first_valid_secrets_win():
     replica, _ = founded()
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b""), A, B)
     apply(replica, None, NewSecrets(secrets(2)))
-    assert in_directory(replica).secrets == (SECRETS,), "nobody has gone"
+    assert in_directory(replica).secrets == (SECRETS,), "secrets must not rotate before a member departs"
     apply(replica, None, RemoveMember(B), A)
     assert in_directory(replica).are_new_secrets_due
     for wrong in (1, 3):
@@ -256,5 +256,5 @@ def test_a_program_with_its_own_loop_can_admit_a_joiner():
                     await until(lambda: len(guest.status().members) == 2)
 
         trio.run(main)
-        assert host.invites() == (), "it was for one"
+        assert host.invites() == (), "the single-use invite must be used up"
         assert host.fingerprint == failover.fingerprint(host.id)

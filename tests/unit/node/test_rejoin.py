@@ -19,5 +19,5 @@ def test_entries_are_shared_only_up_to_the_reported_end_of_their_term() -> None:
 
     assert upto((10, 3), (20, 3)) == 20
     assert upto((10, 3), (35, 5), (45, 5)) == 35
-    assert upto((10, 2), (35, 4)) == 0, "how the other log was before 30, nobody said"
+    assert upto((10, 2), (35, 4)) == 0, "the other log's terms before index 30 are unknown"
     assert upto((30, 3), (31, 4), (32, 4)) == 30

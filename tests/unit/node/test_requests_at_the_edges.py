@@ -238,21 +238,21 @@ def check(world: Edges) -> Counter[str]:
     """Check each caller's outcome against what was applied, and return the count of each kind of outcome."""
     _, machine = world.replica_of_committed()
     done, seen = Counter(machine.items), Counter[str]()
-    assert set(done.values()) <= {1}, "done twice"
+    assert set(done.values()) <= {1}, "a request was applied twice"
     for body, outcomes in world.heard.items():
         replies = {outcome for outcome in outcomes if isinstance(outcome, bytes)}
-        assert len(replies) <= 1, "two replies"
+        assert len(replies) <= 1, "a request got two different replies"
         if world.last_word.get(body) is failover.Refused:  # regardless of earlier calls with the same key
-            assert done[body.decode()] == 0, "refused in the end, and done"
+            assert done[body.decode()] == 0, "a request was applied although its last call was refused"
         for outcome in outcomes:
             what = "reply" if isinstance(outcome, bytes) else getattr(outcome, "__name__", str(outcome))
             seen[what] += 1
             if what == "reply":
                 assert machine.items[int(outcome) - 1] == body.decode()  # type: ignore[call-overload]
             elif what == "OutcomeUnknown":
-                assert body in world.asked, "nobody was ever asked: that nothing happened is known"
+                assert body in world.asked, "a request that was never sent must not have an unknown outcome"
             elif len(outcomes) == 1 and what in ("Refused", "NotHost", "Closed"):
-                assert done[body.decode()] == 0, f"{what}, and done"
+                assert done[body.decode()] == 0, f"a request was applied although it raised {what}"
             else:
                 assert what in ("cancelled", "Refused", "NotHost", "Closed")
     assert not world.requests._pending

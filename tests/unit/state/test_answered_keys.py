@@ -53,9 +53,9 @@ def test_a_key_at_or_below_the_highest_evicted_key_is_never_new_again():
     for at in range(KEYS_MAX + 10):
         table.add(A, mark(number(2 * at)), b"")
     assert table.status(A, mark(number(0))) is KeyStatus.UNKNOWN
-    assert table.status(A, mark(number(17))) is KeyStatus.UNKNOWN, "it may have been one of those"
+    assert table.status(A, mark(number(17))) is KeyStatus.UNKNOWN, "this key may have been evicted"
     assert table.status(A, mark(number(18))) is KeyStatus.UNKNOWN
-    assert table.status(A, mark(number(19))) is KeyStatus.NEW, "skipped, and above all that was forgotten"
+    assert table.status(A, mark(number(19))) is KeyStatus.NEW, "this key is unused and above every evicted key"
     assert table.status(A, mark(number(20))) is KeyStatus.DONE
     assert table.status(A, mark(number(10_000))) is KeyStatus.NEW
 
@@ -77,7 +77,7 @@ def test_the_table_stays_within_its_size_limit_with_the_largest_replies():
             assert table.size <= KEPT_BYTES_MAX
     assert len(cbor2.dumps(table.dump())) <= KEPT_BYTES_MAX
     kept = sum(len(row[2]) for row in table.dump())
-    assert kept == KEPT_BYTES_MAX // (65_536 + 8 + 16 + 200), "as many as there is room for"
+    assert kept == KEPT_BYTES_MAX // (65_536 + 8 + 16 + 200), "the table must keep as many keys as fit"
 
 
 def test_a_member_that_fills_the_table_evicts_only_its_own_keys():
@@ -136,7 +136,7 @@ class TableBesideOracle(RuleBasedStateMachine):
     def carry_out(self, member, key, body, size):
         fate, known = self.table.status(member, mark(key, body)), self.all.replies.get((member, key))
         if fate is KeyStatus.NEW:
-            assert known is None, "a second run"
+            assert known is None, "an applied key was reported as new"
             self.at += 1
             reply = self.at.to_bytes(8, "big") + bytes(size)
             reply = reply[:65_536]
@@ -184,7 +184,7 @@ def test_a_later_session_gets_the_original_reply_without_reapplying():
     replica, machine = founded()
     assert apply(replica, 2, 1, 1, b"k", b"once") == b"1"
     assert apply(replica, 3, 2, 1, b"k", b"once") == b"1"
-    assert apply(replica, 4, 2, 1, b"k", b"once") == b"1", "a copy of the later one"
+    assert apply(replica, 4, 2, 1, b"k", b"once") == b"1", "a duplicate of the later request gets the same reply"
     assert machine.items == ["once"]
 
 

@@ -96,7 +96,7 @@ def version_of(replica: Replica) -> int:
 
 def test_every_record_and_action_type_has_a_minimum_feature_level() -> None:
     assert {*RECORDS.kinds.values(), *ACTIONS.kinds.values()} == set(MIN_LEVEL)
-    assert max(MIN_LEVEL.values()) == FEATURE_LEVEL, "a level that brings nothing, or a kind of a level to come"
+    assert max(MIN_LEVEL.values()) == FEATURE_LEVEL, "FEATURE_LEVEL must be the highest level that any type needs"
 
 
 def test_the_feature_level_of_existing_types_never_changes() -> None:
@@ -174,7 +174,7 @@ def test_the_incompatibility_message_names_both_versions_and_fits_in_a_refusal()
         assert reason is not None and words in reason and len(reason) <= 200
     assert versions.incompatibility(Versions(3, 1), 2, 1) is None
     assert versions.incompatibility(Versions(3, 1, 9), 3, 1) is None, (
-        "a newer library plays at any level below its own"
+        "a library supports every feature level below its own"
     )
 
 
@@ -208,7 +208,7 @@ async def test_an_older_program_leaves_a_newer_storage_file_unchanged(tmp_path: 
 def test_a_cluster_starts_at_the_newest_version_that_its_creator_supports() -> None:
     replica = Log(Versions(3, 1)).then(b"x").applied_by(Replica(machine := Rules(1, 3)))
     assert version_of(replica) == 3
-    assert machine.items == ["to 2", "to 3", "x by 3"], "the first state is that of the oldest version"
+    assert machine.items == ["to 2", "to 3", "x by 3"], "the initial state is migrated from the oldest version"
 
 
 def test_each_command_is_applied_under_the_version_in_effect_at_its_index() -> None:

@@ -214,7 +214,7 @@ async def test_a_watch_yields_changes_in_order_across_a_host_migration(nursery):
     await settled(players)
     await trio.lowlevel.checkpoint()
     for seen in values.values():
-        assert seen == sorted(set(seen)), "in order, none twice"
+        assert seen == sorted(set(seen)), "changes must arrive in order and without duplicates"
         assert seen[-1] == 49
     assert all(len(values[number]) > 25 for number in (1, 2))
     nursery.cancel_scope.cancel()

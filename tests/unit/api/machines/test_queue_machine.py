@@ -268,7 +268,7 @@ def test_a_full_queue_rejects_items_until_one_is_acknowledged():
     assert items[2] is None
     taker = asker.hello()
     asker.take(taker, b"t")
-    assert asker.put(b"t", bytes(10)) is None, "what is held takes its room"
+    assert asker.put(b"t", bytes(10)) is None, "held items count toward the size limit"
     asker.let_go(FINISH, taker, items[0])
     assert asker.put(b"t", bytes(10)) is not None
 

@@ -150,7 +150,7 @@ async def test_cancelling_get_at_any_moment_loses_no_item(world, nursery):
         await one.put("jobs", number)
         with trio.move_on_after(0.0002 * (number % 30)):
             got.append((await two.get("jobs")).value)
-    assert 10 < len(got) < 60, "some are cancelled, some are not"
+    assert 10 < len(got) < 60, "the test must cancel some calls and complete others"
     while len(got) < 60:
         got.append((await one.get("jobs")).value)
     assert sorted(got) == list(range(60))
@@ -191,7 +191,7 @@ async def test_an_item_of_an_unresponsive_consumer_is_redelivered_and_its_ack_fa
     await until(lambda: not item.is_held)
     await again.done()
     await three.put("jobs", 2)
-    assert (await three.get("jobs")).value == 2, "it takes part again by itself"
+    assert (await three.get("jobs")).value == 2, "the consumer must register again automatically"
     nursery.cancel_scope.cancel()
 
 

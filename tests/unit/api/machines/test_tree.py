@@ -29,7 +29,7 @@ def test_the_tree_matches_a_dict_in_contents_and_differences(first, second, star
     assert (list(after.items()), len(after)) == (sorted(plain.items()), len(plain))
     assert list(after.items(start)) == [(key, plain[key]) for key in sorted(plain) if key >= start]
     assert all(after.get(key) == plain.get(key) for key in {*plain, *plain_before, start})
-    assert list(before.items()) == sorted(plain_before.items()), "what was there before is as it was"
+    assert list(before.items()) == sorted(plain_before.items()), "the old tree must be unchanged"
     assert list(differences(before, after)) == [
         (key, plain_before.get(key), plain.get(key))
         for key in sorted({*plain, *plain_before})
