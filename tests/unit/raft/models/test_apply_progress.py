@@ -1,4 +1,6 @@
-"""Applying against the whole log: each committed entry once, in order; the tail counted byte by byte."""
+"""Model-based test of apply progress: committed entries are delivered once and in order, and the tail size is
+exact.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,7 @@ SMALL = replace(TIMING, snapshot_entries=20, snapshot_bytes=4000, kept_entries=5
 
 
 class AgainstWholeLog(RuleBasedStateMachine):
-    """Knows all entries, what was handed out, and what the machine did with it."""
+    """A model that keeps every entry, and tracks which ones were delivered to the state machine and applied."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -29,9 +31,9 @@ class AgainstWholeLog(RuleBasedStateMachine):
         self.handed_out: list[LogIndex] = []
         self.applied = 0
         self.asked_at: int | None = None
-        """The applied index at which a snapshot was asked for and is not stored yet."""
+        """The applied index of the snapshot that has been requested but not yet stored, if any."""
         self.bytes = 0
-        """Handed out since a snapshot was last asked for."""
+        """The number of bytes delivered since the last snapshot request."""
 
     @property
     def last_handed_out(self) -> int:
@@ -71,7 +73,7 @@ class AgainstWholeLog(RuleBasedStateMachine):
 
     @rule(count=st.integers(15, 40))
     def play_goes_on(self, count):
-        """All of the way at once, as it mostly goes."""
+        """Append, commit and apply entries in one step, as in normal operation."""
         self.append(count, 10)
         self.commit = len(self.entries)
         while self.last_handed_out < self.commit:
@@ -96,7 +98,7 @@ class AgainstWholeLog(RuleBasedStateMachine):
         assert asked_at is not None
         base, snapshot = self.log.base_index, self.log.snapshot_index
         upto = self.apply_progress.on_snapshot_stored(None if failed else meta(asked_at, 1))
-        if failed or asked_at <= snapshot:  # or overtaken by one from a leader
+        if failed or asked_at <= snapshot:  # the second case means that a leader's snapshot superseded it
             assert upto is None and (self.log.base_index, self.log.snapshot_index) == (base, snapshot)
         else:
             assert self.log.snapshot_index == asked_at
@@ -125,12 +127,12 @@ class AgainstWholeLog(RuleBasedStateMachine):
 
     @invariant()
     def the_uncommitted_tail_is_counted_exactly(self):
-        """Neither a leak, by which proposals are refused for ever, nor a gap, by which memory is unbounded."""
+        """An overcount would block proposals forever, and an undercount would leave memory unbounded."""
         assert self.apply_progress.backlog_bytes == total_size(self.entries[self.last_handed_out :])
 
 
 def test_each_committed_entry_is_handed_out_once_and_the_tail_is_counted_exactly():
-    """With snapshots of its own and of leaders."""
+    """The steps include both local snapshots and snapshots from a leader."""
     run_state_machine_as_test(
         AgainstWholeLog, settings=settings(max_examples=60, stateful_step_count=40, deadline=None)
     )

@@ -1,7 +1,7 @@
-"""Writing against a model of the disk: what it holds, place by place, when writes complete late.
+"""Model-based test of the durable index when writes complete late.
 
-The danger is that a place is written, dropped and written again while the first write is still under way (ABA):
-the late completion of the first must not make the second look durable.
+The risk is an ABA problem: an index is written, truncated and written again while the first write is still in
+flight. The late completion of the first write must not make the second one appear durable.
 """
 
 from __future__ import annotations
@@ -20,7 +20,9 @@ from failover.raft.messages import Entry
 
 
 class AgainstDisk(RuleBasedStateMachine):
-    """`log` is what is in memory, `disk` what completed writes have made of the disk; entries are told apart."""
+    """A model in which `log` holds the entries in memory and `disk` the result of completed writes. Entries are
+    unique.
+    """
 
     def __init__(self) -> None:
         super().__init__()
@@ -72,7 +74,7 @@ class AgainstDisk(RuleBasedStateMachine):
     @precondition(lambda self: self.under_way)
     @rule(count=st.integers(1, 3))
     def complete(self, count):
-        """Writes complete in their order; several may be reported by the last of them."""
+        """Complete writes in order. Reporting only the last of several writes covers them all."""
         done, self.under_way = self.under_way[:count], self.under_way[count:]
         for write, _ in done:
             if write.truncate_from is not None:
@@ -85,7 +87,9 @@ class AgainstDisk(RuleBasedStateMachine):
 
     @invariant()
     def durable_is_exactly_what_disk_and_memory_agree_on(self):
-        """Entry by entry, not index by index; what is to be dropped is not durable though it is still there."""
+        """Compare entries, not indexes: an entry awaiting truncation is not durable, even though it is still on
+        disk.
+        """
         agreed = 0
         for held, stored in zip(self.log, self.disk, strict=False):
             if held is not stored:
@@ -104,7 +108,7 @@ class AgainstDisk(RuleBasedStateMachine):
         assert self.disk_progress.is_stalled(self.now, 0.25) == (self.now - oldest > 0.25)
 
     def teardown(self):
-        """When all is written, all is durable."""
+        """Once all writes have completed, the whole log is durable."""
         self.hand_out(0.0)
         while self.under_way:
             self.complete(1)
@@ -113,7 +117,7 @@ class AgainstDisk(RuleBasedStateMachine):
 
 
 def test_what_is_durable_is_what_the_disk_holds():
-    """Whatever was dropped and written again meanwhile."""
+    """This holds even if entries are truncated and rewritten while writes are in flight."""
     run_state_machine_as_test(
         AgainstDisk, settings=settings(max_examples=100, stateful_step_count=40, deadline=None)
     )

@@ -1,4 +1,4 @@
-"""Log against a model that is too simple to be wrong: the whole history as one list, never compacted."""
+"""Model-based test of `Log` against a plain list of all entries that is never compacted."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ drawn = st.tuples(st.integers(0, 2), st.integers(0, 60), memberships)
 
 
 class AgainstHistory(RuleBasedStateMachine):
-    """`history` holds every entry from the first on; the log may have forgotten those up to `base`."""
+    """A model in which `history` holds every entry. The log may have compacted the entries up to `base`."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -35,7 +35,7 @@ class AgainstHistory(RuleBasedStateMachine):
         self.base = self.snapshot = 0
         self.log = Log(None, self.history)
 
-    # --- what the model knows ---
+    # --- model queries ---
 
     @property
     def last(self) -> int:
@@ -57,7 +57,7 @@ class AgainstHistory(RuleBasedStateMachine):
     def made(self, after: int, later_term: int, size: int, membership: Membership | None) -> Entry:
         return Entry(LogIndex(after + 1), Term(self.term(after) + later_term), b"x" * size, membership)
 
-    # --- what may happen ---
+    # --- operations ---
 
     @initialize(more=st.lists(drawn, max_size=10))
     def grow(self, more):
@@ -92,7 +92,9 @@ class AgainstHistory(RuleBasedStateMachine):
 
     @rule(ahead=st.integers(-5, 20), later_term=st.integers(1, 3), membership=memberships)
     def take_over_a_snapshot_that_conflicts_or_is_far_ahead(self, ahead, later_term, membership):
-        """Another history from the own snapshot on: nothing of what was there is left."""
+        """Restore a snapshot from a history that diverges after the local snapshot, which discards the whole
+        log.
+        """
         index = max(self.last + ahead, self.snapshot + 1, 2)
         term = Term(self.term(min(index, self.last)) + later_term)
         del self.history[max(self.snapshot, 1) :]
@@ -113,18 +115,19 @@ class AgainstHistory(RuleBasedStateMachine):
 
     @rule()
     def restart(self):
-        """From what the disk holds: the snapshot and the entries behind the base."""
+        """Rebuild the log from what the disk holds: the snapshot and the entries after the base index."""
         stored = self.history[self.base :]
         snapshot = self.meta(self.snapshot) if self.snapshot else None
         self.log = Log(snapshot, stored)
         if snapshot is None:
             self.base = 0
         elif stored and stored[0].index <= self.snapshot:
-            self.base = stored[0].index  # its own term is known, the one before it is not
+            # The term of the first stored entry is known, but not that of its predecessor.
+            self.base = stored[0].index
         else:
             self.base = self.snapshot
 
-    # --- what must hold ---
+    # --- invariants ---
 
     @invariant()
     def the_ends_are_the_same(self):
@@ -175,7 +178,7 @@ class AgainstHistory(RuleBasedStateMachine):
 
 
 def test_the_log_agrees_with_the_whole_history():
-    """Compacted, truncated, restored and restarted in every order."""
+    """The log is compacted, truncated, restored and restarted in random order."""
     run_state_machine_as_test(
         AgainstHistory, settings=settings(max_examples=60, stateful_step_count=30, deadline=None)
     )

@@ -1,7 +1,8 @@
-"""Promise and Lease against models that forget nothing, and against each other under clocks that run apart.
+"""Model-based tests of `Promise` and `Lease`, and of the two together under clock drift.
 
-A `Promise` keeps only what it needs; the model keeps every promise ever made, and asks at each moment whether one
-of them is running. A `Lease` keeps a time per member; the model keeps every answer, and tries every moment.
+A `Promise` keeps only the state it needs, while its model keeps every promise ever made and checks whether any is
+still active. A `Lease` keeps one time per member, while its model keeps every response and tries every relevant
+moment.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ terms = st.integers(1, 4).map(Term)
 
 
 class EveryPromise(RuleBasedStateMachine):
-    """All promises ever made in this life of the member."""
+    """A model that records every promise made since the member last started."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -68,7 +69,7 @@ class EveryPromise(RuleBasedStateMachine):
 
     @rule()
     def crash_and_restart(self):
-        """Nothing is known any more but the ceiling; the wait covers all that can have been promised."""
+        """After a restart only the ceiling is known, so the wait must cover the longest possible promise."""
         last = max(self.ends, default=self.now)
         self.promise = Promise(self.durable_s, self.term, self.now)
         self.ends = [self.now + self.durable_s]
@@ -80,7 +81,7 @@ class EveryPromise(RuleBasedStateMachine):
 
 
 def test_a_member_is_barred_exactly_while_one_of_its_promises_runs():
-    """With ceilings, releases, crashes and restarts."""
+    """The steps include ceiling changes, releases, crashes and restarts."""
     run_state_machine_as_test(
         EveryPromise, settings=settings(max_examples=100, stateful_step_count=40, deadline=None)
     )
@@ -92,7 +93,7 @@ groups = st.frozensets(st.sampled_from(FIVE), min_size=1)
 
 @st.composite
 def electorates(draw) -> Membership:
-    """With A among the voters, joint or not: A leads."""
+    """Generate simple and joint memberships in which A, the leader, is a voter."""
     before = Membership(draw(groups) | {A})
     return before.enter_joint(draw(groups) | {A}, ()) if draw(st.booleans()) else before
 
@@ -105,7 +106,7 @@ answers = st.lists(
 @settings(deadline=None)
 @given(electorates(), answers)
 def test_the_lease_lasts_as_long_as_the_cut_promises_of_a_quorum(membership, given_answers):
-    """Tried at every moment at which any of them ends; the leader itself counts without limit."""
+    """The model tries each moment at which a promise ends. The leader's own support never expires."""
     lease, times = Lease(A, Timing(), first_due=9.0), [0.0]
     for n in range(1, 21):
         times.append(0.03 * n)
@@ -135,7 +136,7 @@ def test_an_answer_to_a_round_that_is_forgotten_counts_for_nothing():
 
 @given(st.lists(st.tuples(st.floats(0, 0.1), st.booleans()), min_size=1, max_size=30))
 def test_a_leader_is_given_one_promise_of_time_and_then_only_what_its_lease_says(steps):
-    """Held once, the end of the lease is the end; before that, it may wait until `first_due`."""
+    """Until it first holds the lease, the leader may wait until `first_due`. After that, only the lease counts."""
     timing = Timing(promise_s=0.075)
     lease, membership = Lease(A, timing, first_due=timing.promise_s), Membership(frozenset((A, B)))
     now, was_held = 0.0, False
@@ -159,10 +160,11 @@ heartbeats = st.tuples(
 
 
 def free_before_the_lease_ends(membership, said, clock_rates) -> set[bytes]:
-    """Who could vote for another at the last moment of A's lease.
+    """Return the members that could vote for another candidate at the last moment of A's lease.
 
-    Everything is written in true time; each member's own clock runs at its rate. A heartbeat leaves at `sent`, is
-    answered at `sent + travels` with a promise, and the answer is there at once (late ones help nobody).
+    All times are true times, and each member's clock runs at its own rate. A heartbeat is sent at `sent` and
+    answered with a promise at `sent + travels`. The response arrives instantly, because a delay could not extend
+    the lease.
     """
     rate = dict(zip(FIVE, clock_rates, strict=True))
     lease = Lease(A, Timing(), first_due=9.0)
@@ -185,13 +187,15 @@ def free_before_the_lease_ends(membership, said, clock_rates) -> set[bytes]:
     st.lists(st.sampled_from((0.9, 1.0, 1.1)) | st.floats(0.9, 1.1), min_size=5, max_size=5),
 )
 def test_while_the_lease_runs_those_who_are_free_are_no_quorum(membership, said, clock_rates):
-    """The proof of one host, by trial: clocks run at any rate within the bound, messages take any time."""
+    """This is the single-host argument, tested with arbitrary message delays and clock rates within the bound."""
     assert not membership.has_quorum(free_before_the_lease_ends(membership, said, clock_rates))
 
 
 @pytest.mark.parametrize(("fraction", "is_safe"), [(0.81, True), (0.83, False), (1.0, False)])
 def test_the_lease_is_as_long_as_it_may_be(fraction, is_safe, monkeypatch):
-    """The check above can fail: A's clock is slow, the others' are fast, and the lease is a little longer."""
+    """Shows that the previous test can fail: A's clock is slow, the other clocks are fast, and the lease is
+    longer.
+    """
     monkeypatch.setattr("failover.raft.lease.LEASE_FRACTION", fraction)
     three, said = Membership(frozenset((A, B, C))), [(member, FIRST_ROUND_S, 0.0, 1.0) for member in (B, C)]
     assert three.has_quorum(free_before_the_lease_ends(three, said, (0.9, 1.1, 1.1, 1.0, 1.0))) != is_safe

@@ -1,7 +1,7 @@
-"""Quorums of neighbouring memberships always share a voter: by looking at every set of voters there is.
+"""Exhaustive tests that the quorums of consecutive memberships always intersect.
 
-For every size of the old and of the new voters up to five, and every overlap of the two. Who the voters are does
-not matter, so one example for each shape is all of them.
+They cover every size of the old and new voter sets up to five, and every overlap between the two. The voters'
+identities do not matter, so one example of each shape is enough.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ def all_sets(of: frozenset[MemberId]) -> Iterator[frozenset[MemberId]]:
 
 
 def can_decide_apart(one: Membership, other: Membership) -> bool:
-    """Whether somebody could be a quorum of `one` while all the rest are a quorum of `other`."""
+    """Return whether some quorum of `one` is disjoint from some quorum of `other`."""
     everybody = one.all_voters | other.all_voters
     return any(one.has_quorum(side) and other.has_quorum(everybody - side) for side in all_sets(everybody))
 
 
 @pytest.mark.parametrize(("old", "new", "shared"), SHAPES)
 def test_neighbouring_memberships_cannot_decide_apart(old, new, shared):
-    """Raft, 6: old and joint, joint and new, and each with itself."""
+    """Raft, 6: checks old against joint, joint against new, and each against itself."""
     before = Membership(people(range(old)))
     during = before.enter_joint(people(range(old - shared, old - shared + new)), ())
     after = during.leave_joint()
@@ -47,7 +47,7 @@ def test_neighbouring_memberships_cannot_decide_apart(old, new, shared):
 
 
 def test_old_and_new_could_decide_apart_which_is_why_there_is_a_joint_one():
-    """The check above can fail: it does where the joint step is left out (Raft, figure 10)."""
+    """Shows that the previous test can fail if the joint step is skipped (Raft, figure 10)."""
     three, five = Membership(people(range(3))), Membership(people(range(5)))
     assert can_decide_apart(three, five)
     assert not can_decide_apart(three, Membership(people(range(4)))), "one at a time is the other remedy"
@@ -55,7 +55,7 @@ def test_old_and_new_could_decide_apart_which_is_why_there_is_a_joint_one():
 
 @pytest.mark.parametrize("size", SIZES)
 def test_learners_and_witnesses_change_no_quorum(size):
-    """A learner is nobody, a witness is a voter like any other."""
+    """A learner never counts toward a quorum, and a witness counts like any other voter."""
     plain = Membership(people(range(size)))
     learning = Membership(plain.voters, learners=people(range(size, 8)))
     witnessed = Membership(plain.voters, witnesses=people(range(1, size)))
@@ -68,7 +68,7 @@ voters = st.sets(st.integers(0, 9), min_size=1, max_size=5)
 
 @given(voters, voters, st.lists(st.integers(0, 20), min_size=10, max_size=10))
 def test_what_a_joint_membership_agrees_on_is_held_by_a_quorum_of_old_and_of_new(old, new, values):
-    """For indexes and for times alike: the largest value that enough members of both halves have reached."""
+    """The quorum value, an index or a time, is the largest one that a majority of each voter set has reached."""
     old_ids, new_ids = (frozenset(MemberId(bytes([n])) for n in numbers) for numbers in (old, new))
     during = Membership(old_ids).enter_joint(new_ids, ())
     by_member = {MemberId(bytes([n])): value for n, value in enumerate(values)}
@@ -84,7 +84,7 @@ def test_what_a_joint_membership_agrees_on_is_held_by_a_quorum_of_old_and_of_new
 
 @given(voters, st.sets(st.integers(0, 9)))
 def test_refusals_lose_an_election_exactly_when_no_quorum_can_come_any_more(electorate, refusing):
-    """Counted by hand: more than half of the voters must still be able to say yes."""
+    """The reference is a direct count: more than half of the voters must still be able to grant their vote."""
     members, against = (frozenset(MemberId(bytes([n])) for n in numbers) for numbers in (electorate, refusing))
     hopeful = 2 * len(electorate - refusing) > len(electorate)
     assert Membership(members).can_reach_quorum(against) == hopeful

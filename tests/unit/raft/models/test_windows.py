@@ -1,4 +1,4 @@
-"""Progress against a model that keeps every message under way: what may be sent, from where, and when again."""
+"""Model-based test of `Progress`: when the leader may send, from which index, and when it retransmits."""
 
 from __future__ import annotations
 
@@ -20,7 +20,9 @@ LAST = 400
 
 
 class EveryMessage(RuleBasedStateMachine):
-    """`under_way` is what was sent since the last doubt and is not answered, with its size."""
+    """A model in which `under_way` holds each unacknowledged append, and its size, since the window was last
+    reset.
+    """
 
     def __init__(self) -> None:
         super().__init__()
@@ -29,7 +31,7 @@ class EveryMessage(RuleBasedStateMachine):
         self.under_way: list[tuple[int, int]] = []
         self.match = 0
         self.follower = 0
-        """How far the follower's log does match, whatever the leader knows of it."""
+        """The follower's true match index, which the leader may not know yet."""
         self.now = 0.0
 
     def doubt(self, sending: Sending) -> None:
@@ -54,7 +56,7 @@ class EveryMessage(RuleBasedStateMachine):
 
     @rule(more=st.integers(0, 15))
     def the_follower_matches(self, more):
-        """Up to somewhere between what is known and the end; answers come late, twice, and out of order."""
+        """Acknowledge an index up to the end of the log. Responses may be late, duplicated or reordered."""
         index = min(self.match + more, self.progress.next_index - 1)
         is_news = self.progress.record_match(LogIndex(index), self.now)
         assert is_news == (index > self.match)
@@ -115,7 +117,7 @@ class EveryMessage(RuleBasedStateMachine):
 
     @invariant()
     def what_waits_for_an_answer_is_repeated_some_time(self):
-        """No follower is ever forgotten, and none is waited for without an end."""
+        """Every follower that the leader is waiting for has a finite retransmission deadline."""
         if self.under_way or self.sending is Sending.SNAPSHOT:
             assert self.progress.retransmit_at <= self.now + RETRANSMIT_MAX_S
         elif self.sending is Sending.REPLICATE:
@@ -123,7 +125,7 @@ class EveryMessage(RuleBasedStateMachine):
 
 
 def test_windows_hold_what_is_under_way_and_nothing_else():
-    """In every order of sending, answers, losses and snapshots."""
+    """Sends, responses, losses and snapshots occur in random order."""
     run_state_machine_as_test(
         EveryMessage, settings=settings(max_examples=100, stateful_step_count=40, deadline=None)
     )

@@ -1,4 +1,6 @@
-"""Ongaro's dissertation: 3.10 leadership transfer, 6.4 reads, 9.6 pre-vote, 10.2 speed."""
+"""Tests for Ongaro's dissertation: leadership transfer (3.10), reads (6.4), pre-vote (9.6) and performance
+(10.2).
+"""
 
 from __future__ import annotations
 
@@ -38,7 +40,7 @@ def test_the_target_leads_after_one_round_of_votes_and_the_old_leader_follows():
 
 
 def test_the_target_is_sent_all_that_it_lacks_before_it_is_asked():
-    """A target that lacks little is close enough for the host to stop, but not to be asked to stand."""
+    """A target that is nearly caught up is close enough for the host to stop, but cannot campaign yet."""
     leader = Bench(A).lead()
     made = [leader.propose(str(n)) for n in range(10)]
     leader.sent.clear()
@@ -51,7 +53,9 @@ def test_the_target_is_sent_all_that_it_lacks_before_it_is_asked():
 
 
 def test_a_target_that_fails_leaves_a_cluster_that_elects():
-    """There the old leader resumes; ours has stopped its host for good, and leaves the way free."""
+    """In the dissertation the old leader resumes. Here its host session has ended, so it allows an election
+    instead.
+    """
     table = cluster_of(A, B, C)
     old = table.with_host()
     table.run(0.1)
@@ -67,7 +71,9 @@ def test_a_target_that_fails_leaves_a_cluster_that_elects():
 
 
 def test_a_read_waits_for_what_was_committed_when_it_was_asked():
-    """Steps 2 and 4: the index of the read is the commit index of then, whatever is applied by then."""
+    """Steps 2 and 4: the read index is the commit index at the time of the request, regardless of the applied
+    index.
+    """
     leader = Bench(A).lead()
     leader.propose()
     assert leader.core.read_index(leader.now) == 2, "what is not committed is not promised to a reader"
@@ -90,7 +96,9 @@ def test_a_follower_answers_no_read_of_its_own():
 
 
 def test_every_answered_round_renews_the_lease_by_less_than_an_election_takes():
-    """6.4.1: start of the round + election timeout / clock drift bound; our timeout is the promise."""
+    """6.4.1: the lease ends at round start + election timeout / clock drift bound. Here the promise is that
+    timeout.
+    """
     leader = Bench(A).lead()
     for _ in range(3):
         leader.sent.clear()
@@ -138,11 +146,11 @@ def test_a_pre_vote_is_not_granted_to_a_shorter_log():
     assert not member.get(C, pre_vote(3, (2, 1))).last(PreVoteResponse).granted
 
 
-# --- 10.2: speed ---
+# --- 10.2: performance ---
 
 
 def test_the_leader_sends_at_once_and_writes_meanwhile():
-    """10.2.1: the disk of the leader and the network work at the same time."""
+    """Dissertation, 10.2.1."""
     leader = Bench(A).lead()
     leader.disk_is_slow = True
     leader.sent.clear()
@@ -152,7 +160,7 @@ def test_the_leader_sends_at_once_and_writes_meanwhile():
 
 
 def test_proposals_follow_each_other_without_waiting_for_answers():
-    """10.2.2, pipelining: next index moves when something is sent, not when it is answered."""
+    """10.2.2, pipelining: nextIndex advances when entries are sent, not when they are acknowledged."""
     leader = Bench(A).lead()
     leader.sent.clear()
     made = [leader.propose() for _ in range(5)]
@@ -162,7 +170,7 @@ def test_proposals_follow_each_other_without_waiting_for_answers():
 
 
 def test_what_was_lost_on_the_way_is_sent_again_from_where_the_logs_agree():
-    """10.2.2: pipelining may be wrong; next index goes back to what is known."""
+    """10.2.2: pipelining is optimistic, so after a loss nextIndex falls back to the last acknowledged entry."""
     leader = Bench(A).lead()
     made = [leader.propose() for _ in range(5)]
     leader.get(B, AppendResponse(Term(2), True, made[1].index))
@@ -173,7 +181,9 @@ def test_what_was_lost_on_the_way_is_sent_again_from_where_the_logs_agree():
 
 
 def test_a_pipelined_append_that_overtakes_another_is_not_lost():
-    """10.2.2: out of order is refused by the check; ours is kept, too, so that nothing is sent twice."""
+    """10.2.2: the consistency check rejects the append. Here the follower also buffers it, to avoid a
+    retransmission.
+    """
     member = Bench(B).oversleep(FAR).get(A, append(2, (2, 2), 2), append(2, (1, 1), 2))
     assert member.core.log.last_index == 3 and member.last(AppendResponse).index == 3
 

@@ -1,4 +1,4 @@
-"""Figure 2 of the Raft paper, box by box, where no other test holds its lines (docs/internals/paper.md)."""
+"""The rules in figure 2 of the Raft paper that no other test covers. See docs/internals/paper.md."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from failover.raft.status import Role
 
 
 def test_the_first_entry_has_index_one_and_a_new_member_has_none():
-    """State: the first index is 1; term, vote and commit index begin at nothing."""
+    """State: the first log index is 1. A new member has term 0, no vote and commit index 0."""
     core = Bench(B, log=[], term=0).core
     assert (core.term, core._state.voted_for, core.commit_index, core.applied_index, core.log.last_index) == (
         0,
@@ -38,7 +38,7 @@ def test_the_first_entry_has_index_one_and_a_new_member_has_none():
 
 
 def test_a_restarted_member_knows_its_term_vote_and_log_and_takes_nothing_for_committed():
-    """State: persistent on all, volatile on all."""
+    """State: the persistent and the volatile state on all servers."""
     core = Bench(B, log=log_of(1, 2, 2), term=5, voted_for=C).core
     assert (core.term, core._state.voted_for, core.log.last_index, core.commit_index, core.applied_index) == (
         5,
@@ -68,7 +68,7 @@ def test_term_and_indexes_never_fall_whatever_is_heard(heard: list[tuple[Message
     member = Bench(B, log=log_of(1, 1, 1)).oversleep(FAR)
     seen = []
     for message, later in heard:
-        # One leader for each term, as Raft would have it: A says all that leaders say.
+        # Raft allows one leader per term, so A sends all of the leader messages.
         member.at(member.now + later)
         if member.core._leader_role is None:
             member.get(A, message)
@@ -88,7 +88,7 @@ def test_the_vote_belongs_to_one_term_and_a_new_term_begins_with_none():
 
 
 def test_a_new_leader_knows_nothing_of_its_followers_and_guesses_the_end_of_its_own_log():
-    """State on leaders, made anew after each election: next = last + 1, match = 0."""
+    """State on leaders, reinitialized after each election: nextIndex = last index + 1, matchIndex = 0."""
     leader = Bench(A, log=log_of(1, 1, 1)).win()
     leader.answer_appends(B)
     leader.at(leader.now + 1.0)
@@ -121,7 +121,7 @@ def test_several_entries_travel_in_one_append():
 
 
 def test_a_success_names_the_last_entry_that_matches_and_bears_the_term():
-    """AppendEntries, results; how far it matched stands in ours too, for answers that come late or twice."""
+    """AppendEntries, results. Here they also include the match index, to handle late or duplicated responses."""
     member = Bench(B, log=log_of(1, 1)).oversleep(FAR).get(A, append(3, (1, 1), 1, 3))
     assert member.last(AppendResponse) == AppendResponse(Term(3), True, LogIndex(3))
 
@@ -157,7 +157,9 @@ def test_what_is_committed_is_applied_in_the_order_of_the_log_and_once():
 
 
 def test_giving_a_vote_puts_off_ones_own_candidacy():
-    """Followers: stand only if nothing came from a leader and no vote was given meanwhile."""
+    """Followers: campaign only if no leader has made contact and no vote was granted during the election
+    timeout.
+    """
     member = Bench(B).oversleep(0.10)
     due = member.effects.deadline
     member.get(A, vote(2))
@@ -166,7 +168,7 @@ def test_giving_a_vote_puts_off_ones_own_candidacy():
 
 
 def test_a_refused_vote_puts_nothing_off():
-    """Followers: only a vote that was given counts."""
+    """Followers: only granting a vote resets the timer."""
     member = Bench(B, log=log_of(1, 2)).oversleep(0.10)
     due = member.effects.deadline
     member.get(A, vote(2, (1, 1)))
@@ -175,7 +177,7 @@ def test_a_refused_vote_puts_nothing_off():
 
 
 def test_an_idle_leader_repeats_its_heartbeats():
-    """Leaders: heartbeats during idle periods, so that nobody stands."""
+    """Leaders: send heartbeats during idle periods to prevent election timeouts."""
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.said.clear()

@@ -1,4 +1,4 @@
-"""Raft, 5.1: roles, terms, and what every message does to them (docs/internals/paper.md)."""
+"""Section 5.1 of the Raft paper: roles, terms, and how messages change them. See docs/internals/paper.md."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def test_normally_one_leads_and_all_others_follow():
 
 
 def test_a_follower_says_nothing_of_its_own_accord():
-    """It answers, and that is all, as long as it hears a leader."""
+    """This holds for as long as the follower is in contact with a leader."""
     member = Bench(B).oversleep(FAR)
     for n in range(20):
         member.get(A, beat(2, n, promise=0.075))
@@ -56,7 +56,7 @@ def test_a_follower_says_nothing_of_its_own_accord():
 
 
 def test_a_follower_takes_no_proposal_and_knows_who_does():
-    """Clients are sent on to the leader; the layer above does it with this."""
+    """The layer above the core uses this to redirect clients to the leader."""
     member = Bench(B).oversleep(FAR).get(A, beat(2))
     assert member.propose() is None and member.core.log.last_index == 1
     assert member.core.leader == A
@@ -72,7 +72,7 @@ def test_every_term_is_one_more_than_the_last_and_begins_with_an_election():
 
 
 def test_a_split_vote_leaves_its_term_without_a_leader_and_the_next_one_comes_soon():
-    """A and B stand at the same moment, C votes for one and D for the other: of four, neither has three."""
+    """A and B campaign at once and each gets one of the other two votes, so neither has three out of four."""
     table = cluster_of(A, B, C, D)
     for one, other, choice in ((A, B, C), (B, A, D)):
         table[one].at(FAR).stand()
@@ -103,7 +103,7 @@ def test_a_split_vote_leaves_its_term_without_a_leader_and_the_next_one_comes_so
     ids=lambda message: type(message).__name__,
 )
 def test_a_larger_term_is_taken_over_in_every_role_and_makes_a_follower(role, message):
-    """Terms are exchanged with everything that is said; the smaller one gives way at once, and durably."""
+    """Every message carries a term. A member with a lower term adopts the higher one immediately and stores it."""
     member = ROLES[role]()
     assert member.core.role is role
     member.get(B, message)
@@ -114,7 +114,7 @@ def test_a_larger_term_is_taken_over_in_every_role_and_makes_a_follower(role, me
 
 @pytest.mark.parametrize("role", [role for role in ROLES if role is not Role.LEADER])
 def test_a_vote_request_of_a_larger_term_is_taken_over_by_all_who_may_help(role):
-    """Who has promised, or leads with a lease, may not: see 6, on disruptive members."""
+    """A member with an active promise or lease ignores the term; see section 6 on disruptive servers."""
     member = ROLES[role]().get(B, vote(9))
     assert (member.core.term, member.core.role) == (9, Role.FOLLOWER)
 
@@ -153,7 +153,7 @@ def test_an_answer_with_an_old_term_counts_for_nothing():
 
 
 def test_requests_that_nobody_answers_are_sent_again():
-    """Pre-votes, votes and appends alike; who answered is not asked again."""
+    """This applies to pre-votes, votes and appends. Members that have responded are not asked again."""
     member = Bench(A).at(FAR).stand()
     asked = [to for to, m in member.at(member.now + 0.06).sent if isinstance(m, PreVoteRequest)]
     assert asked.count(B) >= 2 and asked.count(C) >= 2
@@ -170,7 +170,7 @@ def test_requests_that_nobody_answers_are_sent_again():
 
 
 def test_all_are_asked_in_parallel():
-    """No request waits for the answer to another."""
+    """No request waits for the response to another."""
     member = Bench(A).at(FAR)
     member.sent.clear()
     member.stand()

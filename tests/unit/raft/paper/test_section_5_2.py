@@ -1,4 +1,4 @@
-"""Raft, 5.2: elections, where tests/unit/raft/test_elections.py does not hold it already."""
+"""The election rules in section 5.2 of the Raft paper that tests/unit/raft/test_elections.py does not cover."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def candidate(me=A) -> Bench:
 
 
 def test_a_follower_stays_one_while_it_hears_the_leader():
-    """What holds it back is the promise in its answer, not a timer of its own."""
+    """The promise in each heartbeat response holds the follower back, rather than a separate timer."""
     member = Bench(B).oversleep(FAR)
     for n in range(40):
         member.get(A, beat(2, n)).at(member.now + 0.07)
@@ -49,7 +49,7 @@ def test_a_leader_sends_its_heartbeats_to_all_and_at_regular_times():
 
 
 def test_a_heartbeat_that_leaves_late_does_not_delay_those_after_it():
-    """Counted from the schedule, not from the wake-up: else all would drift, and lateness would add up."""
+    """Intervals are measured from the scheduled time, not from the wake-up, so that delays do not accumulate."""
     leader = Bench(A).lead()
     began = leader.now
     leader.oversleep(began + TIMING.heartbeat_s + 0.012).tick().answer_heartbeats(B, C).sent.clear()
@@ -58,8 +58,8 @@ def test_a_heartbeat_that_leaves_late_does_not_delay_those_after_it():
 
 
 def test_votes_of_an_earlier_term_elect_nobody():
-    """A majority counts for one and the same term."""
-    member = candidate().at(FAR + 2.0)  # nobody answered: it asks again, for a vote in a later term
+    """All votes of a majority must be for the same term."""
+    member = candidate().at(FAR + 2.0)  # without responses, the member campaigns again for a later term
     while member.core.role is not Role.CANDIDATE:
         member.stand().get(C, PreVoteResponse(member.core.term, Term(member.core.term + 1), True))
     assert member.core.term == 3
@@ -80,7 +80,7 @@ def test_one_vote_that_comes_twice_is_one_vote():
 
 
 def test_a_candidate_answers_a_leader_of_an_older_term_with_its_own():
-    """Rejects the call and stays a candidate."""
+    """The member remains a candidate."""
     member = candidate()
     member.sent.clear()
     member.get(B, append(1, (1, 1)))
@@ -109,7 +109,7 @@ def first_stand_after_a_lost_round(dice) -> float:
         rng=dice,
         now=0.0,
     )
-    core._state.policy.fitness.rank = 0  # else it would wait for those of better rank, too
+    core._state.policy.fitness.rank = 0  # otherwise the member would also wait for better-ranked members
     core.tick(FAR)
     assert core.role is Role.PRE_CANDIDATE
     for voter in (B, C):
@@ -118,14 +118,16 @@ def first_stand_after_a_lost_round(dice) -> float:
 
 
 def test_after_a_lost_round_the_wait_is_drawn_by_lot():
-    """So that split votes do not repeat themselves for ever; drawn over one promise."""
+    """Randomizing over one promise length keeps split votes from repeating forever."""
     waits = [first_stand_after_a_lost_round(random.Random(seed).random) for seed in range(50)]
     assert len({round(wait, 6) for wait in waits}) == len(waits)
     assert 0.0 <= min(waits) < 0.2 * TIMING.promise_s and 0.8 * TIMING.promise_s < max(waits) <= TIMING.promise_s
 
 
 def test_one_of_those_who_miss_the_leader_stands_first_and_wins_at_once():
-    """Ours: not by lot but by rank, so that the first round decides."""
+    """Unlike in the paper, members campaign in rank order instead of at random, so that the first round
+    succeeds.
+    """
     table = cluster_of(A, B, C, b"d", b"e")
     first = table.with_host()
     table.run(1.0).crash(first.core.me)

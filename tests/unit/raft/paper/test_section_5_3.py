@@ -1,4 +1,4 @@
-"""Raft, 5.3: replication and log matching, where test_follower.py does not hold it already."""
+"""The replication and log matching rules in section 5.3 of the Raft paper that test_follower.py does not cover."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def test_it_is_applied_by_the_leader_as_soon_as_it_is_safely_replicated():
 
 
 def test_a_silent_follower_is_sent_what_it_lacks_for_ever():
-    """Even after the command was applied and answered; here with growing patience, but never above a bound."""
+    """Retries continue after the command has been applied. Here they back off, up to a maximum interval."""
     table = cluster_of(A, B, C)
     host = table.with_host()
     silent = max(table.benches.keys() - {host.core.me})
@@ -51,7 +51,7 @@ def test_a_silent_follower_is_sent_what_it_lacks_for_ever():
 
 
 def test_commits_go_on_at_full_speed_beside_a_silent_and_a_slow_member():
-    """A majority that answers is enough: those two cost nobody anything."""
+    """A responsive majority is enough."""
     leader = Bench(A, log=log_of(1, membership=Membership(frozenset((A, B, C, D, E))))).lead((B, C))
     for n in range(500):
         made = leader.propose(str(n))
@@ -62,7 +62,7 @@ def test_commits_go_on_at_full_speed_beside_a_silent_and_a_slow_member():
 
 
 def test_what_is_committed_travels_with_all_that_follows():
-    """Appends, heartbeats and, where nothing else is said, a notice of its own."""
+    """Appends and heartbeats carry it. If there is nothing else to send, a separate commit notice does."""
     leader = Bench(A).lead().answer_appends(B, C)
     leader.propose()
     leader.answer_appends(B, C)
@@ -76,7 +76,7 @@ def test_what_is_committed_travels_with_all_that_follows():
 
 
 def test_a_heartbeat_tells_nobody_of_commits_beyond_what_is_known_to_match():
-    """It says nothing of its place in the log, so the follower cannot check (an append does)."""
+    """Unlike an append, a heartbeat has no log position, so the follower cannot check consistency."""
     leader = Bench(A).lead((B,))
     leader.propose()
     leader.answer_appends(B)
@@ -93,7 +93,7 @@ def test_a_follower_applies_what_it_learns_to_be_committed():
 
 
 def test_a_leader_creates_one_entry_for_an_index_and_never_drops_one():
-    """Leader append-only (figure 3), whatever it hears from followers."""
+    """Leader append-only (figure 3) holds regardless of what followers send."""
     leader = Bench(A, log=log_of(1, 1, 1)).win()
     before = leader.core.log.between(LogIndex(0), leader.core.log.last_index)
     for index in range(6):
@@ -108,7 +108,7 @@ def test_a_leader_creates_one_entry_for_an_index_and_never_drops_one():
 
 
 def test_a_leader_takes_no_special_steps_when_it_comes_to_power():
-    """It appends, and the followers' logs become equal to its own by the check alone."""
+    """Ordinary appends and their consistency check make the followers' logs converge on the leader's."""
     logs = {A: log_of(1, 1, 1, 3, 3), B: log_of(1, 1, 2, 2, 2, 2), C: log_of(1)}
     members = Membership(frozenset(logs))
     logs = {name: [entry(1, 1, membership=members), *log[1:]] for name, log in logs.items()}
@@ -121,7 +121,7 @@ def test_a_leader_takes_no_special_steps_when_it_comes_to_power():
 
 
 def rivals(draws: list[tuple[int, int]]) -> Cluster:
-    """Leaders come and go: each is cut off in the middle of its proposals, and others go on without it."""
+    """Run a series of leaders, each of which is partitioned away in the middle of its proposals."""
     table = cluster_of(A, B, C)
     for alone, proposals in draws:
         table.cut.clear()
@@ -139,7 +139,7 @@ def rivals(draws: list[tuple[int, int]]) -> Cluster:
 @settings(deadline=None)
 @given(st.lists(st.tuples(st.integers(0, 2), st.integers(0, 3)), min_size=1, max_size=4))
 def test_logs_that_share_an_entry_share_all_before_it(draws):
-    """Log matching (figure 3), after leaders were cut off with entries that only they had."""
+    """Log matching (figure 3), after leaders were partitioned away with unreplicated entries."""
     table = rivals(draws)
     logs = [table.entries(name) for name in (A, B, C)]
     for one in logs:
@@ -152,7 +152,7 @@ def test_logs_that_share_an_entry_share_all_before_it(draws):
 
 
 def test_the_followers_log_ends_up_as_the_leaders_after_any_crash():
-    """Entries that only a dead leader had are overwritten, those that it committed are not."""
+    """Entries that only the crashed leader held are overwritten, but its committed entries survive."""
     table = rivals([(0, 3), (1, 2), (2, 3)])
     table.cut.clear()
     host = table.with_host()

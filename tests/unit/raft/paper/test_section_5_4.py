@@ -1,4 +1,4 @@
-"""Raft, 5.4 to 5.6: what keeps committed entries, crashes, and time (docs/internals/paper.md)."""
+"""Sections 5.4 to 5.6 of the Raft paper: safety, crashes and timing. See docs/internals/paper.md."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ from failover.raft.timing import Timing
 
 FIVE = Membership(frozenset((A, B, C, D, E)))
 
-# --- 5.4.1: who may be elected ---
+# --- 5.4.1: election restriction ---
 
 
 def test_who_lacks_a_committed_entry_is_not_elected_though_it_stands_first():
-    """Every majority that elects holds at least one member with the entry, and that one refuses."""
+    """Every majority includes at least one member that has the entry, and that member denies its vote."""
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.run(0.1)
@@ -44,7 +44,9 @@ def test_who_lacks_a_committed_entry_is_not_elected_though_it_stands_first():
 
 
 def figure_8() -> dict:
-    """Figure 8 after (b): S1 (A) has a second entry of term 2, B too; S5 (E) has one of term 3 there instead."""
+    """Set up figure 8 after (b): S1 (A) and B have an entry of term 2 at index 2, where S5 (E) has one of term
+    3.
+    """
     first = entry(1, 1, membership=FIVE)
     old, rival = entry(2, 2, "2"), entry(2, 3, "3")
     return {A: [first, old], B: [first, old], C: [first], D: [first], E: [first, rival]}
@@ -65,7 +67,7 @@ def test_an_old_entry_on_a_majority_is_not_committed_by_that_alone():
 
 
 def test_and_indeed_it_can_still_be_overwritten():
-    """Figure 8 (d): E wins term 5 with the votes of C and D, and replaces it everywhere."""
+    """Figure 8 (d): E wins term 5 with the votes of C and D, and replaces the entry everywhere."""
     holder = Bench(C, log=[*figure_8()[C], entry(2, 2, "2")], term=4).oversleep(FAR)
     assert holder.get(E, vote(5, (2, 3))).last(VoteResponse).granted
     overwritten = AppendEntries(Term(5), LogIndex(1), Term(1), (entry(2, 3, "3"), entry(3, 5)), LogIndex(0))
@@ -74,7 +76,7 @@ def test_and_indeed_it_can_still_be_overwritten():
 
 
 def test_with_an_entry_of_its_own_term_on_a_majority_the_old_one_is_safe():
-    """Figure 8 (e): then E cannot win, and both are committed."""
+    """Figure 8 (e): E can no longer win, and both entries are committed."""
     leader = lead_term_4(figure_8())
     for follower in (B, C):
         leader.get(follower, AppendResponse(Term(4), True, LogIndex(3)))
@@ -85,7 +87,7 @@ def test_with_an_entry_of_its_own_term_on_a_majority_the_old_one_is_safe():
 
 
 def test_entries_keep_the_term_that_they_were_made_in():
-    """A new leader sends old entries with their old numbers."""
+    """A new leader replicates old entries with their original term numbers."""
     leader = Bench(A, log=log_of(1, 2, 2), term=3).win()
     leader.get(C, AppendResponse(Term(4), True, LogIndex(1)))
     assert [e.term for e in leader.last(AppendEntries, C).entries] == [2, 2, 4]
@@ -95,7 +97,7 @@ def test_entries_keep_the_term_that_they_were_made_in():
 
 
 def test_a_follower_that_crashed_before_it_answered_takes_the_same_append_again():
-    """Everything that is asked may be asked twice."""
+    """Raft requests are idempotent."""
     message = append(2, (1, 1), 2, 2)
     member = Bench(B, disk_is_slow=True).oversleep(FAR).get(A, message)
     assert not member.take(AppendResponse)
@@ -116,7 +118,7 @@ def test_a_candidate_that_asks_twice_is_given_the_same_vote_twice_even_after_a_c
 
 @pytest.mark.parametrize("who", [0, 1, 2])
 def test_who_crashes_and_comes_back_gets_what_it_missed(who):
-    """Requests to the dead are repeated for ever, so they succeed at last. The host may be one of the dead."""
+    """Requests to a crashed member are retried until they succeed. The crashed member may be the host."""
     table = cluster_of(A, B, C)
     table.with_host()
     name = (A, B, C)[who]
@@ -143,11 +145,11 @@ def test_a_crash_of_all_loses_nothing_that_was_committed():
     assert b"kept" in [e.command for e in table.with_host().applied]
 
 
-# --- 5.6: time ---
+# --- 5.6: timing ---
 
 
 def test_answers_that_come_ever_so_late_break_nothing():
-    """Safety does not hang on timing: after ten minutes each answer means what it said, or nothing."""
+    """Safety does not depend on timing: after ten minutes, a response is either still valid or ignored."""
     leader = Bench(A).lead()
     leader.propose()
     leader.oversleep(leader.now + 600.0)
@@ -167,7 +169,7 @@ def test_the_round_trip_must_fit_into_the_promise_or_the_settings_are_refused():
 
 
 def test_promises_grow_with_the_measured_round_trip():
-    """The same inequality, kept while the link gets slower: ours is measured, not configured."""
+    """Maintains broadcastTime << electionTimeout as latency grows, by measuring instead of relying on settings."""
     leader = Bench(A).lead()
     short = leader.core._leader_role.promise_s(leader.now)
     for until_next_s in (0.031, 0.017, 0.017, 0.017, 0.017):

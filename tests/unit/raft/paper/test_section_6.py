@@ -1,4 +1,4 @@
-"""Raft, 6, and the dissertation, 4: changes of membership, joint ones only (docs/internals/paper.md)."""
+"""Membership changes by joint consensus (Raft, 6; dissertation, 4). See docs/internals/paper.md."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ JOINT = Membership(NEW, outgoing=OLD)
 
 
 def joint_log(*terms: int) -> list:
-    """Founded by A, B and C; the second entry, of term 1, begins the way to A, D and E."""
+    """Return a log that starts with voters A, B and C, and whose second entry begins a change to A, D and E."""
     return [*log_of(1), entry(2, 1, membership=JOINT), *[entry(n, term) for n, term in enumerate(terms, 3)]]
 
 
@@ -35,7 +35,7 @@ def begin(host: Bench, voters, learners=()) -> bool:
 
 
 def change(table: Cluster, *voters) -> None:
-    """Have the host change to these voters, and wait until all of them know that it is done."""
+    """Have the host change the voters, and wait until all of them know that the change is complete."""
     host = table.with_host()
     table.until(lambda: begin(host, voters))
     table.until(lambda: all(table[name].core.log.membership == Membership(frozenset(voters)) for name in voters))
@@ -61,7 +61,7 @@ def test_a_voter_of_either_membership_may_lead(me):
 
 @pytest.mark.parametrize("voters", [(B, C), (D, E)])
 def test_an_election_needs_a_majority_of_each(voters):
-    """A and all of one side are a majority there, and none of the other."""
+    """A and all voters of one set are a majority of that set, but not of the other."""
     member = Bench(A, log=joint_log()).at(FAR).stand()
     for voter in voters:
         member.get(voter, PreVoteResponse(Term(1), Term(2), True))
@@ -96,7 +96,7 @@ def test_a_change_is_an_entry_of_its_own_that_holds_both_memberships():
 
 
 def test_the_new_membership_alone_commits_the_entry_that_ends_the_change():
-    """Under its own rules: who is outgoing is not asked any more."""
+    """The entry is committed under the new membership, so the outgoing voters no longer count."""
     leader = Bench(A, log=joint_log()).win((B, D))
     last = leader.core.log.last_index
     for holder in (B, D):
@@ -110,7 +110,7 @@ def test_the_new_membership_alone_commits_the_entry_that_ends_the_change():
 
 
 def test_a_new_leader_ends_the_change_that_it_finds():
-    """Whoever is elected while joint goes on with it; a client has nothing to do."""
+    """A leader elected under a joint membership completes the change without any request from a client."""
     table = Cluster(*(Bench(name, log=joint_log()) for name in (A, B, C, D, E)))
     host = table.with_host()
     table.until(lambda: host.core.commit_index >= host.core.log.membership_index > 2)
@@ -131,18 +131,20 @@ def test_old_and_new_members_may_be_switched_off_when_the_change_is_committed():
 
 
 def test_what_is_truncated_gives_back_the_membership_before_it():
-    """Dissertation, 4.1: the newest in the log counts; if it goes, the one before it."""
+    """Dissertation, 4.1: the latest membership in the log is in effect, so a truncation falls back to the previous
+    one.
+    """
     member = Bench(C, log=joint_log()).oversleep(FAR)
     assert member.core.log.membership == JOINT
     member.get(B, append(3, (1, 1), 3))
     assert member.core.log.membership == THREE
 
 
-# --- who is asked, and who asks (dissertation, 4.1) ---
+# --- messages from outside the membership (dissertation, 4.1) ---
 
 
 def test_appends_are_taken_from_a_leader_that_the_own_membership_does_not_know():
-    """The newcomer's log is what says who leads; it must first grow."""
+    """A joiner learns the membership from its log, so it must accept entries before it knows the leader."""
     newcomer = Bench(D, log=[], term=0).oversleep(FAR)
     message = AppendEntries(Term(2), LogIndex(0), Term(0), tuple(log_of(1)), LogIndex(0))
     newcomer.get(A, message)
@@ -152,7 +154,7 @@ def test_appends_are_taken_from_a_leader_that_the_own_membership_does_not_know()
 
 
 def test_a_vote_is_given_to_a_candidate_that_the_own_membership_does_not_know():
-    """Else nobody might be electable: the voter may have seen less of the change than the candidate."""
+    """The voter may have seen less of a change than the candidate. Refusing could make every election fail."""
     member = Bench(B).oversleep(FAR)
     assert member.get(F, pre_vote(2)).last(PreVoteResponse).granted
     assert member.get(F, vote(2)).last(VoteResponse).granted
@@ -175,7 +177,7 @@ def test_a_newcomer_first_receives_the_log_and_counts_for_nothing():
 
 
 def test_a_newcomer_with_an_empty_log_is_brought_up_in_one_step_back():
-    """nextIndex goes back over all that it lacks at once, not entry by entry."""
+    """nextIndex skips back over all missing entries at once, instead of one at a time."""
     learner = Membership(frozenset((A, B)), learners=frozenset((D,)))
     leader = Bench(A, log=log_of(*[1] * 500, membership=learner)).win((B,))
     at = leader.last(AppendEntries, D).prev_log_index
@@ -184,7 +186,7 @@ def test_a_newcomer_with_an_empty_log_is_brought_up_in_one_step_back():
 
 
 def test_a_newcomer_that_falls_silent_is_not_waited_for():
-    """It stays a learner, and the next change is free."""
+    """The joiner remains a learner, and the next change can start."""
     learner = Membership(OLD, learners=frozenset((D,)))
     leader = Bench(A, log=log_of(1, membership=learner)).lead().keep_lease(2.0, B, C)
     assert leader.core.log.membership == learner
@@ -196,7 +198,7 @@ def test_a_newcomer_that_falls_silent_is_not_waited_for():
 
 
 def test_a_leader_that_is_to_go_hands_over_and_its_successor_removes_it():
-    """Ours: nobody leads a cluster that it does not vote in."""
+    """Unlike in the paper, a leader does not remove itself."""
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.run(0.1)
@@ -210,7 +212,9 @@ def test_a_leader_that_is_to_go_hands_over_and_its_successor_removes_it():
 
 
 def test_a_removed_member_that_never_heard_of_it_disrupts_nothing():
-    """It asks and asks; who has promised helps it with nothing, not even with its term."""
+    """The removed member keeps campaigning, but members with an active promise neither vote for it nor adopt its
+    term.
+    """
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.run(0.1)
@@ -227,7 +231,7 @@ def test_a_removed_member_that_never_heard_of_it_disrupts_nothing():
 
 
 def test_a_vote_request_while_a_promise_runs_raises_no_term_and_gets_no_vote():
-    """Raft, 6: within the minimum election timeout of hearing a leader, it is disregarded."""
+    """Raft, 6: a vote request within the minimum election timeout of contact with a leader is disregarded."""
     member = Bench(B).oversleep(FAR).get(A, beat(2, promise=0.075)).oversleep(FAR + 0.07)
     member.get(F, vote(99))
     assert (member.core.term, member.core._state.voted_for) == (2, None)
@@ -237,7 +241,9 @@ def test_a_vote_request_while_a_promise_runs_raises_no_term_and_gets_no_vote():
 
 @pytest.mark.parametrize("crashes", ["joint appended", "joint committed", "left"])
 def test_a_change_comes_to_its_end_whenever_its_leader_crashes(crashes):
-    """Dissertation, 4.2.4: with majorities of both alive, some voter can always be elected and go on."""
+    """Dissertation, 4.2.4: while majorities of both voter sets are alive, some voter can be elected and
+    continue.
+    """
     names = (A, B, C, D, E)
     everybody = Membership(OLD, learners=frozenset((D, E)))
     table = Cluster(*(Bench(name, log=log_of(1, membership=everybody)) for name in names))

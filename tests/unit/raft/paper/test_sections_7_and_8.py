@@ -1,4 +1,4 @@
-"""Raft, 7 and 8: snapshots and clients, where test_snapshots.py and others do not hold it already."""
+"""The rules on snapshots and clients in sections 7 and 8 of the Raft paper that no other test covers."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ SMALL = replace(TIMING, snapshot_entries=10, kept_entries=0)
 
 
 def test_every_member_takes_its_own_snapshots_of_what_is_committed():
-    """Followers too, and nothing that is not committed is in them."""
+    """Followers take snapshots too, and a snapshot never includes uncommitted entries."""
     member = Bench(B, timing=SMALL).oversleep(FAR).get(A, append(2, (1, 1), *[2] * 20, commit=11))
     assert member.snapshots_taken == 1
     assert member.core.applied_index == 11 < member.core.log.last_index
@@ -38,7 +38,7 @@ def test_a_snapshot_is_due_when_the_log_has_reached_its_size(bound):
 
 
 def test_a_snapshot_stands_where_its_last_entry_stood():
-    """Its index and term take part in the check of what comes next, as the entry itself did."""
+    """The next append is checked against the snapshot's last index and term."""
     member = Bench(B, log=[], term=3, snapshot=meta(10, 3)).oversleep(FAR)
     assert member.core.log.is_up_to_date(LogIndex(10), Term(3)) and not member.core.log.is_up_to_date(
         LogIndex(9), Term(3)
@@ -61,7 +61,7 @@ def test_nothing_is_deleted_before_the_snapshot_that_covers_it_is_durable():
 
 
 def test_a_snapshot_of_the_own_past_covers_a_prefix_and_the_rest_stays():
-    """A retransmission, or a mistake: what follows it is valid still."""
+    """Such a snapshot arrives by retransmission or by mistake. The entries after it are still valid."""
     member = Bench(B, log=log_of(*[1] * 9)).oversleep(FAR)
     member.get(A, InstallSnapshot(Term(2), LogIndex(5), Term(1), THREE, LogIndex(1), 0))
     member.core.on_snapshot_installed(member.now)
@@ -83,7 +83,7 @@ def test_the_state_and_the_membership_become_those_of_the_snapshot():
 
 
 def test_while_a_snapshot_comes_the_leader_keeps_its_follower_by_heartbeats():
-    """Each chunk counts as a sign of life in the paper; here heartbeats go on beside the transfer."""
+    """In the paper, each chunk resets the election timer. Here, heartbeats run alongside the transfer instead."""
     member = Bench(B).oversleep(FAR).get(A, InstallSnapshot(Term(2), LogIndex(50), Term(2), THREE, LogIndex(1), 0))
     member.get(A, beat(2, 7))
     assert member.last(HeartbeatResponse).promise_s == 0.075
@@ -108,7 +108,7 @@ def test_a_follower_far_behind_is_brought_up_by_snapshot_and_log():
 
 
 def test_the_leader_is_known_to_those_who_hear_it():
-    """So that a client that comes to another member can be sent on."""
+    """This lets a follower redirect clients to the leader."""
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.run(0.1)
@@ -116,7 +116,7 @@ def test_the_leader_is_known_to_those_who_hear_it():
 
 
 def test_a_new_leader_learns_what_is_committed_by_its_no_op():
-    """It holds all committed entries (leader completeness), but not yet which they are."""
+    """A new leader has all committed entries (leader completeness), but does not yet know which ones they are."""
     leader = Bench(A, log=[*log_of(1), entry(2, 1, "accepted by the last leader")]).win()
     assert leader.core.read_index(leader.now) is None and not leader.applied
     leader.answer_heartbeats(B).answer_appends(B)
@@ -125,7 +125,7 @@ def test_a_new_leader_learns_what_is_committed_by_its_no_op():
 
 
 def test_a_leader_that_was_replaced_answers_no_read():
-    """It has heard nothing yet of the new one: its lease has ended before that one could be elected."""
+    """The old leader does not know of the new one yet, but its lease expired before that election was possible."""
     table = cluster_of(A, B, C)
     old = table.with_host()
     table.run(0.1)
