@@ -225,7 +225,7 @@ def test_a_removed_member_that_never_heard_of_it_disrupts_nothing():
     table.said.clear()
     table.run(3.0)
     asked = [said for said in table.said if said.sender == removed and isinstance(said.message, PreVoteRequest)]
-    assert asked, "it does try"
+    assert asked, "the removed member must have tried to campaign"
     assert table.host is host and len(host.hosted) == 1
     assert not [said for said in table.said if isinstance(said.message, VoteRequest)]
 
