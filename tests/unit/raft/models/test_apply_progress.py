@@ -131,7 +131,7 @@ class AgainstWholeLog(RuleBasedStateMachine):
         assert self.apply_progress.backlog_bytes == total_size(self.entries[self.last_handed_out :])
 
 
-def test_each_committed_entry_is_handed_out_once_and_the_tail_is_counted_exactly():
+def test_committed_entries_are_delivered_once_and_the_tail_size_is_exact():
     """The steps include both local snapshots and snapshots from a leader."""
     run_state_machine_as_test(
         AgainstWholeLog, settings=settings(max_examples=60, stateful_step_count=40, deadline=None)

@@ -116,7 +116,7 @@ class AgainstDisk(RuleBasedStateMachine):
         assert self.disk_progress.next_write(lambda: self.hard_state, self.now) is None, "nothing is written twice"
 
 
-def test_what_is_durable_is_what_the_disk_holds():
+def test_the_durable_index_matches_the_contents_of_the_disk():
     """This holds even if entries are truncated and rewritten while writes are in flight."""
     run_state_machine_as_test(
         AgainstDisk, settings=settings(max_examples=100, stateful_step_count=40, deadline=None)

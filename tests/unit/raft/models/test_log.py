@@ -177,7 +177,7 @@ class AgainstHistory(RuleBasedStateMachine):
         assert self.log.is_up_to_date(LogIndex(index), Term(term)) == expected
 
 
-def test_the_log_agrees_with_the_whole_history():
+def test_the_log_matches_an_uncompacted_model():
     """The log is compacted, truncated, restored and restarted in random order."""
     run_state_machine_as_test(
         AgainstHistory, settings=settings(max_examples=60, stateful_step_count=30, deadline=None)

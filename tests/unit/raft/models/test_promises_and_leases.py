@@ -80,7 +80,7 @@ class EveryPromise(RuleBasedStateMachine):
         assert max(self.promise.until(), self.now) == max([self.now, *self.ends])
 
 
-def test_a_member_is_barred_exactly_while_one_of_its_promises_runs():
+def test_a_member_withholds_its_vote_exactly_while_a_promise_is_active():
     """The steps include ceiling changes, releases, crashes and restarts."""
     run_state_machine_as_test(
         EveryPromise, settings=settings(max_examples=100, stateful_step_count=40, deadline=None)
@@ -105,7 +105,7 @@ answers = st.lists(
 
 @settings(deadline=None)
 @given(electorates(), answers)
-def test_the_lease_lasts_as_long_as_the_cut_promises_of_a_quorum(membership, given_answers):
+def test_the_lease_lasts_as_long_as_the_drift_adjusted_promises_of_a_quorum(membership, given_answers):
     """The model tries each moment at which a promise ends. The leader's own support never expires."""
     lease, times = Lease(A, Timing(), first_due=9.0), [0.0]
     for n in range(1, 21):
@@ -126,7 +126,7 @@ def test_the_lease_lasts_as_long_as_the_cut_promises_of_a_quorum(membership, giv
         assert lease.until(membership) == lease.until(membership) == expected
 
 
-def test_an_answer_to_a_round_that_is_forgotten_counts_for_nothing():
+def test_a_response_to_a_forgotten_heartbeat_round_is_ignored():
     lease, membership = Lease(A, Timing(), first_due=0.0), Membership(frozenset((A, B)))
     for n in range(ROUNDS_KEPT + 1):
         lease.begin_round(float(n))
@@ -135,7 +135,7 @@ def test_an_answer_to_a_round_that_is_forgotten_counts_for_nothing():
 
 
 @given(st.lists(st.tuples(st.floats(0, 0.1), st.booleans()), min_size=1, max_size=30))
-def test_a_leader_is_given_one_promise_of_time_and_then_only_what_its_lease_says(steps):
+def test_a_new_leader_has_one_promise_length_to_acquire_its_lease(steps):
     """Until it first holds the lease, the leader may wait until `first_due`. After that, only the lease counts."""
     timing = Timing(promise_s=0.075)
     lease, membership = Lease(A, timing, first_due=timing.promise_s), Membership(frozenset((A, B)))
@@ -186,13 +186,13 @@ def free_before_the_lease_ends(membership, said, clock_rates) -> set[bytes]:
     st.lists(heartbeats),
     st.lists(st.sampled_from((0.9, 1.0, 1.1)) | st.floats(0.9, 1.1), min_size=5, max_size=5),
 )
-def test_while_the_lease_runs_those_who_are_free_are_no_quorum(membership, said, clock_rates):
+def test_members_free_to_vote_are_never_a_quorum_while_the_lease_lasts(membership, said, clock_rates):
     """This is the single-host argument, tested with arbitrary message delays and clock rates within the bound."""
     assert not membership.has_quorum(free_before_the_lease_ends(membership, said, clock_rates))
 
 
 @pytest.mark.parametrize(("fraction", "is_safe"), [(0.81, True), (0.83, False), (1.0, False)])
-def test_the_lease_is_as_long_as_it_may_be(fraction, is_safe, monkeypatch):
+def test_a_slightly_longer_lease_would_be_unsafe(fraction, is_safe, monkeypatch):
     """Shows that the previous test can fail: A's clock is slow, the other clocks are fast, and the lease is
     longer.
     """

@@ -37,7 +37,7 @@ def can_decide_apart(one: Membership, other: Membership) -> bool:
 
 
 @pytest.mark.parametrize(("old", "new", "shared"), SHAPES)
-def test_neighbouring_memberships_cannot_decide_apart(old, new, shared):
+def test_quorums_of_consecutive_memberships_intersect(old, new, shared):
     """Raft, 6: checks old against joint, joint against new, and each against itself."""
     before = Membership(people(range(old)))
     during = before.enter_joint(people(range(old - shared, old - shared + new)), ())
@@ -46,7 +46,7 @@ def test_neighbouring_memberships_cannot_decide_apart(old, new, shared):
         assert not can_decide_apart(one, other)
 
 
-def test_old_and_new_could_decide_apart_which_is_why_there_is_a_joint_one():
+def test_old_and_new_quorums_can_be_disjoint_without_a_joint_membership():
     """Shows that the previous test can fail if the joint step is skipped (Raft, figure 10)."""
     three, five = Membership(people(range(3))), Membership(people(range(5)))
     assert can_decide_apart(three, five)
@@ -54,7 +54,7 @@ def test_old_and_new_could_decide_apart_which_is_why_there_is_a_joint_one():
 
 
 @pytest.mark.parametrize("size", SIZES)
-def test_learners_and_witnesses_change_no_quorum(size):
+def test_learners_and_witnesses_do_not_change_quorum_rules(size):
     """A learner never counts toward a quorum, and a witness counts like any other voter."""
     plain = Membership(people(range(size)))
     learning = Membership(plain.voters, learners=people(range(size, 8)))
@@ -67,7 +67,7 @@ voters = st.sets(st.integers(0, 9), min_size=1, max_size=5)
 
 
 @given(voters, voters, st.lists(st.integers(0, 20), min_size=10, max_size=10))
-def test_what_a_joint_membership_agrees_on_is_held_by_a_quorum_of_old_and_of_new(old, new, values):
+def test_a_joint_quorum_value_is_reached_by_a_majority_of_both_voter_sets(old, new, values):
     """The quorum value, an index or a time, is the largest one that a majority of each voter set has reached."""
     old_ids, new_ids = (frozenset(MemberId(bytes([n])) for n in numbers) for numbers in (old, new))
     during = Membership(old_ids).enter_joint(new_ids, ())
@@ -83,7 +83,7 @@ def test_what_a_joint_membership_agrees_on_is_held_by_a_quorum_of_old_and_of_new
 
 
 @given(voters, st.sets(st.integers(0, 9)))
-def test_refusals_lose_an_election_exactly_when_no_quorum_can_come_any_more(electorate, refusing):
+def test_rejections_end_an_election_exactly_when_a_quorum_becomes_impossible(electorate, refusing):
     """The reference is a direct count: more than half of the voters must still be able to grant their vote."""
     members, against = (frozenset(MemberId(bytes([n])) for n in numbers) for numbers in (electorate, refusing))
     hopeful = 2 * len(electorate - refusing) > len(electorate)

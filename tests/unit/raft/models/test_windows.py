@@ -124,7 +124,7 @@ class EveryMessage(RuleBasedStateMachine):
             assert self.progress.retransmit_at == math.inf
 
 
-def test_windows_hold_what_is_under_way_and_nothing_else():
+def test_the_window_counts_exactly_the_appends_in_flight():
     """Sends, responses, losses and snapshots occur in random order."""
     run_state_machine_as_test(
         EveryMessage, settings=settings(max_examples=100, stateful_step_count=40, deadline=None)

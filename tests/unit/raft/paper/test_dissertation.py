@@ -39,7 +39,7 @@ def test_the_target_leads_after_one_round_of_votes_and_the_old_leader_follows():
     assert not [said for said in table.said if isinstance(said.message, PreVoteRequest)]
 
 
-def test_the_target_is_sent_all_that_it_lacks_before_it_is_asked():
+def test_the_transfer_target_is_caught_up_before_it_is_asked_to_campaign():
     """A target that is nearly caught up is close enough for the host to stop, but cannot campaign yet."""
     leader = Bench(A).lead()
     made = [leader.propose(str(n)) for n in range(10)]
@@ -52,7 +52,7 @@ def test_the_target_is_sent_all_that_it_lacks_before_it_is_asked():
     assert leader.take(HandOver, B)
 
 
-def test_a_target_that_fails_leaves_a_cluster_that_elects():
+def test_the_cluster_elects_a_leader_if_the_transfer_target_fails():
     """In the dissertation the old leader resumes. Here its host session has ended, so it allows an election
     instead.
     """
@@ -70,7 +70,7 @@ def test_a_target_that_fails_leaves_a_cluster_that_elects():
 # --- 6.4: reads ---
 
 
-def test_a_read_waits_for_what_was_committed_when_it_was_asked():
+def test_a_read_waits_for_the_entries_committed_when_it_was_requested():
     """Steps 2 and 4: the read index is the commit index at the time of the request, regardless of the applied
     index.
     """
@@ -90,12 +90,12 @@ def test_a_read_needs_no_entry_and_no_write():
     assert (len(leader.writes), leader.core.log.last_index) == (writes, last)
 
 
-def test_a_follower_answers_no_read_of_its_own():
+def test_a_follower_does_not_serve_reads_by_itself():
     member = Bench(B).oversleep(FAR).get(A, beat(2, commit=1))
     assert member.core.read_index(member.now) is None
 
 
-def test_every_answered_round_renews_the_lease_by_less_than_an_election_takes():
+def test_a_heartbeat_round_extends_the_lease_by_less_than_the_election_timeout():
     """6.4.1: the lease ends at round start + election timeout / clock drift bound. Here the promise is that
     timeout.
     """
@@ -113,7 +113,7 @@ def test_every_answered_round_renews_the_lease_by_less_than_an_election_takes():
 # --- 9.6: pre-vote ---
 
 
-def test_a_member_that_comes_back_from_a_partition_makes_nobody_step_down():
+def test_a_member_returning_from_a_partition_does_not_depose_the_leader():
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.run(0.1)
@@ -126,7 +126,7 @@ def test_a_member_that_comes_back_from_a_partition_makes_nobody_step_down():
     assert table.host is host and host.hosted == [host.core.term]
 
 
-def test_a_candidate_asks_for_votes_only_when_a_majority_would_give_theirs():
+def test_a_candidate_requests_votes_only_after_winning_the_pre_vote():
     member = Bench(A).at(FAR).stand()
     assert not member.take(VoteRequest)
     member.get(B, PreVoteResponse(Term(1), Term(2), False))
@@ -136,7 +136,7 @@ def test_a_candidate_asks_for_votes_only_when_a_majority_would_give_theirs():
 
 
 @pytest.mark.parametrize(("later", "granted"), [(0.074, False), (0.0751, True)])
-def test_a_pre_vote_is_granted_only_when_no_leader_was_heard_for_a_while(later, granted):
+def test_a_pre_vote_is_granted_only_without_recent_contact_from_a_leader(later, granted):
     member = Bench(B).oversleep(FAR).get(A, beat(2, promise=0.075)).oversleep(FAR + later)
     assert member.get(C, pre_vote(3)).last(PreVoteResponse).granted is granted
 
@@ -149,7 +149,7 @@ def test_a_pre_vote_is_not_granted_to_a_shorter_log():
 # --- 10.2: performance ---
 
 
-def test_the_leader_sends_at_once_and_writes_meanwhile():
+def test_the_leader_replicates_in_parallel_with_its_own_write():
     """Dissertation, 10.2.1."""
     leader = Bench(A).lead()
     leader.disk_is_slow = True
@@ -159,7 +159,7 @@ def test_the_leader_sends_at_once_and_writes_meanwhile():
     assert leader.core._state.disk_progress.durable_index < made.index
 
 
-def test_proposals_follow_each_other_without_waiting_for_answers():
+def test_proposals_are_pipelined_without_waiting_for_responses():
     """10.2.2, pipelining: nextIndex advances when entries are sent, not when they are acknowledged."""
     leader = Bench(A).lead()
     leader.sent.clear()
@@ -169,7 +169,7 @@ def test_proposals_follow_each_other_without_waiting_for_answers():
     assert [message.prev_log_index for message in sent] == [2, 3, 4, 5, 6]
 
 
-def test_what_was_lost_on_the_way_is_sent_again_from_where_the_logs_agree():
+def test_lost_appends_are_retransmitted_from_the_match_index():
     """10.2.2: pipelining is optimistic, so after a loss nextIndex falls back to the last acknowledged entry."""
     leader = Bench(A).lead()
     made = [leader.propose() for _ in range(5)]
@@ -180,7 +180,7 @@ def test_what_was_lost_on_the_way_is_sent_again_from_where_the_logs_agree():
     assert again and again[0].entries[0] == made[2]
 
 
-def test_a_pipelined_append_that_overtakes_another_is_not_lost():
+def test_an_out_of_order_pipelined_append_is_not_lost():
     """10.2.2: the consistency check rejects the append. Here the follower also buffers it, to avoid a
     retransmission.
     """
@@ -188,7 +188,7 @@ def test_a_pipelined_append_that_overtakes_another_is_not_lost():
     assert member.core.log.last_index == 3 and member.last(AppendResponse).index == 3
 
 
-def test_many_proposals_of_one_moment_travel_and_are_written_as_one():
+def test_simultaneous_proposals_are_sent_and_written_as_one_batch():
     """10.2.2, batching."""
     leader = Bench(A).lead()
     leader.sent.clear()

@@ -37,7 +37,7 @@ def test_the_first_entry_has_index_one_and_a_new_member_has_none():
     assert Bench(B, log=[], term=0).oversleep(FAR).get(A, append(1, (0, 0), 1)).core.log.last_index == 1
 
 
-def test_a_restarted_member_knows_its_term_vote_and_log_and_takes_nothing_for_committed():
+def test_a_restart_keeps_term_vote_and_log_but_resets_the_commit_index():
     """State: the persistent and the volatile state on all servers."""
     core = Bench(B, log=log_of(1, 2, 2), term=5, voted_for=C).core
     assert (core.term, core._state.voted_for, core.log.last_index, core.commit_index, core.applied_index) == (
@@ -63,7 +63,7 @@ anything = st.one_of(
 
 @settings(deadline=None)
 @given(st.lists(st.tuples(anything, st.sampled_from((0.0, 0.01, 0.3))), max_size=30))
-def test_term_and_indexes_never_fall_whatever_is_heard(heard: list[tuple[Message, float]]):
+def test_term_commit_index_and_applied_index_never_decrease(heard: list[tuple[Message, float]]):
     """State: current term, commit index and last applied increase monotonically."""
     member = Bench(B, log=log_of(1, 1, 1)).oversleep(FAR)
     seen = []
@@ -79,7 +79,7 @@ def test_term_and_indexes_never_fall_whatever_is_heard(heard: list[tuple[Message
         assert list(each) == sorted(each)
 
 
-def test_the_vote_belongs_to_one_term_and_a_new_term_begins_with_none():
+def test_a_new_term_clears_the_vote():
     """State: votedFor is the candidate voted for in the current term, or null."""
     member = Bench(B, term=4, voted_for=A).oversleep(FAR).get(C, append(5, (1, 1)))
     assert (member.core.term, member.core._state.voted_for) == (5, None)
@@ -87,7 +87,7 @@ def test_the_vote_belongs_to_one_term_and_a_new_term_begins_with_none():
     assert stored is not None and (stored.term, stored.voted_for) == (5, None)
 
 
-def test_a_new_leader_knows_nothing_of_its_followers_and_guesses_the_end_of_its_own_log():
+def test_a_new_leader_resets_next_and_match_index_of_every_follower():
     """State on leaders, reinitialized after each election: nextIndex = last index + 1, matchIndex = 0."""
     leader = Bench(A, log=log_of(1, 1, 1)).win()
     leader.answer_appends(B)
@@ -102,7 +102,7 @@ def test_a_new_leader_knows_nothing_of_its_followers_and_guesses_the_end_of_its_
 # --- AppendEntries ---
 
 
-def test_an_append_says_what_stands_just_before_its_entries():
+def test_an_append_carries_the_index_and_term_of_the_preceding_entry():
     """AppendEntries, arguments: term, prevLogIndex, prevLogTerm, entries, leaderCommit."""
     leader = Bench(A, log=log_of(1, 2, 2), term=2).win()
     sent = leader.last(AppendEntries, B)
@@ -110,7 +110,7 @@ def test_an_append_says_what_stands_just_before_its_entries():
     assert [(e.index, e.term) for e in sent.entries] == [(4, 3)]
 
 
-def test_several_entries_travel_in_one_append():
+def test_one_append_can_carry_several_entries():
     """AppendEntries, arguments: entries may be more than one."""
     leader = Bench(A).lead()
     leader.sent.clear()
@@ -120,7 +120,7 @@ def test_several_entries_travel_in_one_append():
     assert [len(message.entries) for message in leader.take(AppendEntries, B)] == [3]
 
 
-def test_a_success_names_the_last_entry_that_matches_and_bears_the_term():
+def test_a_successful_append_response_carries_the_term_and_match_index():
     """AppendEntries, results. Here they also include the match index, to handle late or duplicated responses."""
     member = Bench(B, log=log_of(1, 1)).oversleep(FAR).get(A, append(3, (1, 1), 1, 3))
     assert member.last(AppendResponse) == AppendResponse(Term(3), True, LogIndex(3))
@@ -136,7 +136,7 @@ def test_a_vote_request_of_an_older_term_is_refused_with_the_newer_term():
     assert member.core._state.voted_for is None
 
 
-def test_a_vote_request_says_where_the_candidates_log_ends():
+def test_a_vote_request_carries_the_last_log_index_and_term():
     """RequestVote, arguments."""
     member = Bench(A, log=log_of(1, 2, 2)).at(FAR).stand()
     member.get(B, PreVoteResponse(Term(2), Term(3), True))
@@ -147,7 +147,7 @@ def test_a_vote_request_says_where_the_candidates_log_ends():
 # --- Rules for servers ---
 
 
-def test_what_is_committed_is_applied_in_the_order_of_the_log_and_once():
+def test_committed_entries_are_applied_once_and_in_log_order():
     """All servers: while commitIndex > lastApplied, apply the next."""
     member = Bench(B).oversleep(FAR).get(A, append(2, (1, 1), 2, 2, 2))
     member.get(A, append(2, (4, 2), commit=2)).get(A, append(2, (4, 2), commit=4)).get(
@@ -156,7 +156,7 @@ def test_what_is_committed_is_applied_in_the_order_of_the_log_and_once():
     assert [e.index for e in member.applied] == [1, 2, 3, 4]
 
 
-def test_giving_a_vote_puts_off_ones_own_candidacy():
+def test_granting_a_vote_resets_the_election_timer():
     """Followers: campaign only if no leader has made contact and no vote was granted during the election
     timeout.
     """
@@ -167,7 +167,7 @@ def test_giving_a_vote_puts_off_ones_own_candidacy():
     assert member.effects.deadline >= 0.10 + member.core._state.timing.promise_s > due
 
 
-def test_a_refused_vote_puts_nothing_off():
+def test_denying_a_vote_does_not_reset_the_election_timer():
     """Followers: only granting a vote resets the timer."""
     member = Bench(B, log=log_of(1, 2)).oversleep(0.10)
     due = member.effects.deadline
@@ -189,7 +189,7 @@ def test_an_idle_leader_repeats_its_heartbeats():
     assert table.host is host and host.hosted == [host.core.term]
 
 
-def test_a_leader_sends_what_a_follower_lacks_from_its_next_index_on():
+def test_a_leader_sends_entries_starting_at_the_next_index():
     """Leaders: if the last index >= nextIndex, send the entries from nextIndex."""
     leader = Bench(A, log=log_of(1, 1, 1, 1)).win()
     leader.sent.clear()
@@ -197,14 +197,14 @@ def test_a_leader_sends_what_a_follower_lacks_from_its_next_index_on():
     assert [e.index for e in leader.last(AppendEntries, C).entries] == [3, 4, 5]
 
 
-def test_a_success_moves_next_and_match_index():
+def test_a_successful_append_advances_next_and_match_index():
     """Leaders: if successful, update nextIndex and matchIndex."""
     leader = Bench(A).win().answer_appends(B)
     progress = leader.core._leader_role.replication.progress[B]
     assert (progress.match_index, progress.next_index) == (2, 3)
 
 
-def test_a_refusal_moves_next_index_back_and_the_leader_tries_again():
+def test_a_rejected_append_lowers_the_next_index_and_is_retried():
     """Leaders: if it fails because of inconsistency, decrement nextIndex and retry."""
     leader = Bench(A, log=log_of(1, 1, 1, 2, 2), term=2).win()
     at = leader.last(AppendEntries, C).prev_log_index

@@ -45,7 +45,7 @@ def test_normally_one_leads_and_all_others_follow():
     assert len({bench.core.term for bench in table.benches.values()}) == 1
 
 
-def test_a_follower_says_nothing_of_its_own_accord():
+def test_a_follower_only_responds_to_requests():
     """This holds for as long as the follower is in contact with a leader."""
     member = Bench(B).oversleep(FAR)
     for n in range(20):
@@ -55,14 +55,14 @@ def test_a_follower_says_nothing_of_its_own_accord():
         assert not member.sent
 
 
-def test_a_follower_takes_no_proposal_and_knows_who_does():
+def test_a_follower_rejects_proposals_and_knows_the_leader():
     """The layer above the core uses this to redirect clients to the leader."""
     member = Bench(B).oversleep(FAR).get(A, beat(2))
     assert member.propose() is None and member.core.log.last_index == 1
     assert member.core.leader == A
 
 
-def test_every_term_is_one_more_than_the_last_and_begins_with_an_election():
+def test_terms_are_consecutive_and_each_begins_with_an_election():
     member = Bench(A)
     for _ in range(3):
         before = member.core.term
@@ -71,7 +71,7 @@ def test_every_term_is_one_more_than_the_last_and_begins_with_an_election():
         member.at(member.now + 1.0)
 
 
-def test_a_split_vote_leaves_its_term_without_a_leader_and_the_next_one_comes_soon():
+def test_a_split_vote_is_followed_quickly_by_an_election_in_the_next_term():
     """A and B campaign at once and each gets one of the other two votes, so neither has three out of four."""
     table = cluster_of(A, B, C, D)
     for one, other, choice in ((A, B, C), (B, A, D)):
@@ -102,7 +102,7 @@ def test_a_split_vote_leaves_its_term_without_a_leader_and_the_next_one_comes_so
     ],
     ids=lambda message: type(message).__name__,
 )
-def test_a_larger_term_is_taken_over_in_every_role_and_makes_a_follower(role, message):
+def test_a_higher_term_turns_a_member_in_any_role_into_a_follower(role, message):
     """Every message carries a term. A member with a lower term adopts the higher one immediately and stores it."""
     member = ROLES[role]()
     assert member.core.role is role
@@ -113,7 +113,7 @@ def test_a_larger_term_is_taken_over_in_every_role_and_makes_a_follower(role, me
 
 
 @pytest.mark.parametrize("role", [role for role in ROLES if role is not Role.LEADER])
-def test_a_vote_request_of_a_larger_term_is_taken_over_by_all_who_may_help(role):
+def test_the_higher_term_of_a_vote_request_is_adopted_by_members_free_to_vote(role):
     """A member with an active promise or lease ignores the term; see section 6 on disruptive servers."""
     member = ROLES[role]().get(B, vote(9))
     assert (member.core.term, member.core.role) == (9, Role.FOLLOWER)
@@ -144,7 +144,7 @@ def test_a_request_with_an_old_term_is_rejected_and_changes_nothing(message):
     assert bool(answers) == (not isinstance(message, CommitNotice | HandOver)), "these two are not answered, ever"
 
 
-def test_an_answer_with_an_old_term_counts_for_nothing():
+def test_a_response_with_an_old_term_is_ignored():
     leader = Bench(A, term=6).win()
     assert leader.core.term == 7
     leader.get(B, AppendResponse(Term(6), True, leader.core.log.last_index))
@@ -152,7 +152,7 @@ def test_an_answer_with_an_old_term_counts_for_nothing():
     assert leader.core.commit_index == 0 and leader.core.role is Role.LEADER
 
 
-def test_requests_that_nobody_answers_are_sent_again():
+def test_unanswered_requests_are_retransmitted():
     """This applies to pre-votes, votes and appends. Members that have responded are not asked again."""
     member = Bench(A).at(FAR).stand()
     asked = [to for to, m in member.at(member.now + 0.06).sent if isinstance(m, PreVoteRequest)]
@@ -169,7 +169,7 @@ def test_requests_that_nobody_answers_are_sent_again():
     assert sent.count(C) >= 1 and sent.count(B) == 0
 
 
-def test_all_are_asked_in_parallel():
+def test_requests_are_sent_to_all_members_in_parallel():
     """No request waits for the response to another."""
     member = Bench(A).at(FAR)
     member.sent.clear()

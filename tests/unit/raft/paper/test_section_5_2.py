@@ -28,7 +28,7 @@ def candidate(me=A) -> Bench:
     return member.get(C, PreVoteResponse(Term(1), Term(2), True))
 
 
-def test_a_follower_stays_one_while_it_hears_the_leader():
+def test_a_follower_does_not_campaign_while_it_receives_heartbeats():
     """The promise in each heartbeat response holds the follower back, rather than a separate timer."""
     member = Bench(B).oversleep(FAR)
     for n in range(40):
@@ -36,7 +36,7 @@ def test_a_follower_stays_one_while_it_hears_the_leader():
     assert member.core.role is Role.FOLLOWER and not member.take(PreVoteRequest)
 
 
-def test_a_leader_sends_its_heartbeats_to_all_and_at_regular_times():
+def test_a_leader_sends_heartbeats_to_all_followers_at_regular_intervals():
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.run(0.1).said.clear()
@@ -48,7 +48,7 @@ def test_a_leader_sends_its_heartbeats_to_all_and_at_regular_times():
         )
 
 
-def test_a_heartbeat_that_leaves_late_does_not_delay_those_after_it():
+def test_a_late_heartbeat_does_not_delay_later_ones():
     """Intervals are measured from the scheduled time, not from the wake-up, so that delays do not accumulate."""
     leader = Bench(A).lead()
     began = leader.now
@@ -57,7 +57,7 @@ def test_a_heartbeat_that_leaves_late_does_not_delay_those_after_it():
     assert leader.at(began + 2 * TIMING.heartbeat_s + 0.001).take(Heartbeat)
 
 
-def test_votes_of_an_earlier_term_elect_nobody():
+def test_votes_from_an_earlier_term_do_not_count():
     """All votes of a majority must be for the same term."""
     member = candidate().at(FAR + 2.0)  # without responses, the member campaigns again for a later term
     while member.core.role is not Role.CANDIDATE:
@@ -69,7 +69,7 @@ def test_votes_of_an_earlier_term_elect_nobody():
     assert member.core.role is Role.LEADER
 
 
-def test_one_vote_that_comes_twice_is_one_vote():
+def test_a_duplicated_vote_counts_once():
     five = log_of(1, membership=cluster_of(A, B, C, b"d", b"e")[A].core.log.membership)
     member = Bench(A, log=five).at(FAR).stand()
     for voter in (B, C):
@@ -79,7 +79,7 @@ def test_one_vote_that_comes_twice_is_one_vote():
     assert member.core.role is Role.CANDIDATE
 
 
-def test_a_candidate_answers_a_leader_of_an_older_term_with_its_own():
+def test_a_candidate_rejects_a_leader_of_an_older_term_with_its_own_term():
     """The member remains a candidate."""
     member = candidate()
     member.sent.clear()
@@ -88,7 +88,7 @@ def test_a_candidate_answers_a_leader_of_an_older_term_with_its_own():
     assert not answer.success and answer.term == 2 and member.core.role is Role.CANDIDATE
 
 
-def test_a_candidate_that_neither_wins_nor_loses_stands_again_in_a_new_term():
+def test_a_candidate_whose_election_times_out_campaigns_again_in_a_new_term():
     member = candidate()
     member.sent.clear()
     while member.core.role is not Role.CANDIDATE or member.core.term == 2:
@@ -117,14 +117,14 @@ def first_stand_after_a_lost_round(dice) -> float:
     return core.take_effects(FAR).deadline - FAR
 
 
-def test_after_a_lost_round_the_wait_is_drawn_by_lot():
+def test_the_wait_after_a_lost_election_is_randomized():
     """Randomizing over one promise length keeps split votes from repeating forever."""
     waits = [first_stand_after_a_lost_round(random.Random(seed).random) for seed in range(50)]
     assert len({round(wait, 6) for wait in waits}) == len(waits)
     assert 0.0 <= min(waits) < 0.2 * TIMING.promise_s and 0.8 * TIMING.promise_s < max(waits) <= TIMING.promise_s
 
 
-def test_one_of_those_who_miss_the_leader_stands_first_and_wins_at_once():
+def test_one_follower_campaigns_first_and_wins_when_the_leader_fails():
     """Unlike in the paper, members campaign in rank order instead of at random, so that the first round
     succeeds.
     """

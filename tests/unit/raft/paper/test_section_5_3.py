@@ -28,7 +28,7 @@ def test_a_command_is_appended_and_sent_to_each_follower_before_anything_else():
     assert leader.core.commit_index == 2, "nobody else has it"
 
 
-def test_it_is_applied_by_the_leader_as_soon_as_it_is_safely_replicated():
+def test_the_leader_applies_an_entry_as_soon_as_it_is_committed():
     leader = Bench(A).lead()
     made = leader.propose("move")
     assert made not in leader.applied
@@ -36,7 +36,7 @@ def test_it_is_applied_by_the_leader_as_soon_as_it_is_safely_replicated():
     assert leader.applied[-1] == made
 
 
-def test_a_silent_follower_is_sent_what_it_lacks_for_ever():
+def test_the_leader_retries_an_unresponsive_follower_indefinitely():
     """Retries continue after the command has been applied. Here they back off, up to a maximum interval."""
     table = cluster_of(A, B, C)
     host = table.with_host()
@@ -50,7 +50,7 @@ def test_a_silent_follower_is_sent_what_it_lacks_for_ever():
     assert table.now - at[-1] <= RETRANSMIT_MAX_S
 
 
-def test_commits_go_on_at_full_speed_beside_a_silent_and_a_slow_member():
+def test_a_slow_and_an_unresponsive_follower_do_not_delay_commits():
     """A responsive majority is enough."""
     leader = Bench(A, log=log_of(1, membership=Membership(frozenset((A, B, C, D, E))))).lead((B, C))
     for n in range(500):
@@ -61,7 +61,7 @@ def test_commits_go_on_at_full_speed_beside_a_silent_and_a_slow_member():
             leader.get(D, AppendResponse(Term(2), True, LogIndex(2)))
 
 
-def test_what_is_committed_travels_with_all_that_follows():
+def test_later_messages_carry_the_commit_index():
     """Appends and heartbeats carry it. If there is nothing else to send, a separate commit notice does."""
     leader = Bench(A).lead().answer_appends(B, C)
     leader.propose()
@@ -75,7 +75,7 @@ def test_what_is_committed_travels_with_all_that_follows():
     assert leader.last(AppendEntries, B).commit_index == 3
 
 
-def test_a_heartbeat_tells_nobody_of_commits_beyond_what_is_known_to_match():
+def test_a_heartbeat_carries_no_commit_index_beyond_the_match_index():
     """Unlike an append, a heartbeat has no log position, so the follower cannot check consistency."""
     leader = Bench(A).lead((B,))
     leader.propose()
@@ -85,7 +85,7 @@ def test_a_heartbeat_tells_nobody_of_commits_beyond_what_is_known_to_match():
     assert {m.commit_index for to, m in leader.sent if isinstance(m, Heartbeat) and to == C} == {0}
 
 
-def test_a_follower_applies_what_it_learns_to_be_committed():
+def test_a_follower_applies_entries_once_it_learns_that_they_are_committed():
     member = Bench(B).oversleep(FAR).get(A, append(2, (1, 1), 2, 2))
     assert not member.applied
     member.get(A, append(2, (3, 2), commit=3))
@@ -107,7 +107,7 @@ def test_a_leader_creates_one_entry_for_an_index_and_never_drops_one():
     assert all(write.truncate_from is None for write in leader.writes)
 
 
-def test_a_leader_takes_no_special_steps_when_it_comes_to_power():
+def test_a_new_leader_needs_no_special_steps_to_repair_follower_logs():
     """Ordinary appends and their consistency check make the followers' logs converge on the leader's."""
     logs = {A: log_of(1, 1, 1, 3, 3), B: log_of(1, 1, 2, 2, 2, 2), C: log_of(1)}
     members = Membership(frozenset(logs))
@@ -138,7 +138,7 @@ def rivals(draws: list[tuple[int, int]]) -> Cluster:
 @pytest.mark.slow
 @settings(deadline=None)
 @given(st.lists(st.tuples(st.integers(0, 2), st.integers(0, 3)), min_size=1, max_size=4))
-def test_logs_that_share_an_entry_share_all_before_it(draws):
+def test_logs_that_share_an_entry_share_all_earlier_entries(draws):
     """Log matching (figure 3), after leaders were partitioned away with unreplicated entries."""
     table = rivals(draws)
     logs = [table.entries(name) for name in (A, B, C)]
@@ -151,7 +151,7 @@ def test_logs_that_share_an_entry_share_all_before_it(draws):
     assert all(applied[-1][: len(each)] == each for each in applied), "state machine safety"
 
 
-def test_the_followers_log_ends_up_as_the_leaders_after_any_crash():
+def test_follower_logs_converge_on_the_leaders_after_any_crash():
     """Entries that only the crashed leader held are overwritten, but its committed entries survive."""
     table = rivals([(0, 3), (1, 2), (2, 3)])
     table.cut.clear()

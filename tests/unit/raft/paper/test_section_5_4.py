@@ -20,7 +20,7 @@ FIVE = Membership(frozenset((A, B, C, D, E)))
 # --- 5.4.1: election restriction ---
 
 
-def test_who_lacks_a_committed_entry_is_not_elected_though_it_stands_first():
+def test_a_member_that_lacks_a_committed_entry_loses_even_if_it_campaigns_first():
     """Every majority includes at least one member that has the entry, and that member denies its vote."""
     table = cluster_of(A, B, C)
     host = table.with_host()
@@ -58,7 +58,7 @@ def lead_term_4(logs) -> Bench:
     return leader
 
 
-def test_an_old_entry_on_a_majority_is_not_committed_by_that_alone():
+def test_an_entry_of_an_earlier_term_is_not_committed_by_counting_replicas():
     """Figure 8 (c): A leads term 4 and copies its entry of term 2 to C: three of five hold it."""
     leader = lead_term_4(figure_8())
     for follower in (B, C):
@@ -66,7 +66,7 @@ def test_an_old_entry_on_a_majority_is_not_committed_by_that_alone():
     assert leader.core.commit_index == 0
 
 
-def test_and_indeed_it_can_still_be_overwritten():
+def test_an_entry_of_an_earlier_term_on_a_majority_can_still_be_overwritten():
     """Figure 8 (d): E wins term 5 with the votes of C and D, and replaces the entry everywhere."""
     holder = Bench(C, log=[*figure_8()[C], entry(2, 2, "2")], term=4).oversleep(FAR)
     assert holder.get(E, vote(5, (2, 3))).last(VoteResponse).granted
@@ -75,7 +75,7 @@ def test_and_indeed_it_can_still_be_overwritten():
     assert holder.terms == [1, 3, 5] and not holder.stops
 
 
-def test_with_an_entry_of_its_own_term_on_a_majority_the_old_one_is_safe():
+def test_committing_an_entry_of_the_current_term_commits_earlier_entries():
     """Figure 8 (e): E can no longer win, and both entries are committed."""
     leader = lead_term_4(figure_8())
     for follower in (B, C):
@@ -86,7 +86,7 @@ def test_with_an_entry_of_its_own_term_on_a_majority_the_old_one_is_safe():
     assert not holder.get(E, vote(5, (2, 3))).last(VoteResponse).granted
 
 
-def test_entries_keep_the_term_that_they_were_made_in():
+def test_entries_keep_their_original_term():
     """A new leader replicates old entries with their original term numbers."""
     leader = Bench(A, log=log_of(1, 2, 2), term=3).win()
     leader.get(C, AppendResponse(Term(4), True, LogIndex(1)))
@@ -96,7 +96,7 @@ def test_entries_keep_the_term_that_they_were_made_in():
 # --- 5.5: crashes ---
 
 
-def test_a_follower_that_crashed_before_it_answered_takes_the_same_append_again():
+def test_a_follower_that_crashed_before_responding_accepts_the_same_append_again():
     """Raft requests are idempotent."""
     message = append(2, (1, 1), 2, 2)
     member = Bench(B, disk_is_slow=True).oversleep(FAR).get(A, message)
@@ -106,7 +106,7 @@ def test_a_follower_that_crashed_before_it_answered_takes_the_same_append_again(
     assert again.terms == [1, 2, 2] and not again.writes
 
 
-def test_a_candidate_that_asks_twice_is_given_the_same_vote_twice_even_after_a_crash():
+def test_a_repeated_vote_request_gets_the_same_vote_even_after_a_crash():
     member = Bench(B).oversleep(FAR).get(A, vote(5))
     again = Bench(B, term=5, voted_for=A).oversleep(FAR)
     assert (
@@ -117,7 +117,7 @@ def test_a_candidate_that_asks_twice_is_given_the_same_vote_twice_even_after_a_c
 
 
 @pytest.mark.parametrize("who", [0, 1, 2])
-def test_who_crashes_and_comes_back_gets_what_it_missed(who):
+def test_a_member_that_restarts_after_a_crash_catches_up(who):
     """Requests to a crashed member are retried until they succeed. The crashed member may be the host."""
     table = cluster_of(A, B, C)
     table.with_host()
@@ -133,7 +133,7 @@ def test_who_crashes_and_comes_back_gets_what_it_missed(who):
     assert len([e for e in table[name].applied if e.command]) == 30
 
 
-def test_a_crash_of_all_loses_nothing_that_was_committed():
+def test_committed_entries_survive_a_crash_of_all_members():
     table = cluster_of(A, B, C)
     host = table.with_host()
     host.propose("kept")
@@ -148,7 +148,7 @@ def test_a_crash_of_all_loses_nothing_that_was_committed():
 # --- 5.6: timing ---
 
 
-def test_answers_that_come_ever_so_late_break_nothing():
+def test_extremely_late_responses_do_not_break_safety():
     """Safety does not depend on timing: after ten minutes, a response is either still valid or ignored."""
     leader = Bench(A).lead()
     leader.propose()
@@ -162,7 +162,7 @@ def test_answers_that_come_ever_so_late_break_nothing():
     assert not voter.get(A, vote(8)).last(VoteResponse).granted
 
 
-def test_the_round_trip_must_fit_into_the_promise_or_the_settings_are_refused():
+def test_a_heartbeat_interval_that_does_not_fit_into_the_lease_is_rejected():
     """broadcastTime << electionTimeout: heartbeats must renew the lease before it ends."""
     with pytest.raises(BadSettings, match=r"heartbeat_s must be less than the lease .*, got 0\.06$"):
         Timing(heartbeat_s=0.060, promise_s=0.075)
@@ -182,7 +182,7 @@ def test_promises_grow_with_the_measured_round_trip():
     assert longer > short and longer > TIMING.promise_s + 0.005
 
 
-def test_a_longer_promise_is_asked_for_but_never_above_the_bound_of_the_cluster():
+def test_the_requested_promise_grows_but_never_exceeds_the_cluster_maximum():
     timing = replace(TIMING, promise_max_s=0.2)
     leader = Bench(A, timing=timing).lead()
     leader.core._leader_role.replication.progress[B].heartbeat_round_trip.add(5.0)

@@ -60,7 +60,7 @@ def test_a_voter_of_either_membership_may_lead(me):
 
 
 @pytest.mark.parametrize("voters", [(B, C), (D, E)])
-def test_an_election_needs_a_majority_of_each(voters):
+def test_a_joint_election_needs_a_majority_of_both_voter_sets(voters):
     """A and all voters of one set are a majority of that set, but not of the other."""
     member = Bench(A, log=joint_log()).at(FAR).stand()
     for voter in voters:
@@ -77,7 +77,7 @@ def test_an_election_needs_a_majority_of_each(voters):
 
 
 @pytest.mark.parametrize("holders", [(B, C), (D, E)])
-def test_a_commit_needs_a_majority_of_each(holders):
+def test_a_joint_commit_needs_a_majority_of_both_voter_sets(holders):
     leader = Bench(A, log=joint_log()).win((B, D))
     last = leader.core.log.last_index
     for holder in holders:
@@ -87,7 +87,7 @@ def test_a_commit_needs_a_majority_of_each(holders):
     assert leader.core.commit_index >= last
 
 
-def test_a_change_is_an_entry_of_its_own_that_holds_both_memberships():
+def test_a_change_appends_one_entry_that_holds_both_voter_sets():
     leader = Bench(A).lead()
     made = leader.core.change_membership((A, B), (C,), b"why", leader.now)
     assert made is not None and made.command == b"why"
@@ -109,7 +109,7 @@ def test_the_new_membership_alone_commits_the_entry_that_ends_the_change():
     assert leader.core.commit_index == leaves
 
 
-def test_a_new_leader_ends_the_change_that_it_finds():
+def test_a_new_leader_completes_a_membership_change_in_progress():
     """A leader elected under a joint membership completes the change without any request from a client."""
     table = Cluster(*(Bench(name, log=joint_log()) for name in (A, B, C, D, E)))
     host = table.with_host()
@@ -117,7 +117,7 @@ def test_a_new_leader_ends_the_change_that_it_finds():
     assert {table[name].core.log.membership for name in NEW} == {Membership(NEW)}
 
 
-def test_old_and_new_members_may_be_switched_off_when_the_change_is_committed():
+def test_removed_members_can_shut_down_once_the_change_is_committed():
     table = Cluster(*(Bench(name, log=joint_log()) for name in (A, B, C, D, E)))
     host = table.with_host()
     table.until(lambda: host.core.commit_index >= host.core.log.membership_index > 2)
@@ -130,7 +130,7 @@ def test_old_and_new_members_may_be_switched_off_when_the_change_is_committed():
     table.until(lambda: b"after" in [e.command for e in new.applied])
 
 
-def test_what_is_truncated_gives_back_the_membership_before_it():
+def test_truncating_a_membership_entry_restores_the_previous_membership():
     """Dissertation, 4.1: the latest membership in the log is in effect, so a truncation falls back to the previous
     one.
     """
@@ -143,7 +143,7 @@ def test_what_is_truncated_gives_back_the_membership_before_it():
 # --- messages from outside the membership (dissertation, 4.1) ---
 
 
-def test_appends_are_taken_from_a_leader_that_the_own_membership_does_not_know():
+def test_a_member_accepts_appends_from_a_leader_outside_its_membership():
     """A joiner learns the membership from its log, so it must accept entries before it knows the leader."""
     newcomer = Bench(D, log=[], term=0).oversleep(FAR)
     message = AppendEntries(Term(2), LogIndex(0), Term(0), tuple(log_of(1)), LogIndex(0))
@@ -153,7 +153,7 @@ def test_appends_are_taken_from_a_leader_that_the_own_membership_does_not_know()
     assert member.core.leader == F and member.core.log.last_index == 2
 
 
-def test_a_vote_is_given_to_a_candidate_that_the_own_membership_does_not_know():
+def test_a_member_votes_for_a_candidate_outside_its_membership():
     """The voter may have seen less of a change than the candidate. Refusing could make every election fail."""
     member = Bench(B).oversleep(FAR)
     assert member.get(F, pre_vote(2)).last(PreVoteResponse).granted
@@ -163,7 +163,7 @@ def test_a_vote_is_given_to_a_candidate_that_the_own_membership_does_not_know():
 # --- catching up (6; dissertation, 4.2.1) ---
 
 
-def test_a_newcomer_first_receives_the_log_and_counts_for_nothing():
+def test_a_joiner_first_catches_up_as_a_learner():
     learner = Membership(frozenset((A, B)), learners=frozenset((D,)))
     table = Cluster(*(Bench(name, log=log_of(1, membership=learner)) for name in (A, B)))
     host = table.with_host()
@@ -176,7 +176,7 @@ def test_a_newcomer_first_receives_the_log_and_counts_for_nothing():
     assert len(table.entries(D)) > 200
 
 
-def test_a_newcomer_with_an_empty_log_is_brought_up_in_one_step_back():
+def test_a_joiner_with_an_empty_log_needs_only_one_rejection_to_start_catching_up():
     """nextIndex skips back over all missing entries at once, instead of one at a time."""
     learner = Membership(frozenset((A, B)), learners=frozenset((D,)))
     leader = Bench(A, log=log_of(*[1] * 500, membership=learner)).win((B,))
@@ -185,7 +185,7 @@ def test_a_newcomer_with_an_empty_log_is_brought_up_in_one_step_back():
     assert leader.take(AppendEntries, D)[0].prev_log_index == 0
 
 
-def test_a_newcomer_that_falls_silent_is_not_waited_for():
+def test_an_unresponsive_joiner_does_not_block_membership_changes():
     """The joiner remains a learner, and the next change can start."""
     learner = Membership(OLD, learners=frozenset((D,)))
     leader = Bench(A, log=log_of(1, membership=learner)).lead().keep_lease(2.0, B, C)
@@ -197,7 +197,7 @@ def test_a_newcomer_that_falls_silent_is_not_waited_for():
 # --- removing (6; dissertation, 4.2.2 to 4.2.4) ---
 
 
-def test_a_leader_that_is_to_go_hands_over_and_its_successor_removes_it():
+def test_a_departing_leader_hands_over_and_its_successor_removes_it():
     """Unlike in the paper, a leader does not remove itself."""
     table = cluster_of(A, B, C)
     host = table.with_host()
@@ -211,7 +211,7 @@ def test_a_leader_that_is_to_go_hands_over_and_its_successor_removes_it():
     assert table.with_host().core.log.membership == Membership(frozenset(rest))
 
 
-def test_a_removed_member_that_never_heard_of_it_disrupts_nothing():
+def test_a_member_unaware_of_its_removal_does_not_disrupt_the_cluster():
     """The removed member keeps campaigning, but members with an active promise neither vote for it nor adopt its
     term.
     """
@@ -230,7 +230,7 @@ def test_a_removed_member_that_never_heard_of_it_disrupts_nothing():
     assert not [said for said in table.said if isinstance(said.message, VoteRequest)]
 
 
-def test_a_vote_request_while_a_promise_runs_raises_no_term_and_gets_no_vote():
+def test_a_vote_request_during_a_promise_changes_no_term_and_gets_no_vote():
     """Raft, 6: a vote request within the minimum election timeout of contact with a leader is disregarded."""
     member = Bench(B).oversleep(FAR).get(A, beat(2, promise=0.075)).oversleep(FAR + 0.07)
     member.get(F, vote(99))
@@ -240,7 +240,7 @@ def test_a_vote_request_while_a_promise_runs_raises_no_term_and_gets_no_vote():
 
 
 @pytest.mark.parametrize("crashes", ["joint appended", "joint committed", "left"])
-def test_a_change_comes_to_its_end_whenever_its_leader_crashes(crashes):
+def test_a_membership_change_completes_no_matter_when_its_leader_crashes(crashes):
     """Dissertation, 4.2.4: while majorities of both voter sets are alive, some voter can be elected and
     continue.
     """

@@ -17,7 +17,7 @@ SMALL = replace(TIMING, snapshot_entries=10, kept_entries=0)
 # --- 7: snapshots ---
 
 
-def test_every_member_takes_its_own_snapshots_of_what_is_committed():
+def test_every_member_snapshots_its_committed_entries_independently():
     """Followers take snapshots too, and a snapshot never includes uncommitted entries."""
     member = Bench(B, timing=SMALL).oversleep(FAR).get(A, append(2, (1, 1), *[2] * 20, commit=11))
     assert member.snapshots_taken == 1
@@ -25,7 +25,7 @@ def test_every_member_takes_its_own_snapshots_of_what_is_committed():
 
 
 @pytest.mark.parametrize("bound", ["entries", "bytes"])
-def test_a_snapshot_is_due_when_the_log_has_reached_its_size(bound):
+def test_a_snapshot_is_due_when_the_log_reaches_the_size_limit(bound):
     timing = SMALL if bound == "entries" else replace(SMALL, snapshot_entries=1000, snapshot_bytes=2000)
     big = "x" * (1 if bound == "entries" else 300)
     leader = Bench(A, timing=timing).lead((B,))
@@ -37,7 +37,7 @@ def test_a_snapshot_is_due_when_the_log_has_reached_its_size(bound):
     assert taken == sorted(taken) and taken[0] == 0 and taken[-1] == 1
 
 
-def test_a_snapshot_stands_where_its_last_entry_stood():
+def test_a_snapshot_takes_the_place_of_its_last_entry_in_the_consistency_check():
     """The next append is checked against the snapshot's last index and term."""
     member = Bench(B, log=[], term=3, snapshot=meta(10, 3)).oversleep(FAR)
     assert member.core.log.is_up_to_date(LogIndex(10), Term(3)) and not member.core.log.is_up_to_date(
@@ -60,7 +60,7 @@ def test_nothing_is_deleted_before_the_snapshot_that_covers_it_is_durable():
     assert leader.core.log.base_index == index and leader.writes[-1].compact_to == index
 
 
-def test_a_snapshot_of_the_own_past_covers_a_prefix_and_the_rest_stays():
+def test_a_snapshot_of_a_log_prefix_keeps_the_following_entries():
     """Such a snapshot arrives by retransmission or by mistake. The entries after it are still valid."""
     member = Bench(B, log=log_of(*[1] * 9)).oversleep(FAR)
     member.get(A, InstallSnapshot(Term(2), LogIndex(5), Term(1), THREE, LogIndex(1), 0))
@@ -69,7 +69,7 @@ def test_a_snapshot_of_the_own_past_covers_a_prefix_and_the_rest_stays():
     assert (member.core.log.base_index, member.core.log.last_index) == (5, 9)
 
 
-def test_the_state_and_the_membership_become_those_of_the_snapshot():
+def test_installing_a_snapshot_replaces_the_state_and_the_membership():
     """Figure 13, receiver 8: the state machine is reset, and the cluster's membership with it."""
     four = Membership(frozenset((A, B, C, D)))
     member = Bench(B, log=log_of(1, 1, 2)).oversleep(FAR)
@@ -82,7 +82,7 @@ def test_the_state_and_the_membership_become_those_of_the_snapshot():
     assert core.applied_index == core.commit_index == core.log.last_index == 50 and core.log.last_term == 3
 
 
-def test_while_a_snapshot_comes_the_leader_keeps_its_follower_by_heartbeats():
+def test_heartbeats_continue_during_a_snapshot_transfer():
     """In the paper, each chunk resets the election timer. Here, heartbeats run alongside the transfer instead."""
     member = Bench(B).oversleep(FAR).get(A, InstallSnapshot(Term(2), LogIndex(50), Term(2), THREE, LogIndex(1), 0))
     member.get(A, beat(2, 7))
@@ -90,7 +90,7 @@ def test_while_a_snapshot_comes_the_leader_keeps_its_follower_by_heartbeats():
     assert not member.get(C, pre_vote(3)).last(PreVoteResponse).granted
 
 
-def test_a_follower_far_behind_is_brought_up_by_snapshot_and_log():
+def test_a_follower_far_behind_catches_up_by_snapshot_and_log():
     table = Cluster(*(Bench(name, timing=SMALL) for name in (A, B, C)))
     table.with_host()
     table.run(0.1).crash(C)
@@ -107,7 +107,7 @@ def test_a_follower_far_behind_is_brought_up_by_snapshot_and_log():
 # --- 8: clients ---
 
 
-def test_the_leader_is_known_to_those_who_hear_it():
+def test_followers_know_the_current_leader():
     """This lets a follower redirect clients to the leader."""
     table = cluster_of(A, B, C)
     host = table.with_host()
@@ -124,7 +124,7 @@ def test_a_new_leader_learns_what_is_committed_by_its_no_op():
     assert [e.index for e in leader.applied] == [1, 2, 3]
 
 
-def test_a_leader_that_was_replaced_answers_no_read():
+def test_a_deposed_leader_serves_no_reads():
     """The old leader does not know of the new one yet, but its lease expired before that election was possible."""
     table = cluster_of(A, B, C)
     old = table.with_host()
