@@ -1,4 +1,4 @@
-"""Members that close, crash and come back, one after the other: whoever is left plays on (design.md, 5)."""
+"""The cluster stays available while members close, crash and return one after another."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ PLAYS_ON_WITHIN_S = 5.0
 
 
 def game(players: int, seed: int = 1, **options) -> CoreSimulation:
-    """So many players; who votes is as the autopilot would have it."""
+    """Return a simulated cluster of the given size, whose voters were chosen by automatic voter selection."""
     voters = players if players < 4 else 3 if players == 4 else 5
     simulation = CoreSimulation(seed, voters, learners=players - voters, **options)
     plays_on(simulation)
@@ -25,7 +25,7 @@ def game(players: int, seed: int = 1, **options) -> CoreSimulation:
 
 
 def plays_on(simulation: CoreSimulation) -> None:
-    """A host is there, and what it proposes is committed."""
+    """Check that the cluster has a host and can commit its proposals."""
     simulation.run_until(lambda: simulation.host() is not None, PLAYS_ON_WITHIN_S)
     proposed = simulation.host().propose(b"on")
     simulation.run_until(
@@ -35,7 +35,7 @@ def plays_on(simulation: CoreSimulation) -> None:
 
 
 def close(simulation: CoreSimulation, member: SimulatedMember) -> None:
-    """As a member closes: hand over, give up the vote, tell the leader, go."""
+    """Close a member gracefully: hand over, give up its vote, notify the leader and exit."""
     core = member.core
     core.set_leaving(True)
 
@@ -84,7 +84,7 @@ def test_players_who_leave_at_the_same_time_leave_a_game_that_goes_on(seed):
 @pytest.mark.parametrize("players", by_tier(2, range(4, 11)))
 @pytest.mark.parametrize("seed", by_tier(1, range(3)))
 def test_one_crash_after_another_is_survived_as_long_as_two_are_left(players, seed):
-    """Four players, two crashes one after the other; the host or anybody."""
+    """Four members suffer two consecutive crashes, of the host or of any other member."""
     simulation = game(players, seed)
     while len(up(simulation)) > 2:
         victim = simulation.random.choice(up(simulation))
@@ -163,7 +163,7 @@ def test_a_voter_that_comes_and_goes_is_swapped_once():
     assert len(set(changes)) == 1 and voter.me in changes[0].learners
 
 
-# --- when a member may go ---
+# --- when a closing member may exit ---
 
 
 ONLY_A = Membership(frozenset((A,)), learners=frozenset((B,)))
@@ -171,7 +171,9 @@ TWO = Membership(frozenset((A, B)))
 
 
 def closing(commit: int) -> Bench:
-    """B of two closes; its log holds the membership without it, committed up to here."""
+    """Return B, the closing one of two members, with the membership that demotes it in its log and this commit
+    index.
+    """
     joint = TWO.enter_joint((A,), (B,))
     log = [*log_of(1, membership=TWO)]
     member = Bench(B, log=log).oversleep(FAR).get(A, beat(2))
@@ -181,7 +183,9 @@ def closing(commit: int) -> Bench:
 
 
 def test_who_closes_waits_until_the_membership_without_it_is_committed():
-    """Else the leader may crash before that is on its disk, and come back needing the one that is gone."""
+    """Otherwise the leader could crash before storing the change, and need the departed member's vote after a
+    restart.
+    """
     member = closing(commit=2)
     assert member.core._candidate_role.is_vote_needed(member.now)
     assert not member.get(A, CommitNotice(Term(2), LogIndex(3))).core._candidate_role.is_vote_needed(member.now)
@@ -202,7 +206,7 @@ def test_who_closes_waits_for_no_leader_that_is_gone():
 
 @pytest.mark.parametrize("seed", by_tier(3, range(20)))
 def test_of_two_one_closes_and_the_other_crashes_meanwhile_and_plays_on_when_it_is_back(seed):
-    """The one that closes may alone know the newest membership: it is there until the other leads."""
+    """Only the closing member may know the newest membership, so it stays until the other member leads."""
     simulation = game(2, seed)
     host = simulation.host()
     other = next(member for member in up(simulation) if member is not host)
@@ -218,11 +222,11 @@ def test_of_two_one_closes_and_the_other_crashes_meanwhile_and_plays_on_when_it_
     assert simulation.host() is host
 
 
-# --- whose vote counts no more ---
+# --- demoted voters ---
 
 
 def test_who_is_to_lose_its_vote_may_stand_until_that_is_committed():
-    """Raft dissertation, 4.2.2 and figure 4.6: it may be the only one with the entry that says so."""
+    """Dissertation, 4.2.2 and figure 4.6: the demoted voter may be the only member that has the entry."""
     member = closing(commit=2)
     member.core.set_leaving(False)
     member.sent.clear()
@@ -233,9 +237,10 @@ def test_who_is_to_lose_its_vote_may_stand_until_that_is_committed():
 
 
 def test_a_voter_that_became_one_of_one_and_crashed_is_elected_by_those_who_know():
-    """Found by the simulation: {a, b, c} becomes {c}, and c crashes before its disk has the entry that says so.
+    """Found by simulation: {a, b, c} becomes {c}, and c crashes before the entry is on its disk.
 
-    a and b have the longer log and no vote, c has a vote and the shorter log: nobody was left to elect.
+    Then a and b have the longer log but no vote, and c has a vote but the shorter log, so no member could be
+    elected.
     """
     joint = THREE.enter_joint((C,), (A, B))
     alone = Membership(frozenset((C,)), learners=frozenset((A, B)))
@@ -250,9 +255,10 @@ def test_a_voter_that_became_one_of_one_and_crashed_is_elected_by_those_who_know
 
 
 def test_who_lost_its_vote_in_an_entry_that_its_heir_lost_stands_after_a_restart_too():
-    """Found by the simulation: {a, b} becomes {b}, b crashes before its disk has the entry, and so does a.
+    """Found by simulation: {a, b} becomes {b}, b crashes before the entry is on its disk, and a crashes too.
 
-    b needs a's vote by its shorter log, a has no vote by its longer one. What is committed nobody knows any more.
+    According to its shorter log, b needs the vote of a. According to its longer log, a has no vote. Neither knows
+    the commit index anymore.
     """
     joint, alone = TWO.enter_joint((B,), (A,)), Membership(frozenset((B,)), learners=frozenset((A,)))
     log = [*log_of(1, membership=TWO), entry(2, 1, membership=joint), entry(3, 1, membership=alone)]
@@ -287,7 +293,7 @@ def test_a_leader_without_a_vote_hands_over():
 
 
 def test_a_learner_that_needed_only_a_snapshot_is_promoted():
-    """Symptom: promotion is looked at with answers to appends only (rabbitmq/ra#584)."""
+    """Symptom: promotion is considered only on append responses (rabbitmq/ra#584)."""
     membership = Membership(frozenset((A, B)), learners=frozenset((D,)))
     leader = Bench(A, log=log_of(1, membership=membership)).lead((B,))
     last = leader.core.log.last_index

@@ -1,4 +1,4 @@
-"""A leader that is of no use as a host makes way for one that is, by itself."""
+"""A leader that cannot act as the host automatically hands over to a member that can."""
 
 from __future__ import annotations
 
@@ -16,7 +16,9 @@ WITNESSED = Membership(frozenset((A, B, C)), witnesses=frozenset((C,)))
 
 
 def witness_with(*followers) -> Bench:
-    """C leads since its log is the longest; these answered its vote and its heartbeat, and hold nothing yet."""
+    """Return witness C as the leader, elected for its longest log by followers that have not acknowledged any
+    entries.
+    """
     return Bench(C, log=log_of(1, 1, 1, membership=WITNESSED)).win(followers).answer_heartbeats(*followers)
 
 
@@ -24,7 +26,7 @@ def witness_with(*followers) -> Bench:
 
 
 def test_a_witness_brings_the_other_player_up_to_date_and_hands_over():
-    """The host crashed after a commit with the witness; the other player lacked that."""
+    """The host crashed after committing an entry with the witness, and the other player lacks that entry."""
     witness = witness_with(B)
     assert not witness.take(HandOver), "its own no-op is not committed"
     assert witness.answer_appends(B).take(HandOver, B) == [HandOver(Term(2), Release(C, Term(2)))]
@@ -39,7 +41,7 @@ def test_a_witness_hands_over_to_whoever_is_there_first():
 
 
 def test_a_witness_waits_for_a_player():
-    """The only live player is catching up: a witness is better than nobody, and it keeps its lease."""
+    """The only live player is still catching up, so the witness keeps leading and renews its lease."""
     witness = witness_with(A)
     witness.get(A, AppendResponse(Term(2), True, LogIndex(2)))
     witness.keep_lease(5.0, A)
@@ -73,7 +75,9 @@ def test_a_witness_promotes_a_warm_player_where_no_player_votes_any_more():
 
 
 def test_a_leader_whose_vote_goes_with_the_change_it_completes_makes_way():
-    """It won in the joint membership that its predecessor began, and the log obliges it to go on with that."""
+    """The leader was elected under a joint membership that its predecessor began, and must complete that
+    change.
+    """
     joint = Membership(frozenset((B, C, D)), outgoing=frozenset((A, B, C)), learners_next=frozenset((A,)))
     leader = Bench(A, log=[*log_of(1), entry(2, 1, membership=joint)]).win((B, C, D))
     leader.answer_heartbeats(B, C, D).answer_appends(B, C, D)
@@ -86,7 +90,7 @@ def test_a_leader_whose_vote_goes_with_the_change_it_completes_makes_way():
 
 
 def stuck_leader() -> Bench:
-    """It leads again, while the server function of its earlier tenure still unwinds."""
+    """Return a reelected leader whose server function from the previous host session has not stopped yet."""
     leader = Bench(A).lead()
     leader.host_is_slow = True
     leader.at(leader.core.lease_until).win().answer_heartbeats(B, C).answer_appends(B, C)
@@ -132,7 +136,7 @@ def test_who_still_unwinds_stands_last():
 
 
 def answer_without_entries(leader: Bench, seconds: float, *, reaches: int) -> Bench:
-    """B and C renew the lease, and say that their logs reach so far."""
+    """Have B and C renew the lease and report the given last log index."""
     until = leader.now + seconds
     while leader.now < until and leader.core._leader_role is not None:
         leader.at(leader.now + 0.02)
@@ -145,7 +149,9 @@ def answer_without_entries(leader: Bench, seconds: float, *, reaches: int) -> Be
 
 
 def test_a_leader_whose_entries_never_arrive_makes_way():
-    """Symptom: followers that still hear a useless leader elect nobody (cockroachdb/cockroach#107060)."""
+    """Symptom: followers still in contact with a stuck leader elect no replacement
+    (cockroachdb/cockroach#107060).
+    """
     leader = Bench(A).lead()
     leader.propose()
     answer_without_entries(leader, 4.5, reaches=2)
@@ -176,7 +182,7 @@ def test_a_leader_with_nothing_to_commit_stays():
 
 
 def test_making_way_in_vain_is_done_ever_more_rarely():
-    """Nobody else can lead either: its entries are the only ones that there are."""
+    """No other member can be elected, because only this leader has the newest entries."""
     leader = Bench(A).lead()
     led_s = []
     for _ in range(3):
@@ -190,7 +196,7 @@ def test_making_way_in_vain_is_done_ever_more_rarely():
 
 
 def test_members_whose_leader_is_of_no_use_have_another_one_soon():
-    """The leader's entries are lost, its heartbeats are not; between the others all is well."""
+    """The leader's appends are lost but its heartbeats arrive. The links between the other members work."""
     simulation = CoreSimulation(1, 3)
     simulation.run_until(lambda: simulation.host() is not None, 5)
     useless = simulation.host()

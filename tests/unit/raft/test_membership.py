@@ -1,4 +1,4 @@
-"""Memberships, joint or not, against brute force over all sets of members."""
+"""Property tests of simple and joint memberships against brute force over all subsets of members."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def test_any_two_quorums_of_one_membership_share_a_voter(membership):
 
 @given(joint())
 def test_quorums_before_and_after_a_change_meet_those_of_the_joint_membership(membership):
-    """Raft, 6: at no moment can the old and the new voters decide apart from each other."""
+    """Raft, 6: the old and the new voters can never make decisions independently."""
     before, after = Membership(membership.outgoing), membership.leave_joint()
     for together in quorums_of(membership):
         assert all(together & chosen & membership.outgoing for chosen in quorums_of(before))

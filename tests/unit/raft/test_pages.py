@@ -1,4 +1,4 @@
-"""The pages that name tests name such as exist, and leave nothing out (docs/internals)."""
+"""Checks that the test tables in docs/internals are complete and cite only tests that exist."""
 
 from __future__ import annotations
 
@@ -15,14 +15,18 @@ NAMED = re.compile(r"`([\w/]+)`: `(\w+)`")
 
 
 def rows(page: str) -> list[list[str]]:
-    """The cells of every line of a table, headings left out."""
+    """Return the cells of each table row on a page, without the header rows."""
     lines = (PAGES / page).read_text(encoding="utf-8").splitlines()
     cells = [[cell.strip() for cell in line.strip("| ").split(" | ")] for line in lines if line.startswith("| ")]
     return [row for row in cells if row[-1] not in ("held by", "here")]
 
 
 def names_in(file: str) -> set[str]:
-    """`hand_over` is beside this file; `node/server_function` elsewhere; of `scripts` each file is a test."""
+    """Return the test names in a cited file.
+
+    `hand_over` refers to a test file in this directory, and `node/server_function` to one elsewhere in tests/unit.
+    For `scripts`, each script file counts as a test.
+    """
     if file == "scripts":
         return {path.stem for path in (RAFT / "scripts").glob("*.txt")}
     folder, _, name = file.rpartition("/")

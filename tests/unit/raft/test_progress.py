@@ -1,4 +1,4 @@
-"""What the leader knows of a follower: windows that never leak, indexes that never fall."""
+"""The leader's replication progress for one follower: the in-flight window, indexes and retransmission backoff."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def test_windows_never_leak_and_indexes_never_fall(steps):
 
 @pytest.mark.parametrize("sign_of_life", ["an append is answered", "a heartbeat is answered"])
 def test_the_first_sign_of_life_ends_the_patience_with_a_silent_follower(sign_of_life):
-    """Symptom: the state of the back-off was cleared in one of two places (databendlabs/openraft#1723)."""
+    """Symptom: the backoff state is cleared in only one of two places (databendlabs/openraft#1723)."""
     progress = replicating()
     for n in range(10):
         progress.record_sent(message(0), float(n))
@@ -88,7 +88,7 @@ def test_the_first_sign_of_life_ends_the_patience_with_a_silent_follower(sign_of
     progress.record_sent(message(0, 0), 10.0)
     assert progress.retransmit_at - 10.0 > 0.5
     if sign_of_life == "an append is answered":
-        for n in range(1, 60):  # the first one is measured as slow, and it takes a while to be forgotten
+        for n in range(1, 60):  # the first response is measured as slow, and the estimate takes a while to recover
             progress.record_match(LogIndex(n), 10.1 + 0.01 * n)
             progress.record_sent(message(n), 10.1 + 0.01 * n)
         assert progress.retransmit_at - (10.1 + 0.01 * 59) < 0.1
@@ -98,7 +98,7 @@ def test_the_first_sign_of_life_ends_the_patience_with_a_silent_follower(sign_of
 
 
 def test_a_spell_of_errors_does_not_slow_down_what_comes_after_it():
-    """Symptom: 200 ms more for every message, for ever (databendlabs/openraft#1723)."""
+    """Symptom: every later message is delayed by 200 ms (databendlabs/openraft#1723)."""
     progress = replicating()
     for n in range(8):
         progress.record_sent(message(0), float(n))
@@ -122,7 +122,7 @@ def test_caught_up_means_close_and_in_the_flow():
 
 
 def test_the_backlog_of_who_is_away_is_not_sent_again_and_again():
-    """A member that is away was sent 64 KiB a second, for as long as the net kept a channel to it."""
+    """Otherwise the follower would be sent 64 KiB per second for as long as its channel stays open."""
     leader = Bench(A).lead()
     leader.sent.clear()
     for _ in range(100):
@@ -144,7 +144,7 @@ def test_who_is_back_gets_its_backlog():
 
 
 def test_a_lost_first_append_is_sent_again_as_soon_as_heartbeats_show_how_near_the_follower_is():
-    """It holds the no-op of a new leader: until that is committed nobody hosts."""
+    """The first append holds the new leader's no-op, and there is no host until that entry is committed."""
     leader = Bench(A).win()
     leader.oversleep(leader.now + 0.001).answer_heartbeats(B, C)
     leader.sent.clear()

@@ -39,7 +39,9 @@ def test_the_first_promises_cover_the_round_trip_of_the_election():
 @pytest.mark.parametrize("timing", [DEFAULT, TIMING], ids=["default", "wired"])
 @pytest.mark.parametrize("round_trip_s", [0.06, 0.12, 0.4, 0.7])
 def test_distant_learners_get_their_votes_and_take_over(timing, round_trip_s):
-    """A lone voter's promises used to stay too short for a lease under the new voters, so there were none."""
+    """A lone voter's promises must grow enough for a lease under the new voters, or no learner could be
+    promoted.
+    """
     log = log_of(1, membership=Membership(frozenset((A,)), learners=frozenset((B, C))))
     cluster = Cluster(*(Bench(name, log=log, timing=timing) for name in (A, B, C)))
     cluster.delay_s = round_trip_s / 2
@@ -95,7 +97,9 @@ def test_a_hand_over_does_not_lengthen_promises():
 
 
 def test_a_lease_does_not_begin_with_a_promise_that_ends_before_the_next_heartbeat():
-    """A former founder, or a member of an older version, grants 0.1 s until it has stored a higher ceiling."""
+    """A member that created the cluster, or runs an older version, grants 0.1 s until it has stored a higher
+    ceiling.
+    """
     leader = Bench(A, timing=DEFAULT).win().answer_heartbeats(B, granted=0.1).answer_appends(B)
     assert not leader.hosted
     leader.sent.clear()

@@ -1,4 +1,4 @@
-"""Majorities, against slow and obvious versions of the same."""
+"""Property tests of the majority functions against slow but obviously correct implementations."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Linearizable reads by a round of the quorum (dissertation, 6.4)."""
+"""Linearizable reads that a quorum confirms in a heartbeat round (dissertation, 6.4)."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def test_a_read_does_not_wait_for_the_next_regular_heartbeat():
 
 
 def test_an_answer_to_an_older_heartbeat_confirms_nothing():
-    """Symptom: old delayed heartbeat answers confirmed a retried read (etcd-io/etcd#20418, etcd-io/raft#397)."""
+    """Symptom: delayed heartbeat responses confirm a retried read (etcd-io/etcd#20418, etcd-io/raft#397)."""
     leader = host()
     older = leader.core._leader_role.lease.round
     ask(leader)
@@ -54,7 +54,7 @@ def test_an_answer_to_an_older_heartbeat_confirms_nothing():
 
 
 def test_the_same_question_asked_again_is_a_new_question():
-    """Scenario: repeated read request: what confirmed the first one does not confirm the second."""
+    """The round that confirmed the first request does not confirm the second."""
     leader = host()
     first = ask(leader)
     leader.answer_heartbeats(B)
@@ -108,7 +108,7 @@ def test_a_follower_and_a_candidate_are_not_asked():
 
 
 def test_a_minority_confirms_nothing():
-    """Symptom: reads served with a majority less one (openraft d60f1e85)."""
+    """Symptom: reads are served with one response fewer than a majority (openraft d60f1e85)."""
     five = Membership(frozenset((A, B, C, D, E)))
     leader = Bench(A, log=log_of(1, membership=five)).lead((B, C))
     leader.sent.clear()
@@ -149,7 +149,7 @@ def test_a_higher_term_refuses_all_that_wait():
 
 
 def test_the_end_of_the_lease_refuses_all_that_wait():
-    """A round of the quorum does not outlive the role, and the role does not outlive the lease."""
+    """A pending read ends with the leader's role, and that role ends with the lease."""
     leader = host()
     number = ask(leader)
     leader.at(leader.now + 0.5)

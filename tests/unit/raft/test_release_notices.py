@@ -63,7 +63,7 @@ def test_a_notice_that_reaches_only_one_member_is_forwarded():
 
 
 def test_a_member_that_does_not_know_notices_votes_for_the_first_candidate():
-    """It is released by the vote request, which members of older versions understand."""
+    """The vote request carries the release, in a form that members of older versions understand."""
     cluster = hosted_by_a(A, B, C)
     cluster.crash(A)
     notify(cluster[B])

@@ -1,4 +1,4 @@
-"""An append that was lost while others came is sent again at the first word of that, and once per round trip."""
+"""Fast retransmit: a lost append is resent on the first rejection that reveals it, at most once per round trip."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ ROUND_TRIP_S = 0.04
 
 
 def leader_of_far_members(**options: Any) -> Bench:
-    """Whose appends were answered after 40 ms so often that it knows."""
+    """Return a leader that has measured a stable round-trip time of 40 ms for its appends."""
     leader = Bench(A, **options).lead()
     for _ in range(40):
         leader.propose()
@@ -27,14 +27,14 @@ def leader_of_far_members(**options: Any) -> Bench:
 
 
 def refuses(leader: Bench, at: int, log_ends: int) -> Bench:
-    """B had an append after `at`, and its log ends before that."""
+    """Have B reject an append that follows index `at`, because its log ends at `log_ends`."""
     term = leader.core.term
     return leader.get(B, AppendResponse(term, False, LogIndex(at), LogIndex(log_ends), term))
 
 
 @pytest.fixture
 def leader() -> Bench:
-    """Three appends are under way to everybody, of one entry each, 10 ms apart; C has them."""
+    """Return a leader that has sent three single-entry appends, 10 ms apart, which only C has acknowledged."""
     leader = leader_of_far_members()
     for command in "xyz":
         leader.propose(command)
@@ -83,7 +83,7 @@ def round_trip_of(leader: Bench) -> float:
 
 
 def test_a_repair_is_not_measured_as_a_slow_answer(leader):
-    """Else every loss would make the next one wait for longer."""
+    """Otherwise each loss would lengthen the timeout for the next one."""
     end, before = leader.core.log.last_index, round_trip_of(leader)
     refuses(leader, at=end - 2, log_ends=end - 3)
     leader.keep_lease(ROUND_TRIP_S, B, C).answer_appends(B)
@@ -91,7 +91,7 @@ def test_a_repair_is_not_measured_as_a_slow_answer(leader):
 
 
 def test_a_pipeline_does_not_make_the_way_look_short():
-    """Answers come as close together as appends leave; what one takes is another matter."""
+    """The gap between responses reflects the sending rate, not the round-trip time."""
     leader, sent = leader_of_far_members(), list[tuple[float, int]]()
     for _ in range(200):
         leader.propose()
@@ -176,7 +176,7 @@ def test_what_is_compacted_meanwhile_cannot_be_sent_again():
 
 
 def snapshot_of(leader: Bench) -> SnapshotMeta:
-    """What it would store now."""
+    """Return the metadata of the snapshot that the leader would take at its applied index."""
     log = leader.core.log
     index = leader.core.applied_index
     at, term = log.membership_at(index), log.term_at(index)
@@ -185,8 +185,9 @@ def snapshot_of(leader: Bench) -> SnapshotMeta:
 
 
 def test_who_holds_another_history_for_committed_is_asked_again_in_time_and_not_at_once():
-    """Its snapshot came from a leader that lied. Nothing can be sent that would fit, and each refusal brought the
-    same append again: two machines were busy with nothing else."""
+    """The follower's snapshot came from a faulty leader, so no append can match. Retrying immediately after each
+    rejection would keep both computers fully busy.
+    """
     leader = Bench(A, log=log_of(1, 1, 1)).win()
     leader.answer_appends(C)
     sent, at = 0, LogIndex(0)

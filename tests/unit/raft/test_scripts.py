@@ -1,7 +1,7 @@
-"""Stories among several members, each with the whole trace of what was said, written and applied.
+"""Runs each scenario script in `scripts/` and compares its trace with the recorded one.
 
-One test for each file in `scripts/`. `SCRIPTS_REWRITE=1` writes the traces anew; what a script expects in words
-must hold even then, and a changed trace is read before it is accepted.
+`SCRIPTS_REWRITE=1` regenerates the traces. A script's `expect` lines must still hold. Review every changed trace
+before you commit it.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ def test_a_story_goes_as_it_is_written(path):
     written = path.read_text(encoding="utf-8")
     try:
         real = str(script_language.run(script_language.read(written)))
-    except (ScriptError, script_language.NotSo) as error:  # of anything else, where it came from is of interest
+    except (ScriptError, script_language.NotSo) as error:  # other exceptions keep their traceback
         pytest.fail(f"{path.name}: {error}", pytrace=False)
     if REWRITE:
         path.write_text(real, encoding="utf-8")
@@ -73,7 +73,7 @@ def test_a_script_that_is_wrong_says_where(text, complaint):
     ],
 )  # fmt: skip
 def test_an_expectation_that_does_not_hold_fails_the_script(sentence):
-    """No condition is true of everything: each of these is false of a leader whose newest entry nobody got."""
+    """Each of these conditions is false while the leader's newest entry has not reached any follower."""
     start = HEAD + "> cluster a b c led by a\n> cut a -> all\n> a proposes x\n"
     with pytest.raises(AssertionError, match="expectation failed"):
         script_language.run(script_language.read(f"{start}> expect {sentence}\n"))
@@ -85,7 +85,7 @@ def test_what_is_read_is_written_the_same():
 
 
 def test_a_rewrite_does_not_turn_a_story_round():
-    """The traces are made anew, the expectations are not."""
+    """A recorded trace that agrees with a false expectation does not make the expectation pass."""
     script = script_language.read(HEAD + "> cluster a b led by a\n    b leads\n> expect b leads\n")
     with pytest.raises(AssertionError, match="line 6: > expect b leads"):
         script_language.run(script)

@@ -1,4 +1,4 @@
-"""Snapshots and compaction (Raft, 7), and what others got wrong there."""
+"""Snapshots and log compaction (Raft, 7). A "symptom" cites a bug in another Raft implementation."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def finish_install(bench: Bench) -> Bench:
 
 
 def compacted_leader(timing: Timing = NONE_KEPT) -> Bench:
-    """A leader whose log begins after a snapshot, with `C` far behind."""
+    """Return a leader whose log starts after a snapshot, with follower C far behind."""
     leader = Bench(A, timing=timing).lead((B,))
     for _ in range(12):
         leader.propose()
@@ -56,19 +56,23 @@ def refuse(leader: Bench, follower, at: int, hint: tuple[int, int] = (0, 0)) -> 
 
 
 def probe_behind(leader: Bench) -> Bench:
-    """C refuses the probe that it was sent: its log ends at 1."""
+    """Have C reject the leader's probe because its log ends at index 1."""
     at = leader.core._leader_role.replication.progress[C].next_index - 1
     return refuse(leader, C, at, (1, 1))
 
 
 def test_a_follower_behind_the_compacted_log_gets_the_snapshot():
-    """Symptom: never caught up behind a fully purged log (databendlabs/openraft#1828; etcd-io/etcd#10308)."""
+    """Symptom: a follower never catches up with a fully purged log (databendlabs/openraft#1828;
+    etcd-io/etcd#10308).
+    """
     leader = probe_behind(compacted_leader())
     assert leader.snapshots_sent == [C]
 
 
 def test_a_follower_that_answers_nothing_is_sent_no_snapshot():
-    """It would be read from the disk and sent in vain, about once a second, for as long as that member is away."""
+    """Otherwise the snapshot would be read and sent about once per second for as long as the follower is
+    unreachable.
+    """
     leader = compacted_leader()
     leader.keep_lease(3.0, B)
     assert leader.snapshots_sent == []
@@ -76,7 +80,7 @@ def test_a_follower_that_answers_nothing_is_sent_no_snapshot():
 
 
 def test_after_the_snapshot_the_follower_gets_what_comes_behind_it():
-    """Scenario: a snapshot accepted through a later append answer; etcd-io/etcd#10308."""
+    """Scenario: a later append response confirms the snapshot (etcd-io/etcd#10308)."""
     leader = probe_behind(compacted_leader())
     base = leader.core.log.base_index
     leader.propose()
@@ -86,7 +90,7 @@ def test_after_the_snapshot_the_follower_gets_what_comes_behind_it():
 
 
 def test_the_lost_word_that_a_snapshot_was_installed_is_asked_for_again():
-    """Symptom: a follower stays behind for as long as the leader leads (seed 44)."""
+    """Otherwise the follower stays behind for the rest of the term. Found by simulation seed 44."""
     leader = probe_behind(compacted_leader())
     leader.sent.clear()
     leader.keep_lease(RETRANSMIT_MAX_S + 0.05, B)
@@ -97,7 +101,9 @@ def test_the_lost_word_that_a_snapshot_was_installed_is_asked_for_again():
 
 
 def test_a_snapshot_that_was_overtaken_by_compaction_is_followed_by_the_next():
-    """Symptom: installed, yet never asked for the rest (seed 593): the log was compacted further meanwhile."""
+    """The log is compacted further during the transfer, so the follower needs more. Found by simulation seed
+    593.
+    """
     leader = probe_behind(compacted_leader())
     first = leader.core.log.base_index
     for _ in range(12):
@@ -110,7 +116,7 @@ def test_a_snapshot_that_was_overtaken_by_compaction_is_followed_by_the_next():
 
 
 def test_a_refusal_that_shows_the_overtaken_snapshot_leads_to_the_next():
-    """Seed 593, with the follower's word of its snapshot lost."""
+    """The scenario of seed 593, but the follower's acknowledgment of the snapshot is lost."""
     leader = probe_behind(compacted_leader())
     first = leader.core.log.base_index
     for _ in range(12):
@@ -124,7 +130,9 @@ def test_a_refusal_that_shows_the_overtaken_snapshot_leads_to_the_next():
 
 
 def test_a_follower_that_was_busy_with_an_older_snapshot_gets_the_new_one_afterwards():
-    """It ignored the newer one while it installed the older: nobody would send it again."""
+    """The follower ignores the newer snapshot while it installs the older one, so the leader must send it
+    again.
+    """
     leader = probe_behind(compacted_leader())
     leader.get(C, AppendResponse(leader.core.term, True, LogIndex(leader.core.log.base_index - 1)))
     probe_behind(leader)
@@ -140,7 +148,7 @@ def test_a_failed_transfer_is_tried_again():
 
 
 def test_a_follower_that_crashed_before_the_snapshot_was_stored_gets_it_again():
-    """All had arrived, so the transfer was no failure: the leader would wait for its word for ever."""
+    """The transfer itself succeeded, so the leader could otherwise wait forever for the acknowledgment."""
     leader = probe_behind(compacted_leader())
     leader.core.on_snapshot_sent(C, leader.now, arrived=True)
     base = leader.core.log.base_index
@@ -161,7 +169,9 @@ def test_a_follower_that_refuses_while_the_snapshot_is_on_its_way_is_sent_no_oth
 
 
 def test_transfers_that_always_fail_are_tried_ever_more_rarely():
-    """Each of them reads a whole snapshot: a follower that cannot take it must not keep the leader's disk busy."""
+    """Each attempt reads a whole snapshot, so a follower that cannot receive it must not keep the leader's disk
+    busy.
+    """
     leader = probe_behind(compacted_leader())
     began, failed_at = leader.now, []
     while leader.now < began + 30:
@@ -178,7 +188,7 @@ def test_transfers_that_always_fail_are_tried_ever_more_rarely():
 
 
 def test_answers_from_before_the_snapshot_do_not_end_its_transfer():
-    """Symptom: a follower thought ready while its snapshot is on the way (etcd-io/raft#31)."""
+    """Symptom: a follower is considered ready while its snapshot is still in flight (etcd-io/raft#31)."""
     leader = probe_behind(compacted_leader())
     leader.core._leader_role.replication.progress[C].match_index = LogIndex(1)
     leader.sent.clear()
@@ -187,7 +197,7 @@ def test_answers_from_before_the_snapshot_do_not_end_its_transfer():
 
 
 def test_nothing_compacted_ever_matches():
-    """Symptom: a message with term 0 "matches" what is missing (etcd-io/raft#31)."""
+    """Symptom: a message with term 0 "matches" a missing entry (etcd-io/raft#31)."""
     log = Log(meta(10, 3), [])
     assert log.term_at(LogIndex(9)) is None
     assert log.term_at(LogIndex(11)) is None
@@ -211,7 +221,7 @@ def test_a_snapshot_with_no_more_before_it_than_is_kept_cuts_nothing_off():
 
 
 def test_a_snapshot_waits_until_what_it_covers_is_durable():
-    """Apply may pass the durable index; stored snapshots and compaction may not (design.md, section 4)."""
+    """The applied index may run ahead of the durable index, but stored snapshots and compaction may not."""
     leader = Bench(A, timing=SMALL).lead()
     leader.disk_is_slow = True
     for _ in range(12):
@@ -225,7 +235,9 @@ def test_a_snapshot_waits_until_what_it_covers_is_durable():
 
 
 def test_a_snapshot_that_failed_is_asked_for_again():
-    """Symptom: snapshots stop for ever, dropped but recorded as tried (databendlabs/openraft#1829)."""
+    """Symptom: snapshots stop forever after a request is dropped but recorded as attempted
+    (databendlabs/openraft#1829).
+    """
     leader = Bench(A, timing=SMALL).lead((B,))
     for _ in range(12):
         leader.propose()
@@ -245,7 +257,9 @@ def test_a_snapshot_has_the_committed_membership_and_not_a_newer_one():
 
 
 def test_a_joint_membership_survives_a_snapshot_and_a_restart():
-    """Symptoms: lost on restore (etcd-io/raft e515a67); data loss after a restart in it (openraft 6c0ccaf3)."""
+    """Symptoms: the joint membership is lost on restore (etcd-io/raft e515a67); a restart during it loses data
+    (openraft 6c0ccaf3).
+    """
     joint = THREE.enter_joint((A,), ())
     member = Bench(A, log=[], term=5, snapshot=meta(10, 3, joint, 7)).at(FAR)
     assert member.core.log.membership == joint and member.core.log.membership_index == 7
@@ -320,7 +334,7 @@ def test_a_later_leader_hears_of_the_installed_snapshot():
 
 
 def test_ones_own_late_snapshot_does_not_go_back_behind_a_leaders():
-    """Symptom: the snapshot index goes backwards when two race (NuRaft#479)."""
+    """Symptom: the snapshot index goes backward when two snapshots race (NuRaft#479)."""
     follower = Bench(B, timing=SMALL).at(FAR)
     follower.get(A, append(2, (1, 1), *[2] * 12, commit=13))
     assert follower.snapshots_taken == 1
@@ -331,7 +345,9 @@ def test_ones_own_late_snapshot_does_not_go_back_behind_a_leaders():
 
 
 def test_the_first_no_op_after_a_restart_commits_what_the_snapshot_does_not_cover():
-    """Symptom: empty reads after a restart, for want of a no-op (RedisLabs/redisraft#43, #18, #22)."""
+    """Symptom: reads return nothing after a restart because no no-op is appended (RedisLabs/redisraft#43, #18,
+    #22).
+    """
     lone = Membership(frozenset((A,)))
     member = Bench(A, log=[entry(11, 3, "x")], term=3, snapshot=meta(10, 3, lone)).at(FAR)
     assert [e.index for e in member.applied] == [11, 12] and member.hosted == [4]
@@ -356,7 +372,7 @@ def test_a_conflict_at_the_base_index_is_answered_with_the_base():
 
 
 def test_an_append_from_before_the_snapshot_is_taken_as_far_as_it_is_news():
-    """Symptom: the follower misses only the last entry, and the message begins before its base."""
+    """The follower lacks only the last entry, and the append starts before its base index."""
     follower = Bench(B, log=[], term=3, snapshot=meta(10, 3)).at(FAR)
     follower.get(A, append(4, (7, 2), 3, 3, 3, 4))
     assert follower.last(AppendResponse).index == 11 and follower.terms == [4]
@@ -374,7 +390,9 @@ def test_compaction_keeps_the_membership_that_is_in_force(upto):
 
 
 def test_few_large_entries_stay_behind_a_snapshot():
-    """5,000 of 64 KiB would be 320 MB, in memory and on disk; a member that lacks so much takes the snapshot."""
+    """Keeping 5,000 entries of 64 KiB would take 320 MB of memory and disk. A follower that far behind gets the
+    snapshot.
+    """
     timing = replace(TIMING, snapshot_entries=10, kept_entries=8, kept_bytes=5_000)
     leader = Bench(A, timing=timing).lead()
     while not leader.snapshots_taken:

@@ -1,4 +1,6 @@
-"""Bugs of others that need several members, told with no chance in them (docs/internals/bugs-of-others.md)."""
+"""Deterministic multi-member scenarios for bugs in other Raft implementations. See
+docs/internals/bugs-of-others.md.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +15,7 @@ from failover.raft.membership import Membership
 
 FIVE = (A, B, C, D, E)
 JOINT = Membership(frozenset((A, D, E)), outgoing=THREE.voters)
-"""On the way from A, B and C to A, D and E."""
+"""The joint membership of a change from A, B and C to A, D and E."""
 
 
 def begin(host: Bench, voters, learners=()) -> None:
@@ -22,7 +24,7 @@ def begin(host: Bench, voters, learners=()) -> None:
 
 
 def settled(names: tuple[MemberId, ...], learners: frozenset[MemberId] = frozenset()) -> Cluster:
-    """A cluster with a host, in which everybody holds everything."""
+    """Return a cluster that has a host, and in which every member has the full log."""
     membership = Membership(frozenset(names) - learners, learners=learners)
     table = Cluster(*(Bench(name, log=log_of(1, membership=membership)) for name in names))
     table.with_host()
@@ -31,10 +33,11 @@ def settled(names: tuple[MemberId, ...], learners: frozenset[MemberId] = frozens
 
 
 def test_the_new_voters_elect_though_they_do_not_know_that_the_change_is_over():
-    """Symptom: a live majority, yet no leader can ever be elected (etcd-io/etcd#12359): they asked the old ones.
+    """Symptom: a live majority cannot elect a leader, because it still asks the old voters (etcd-io/etcd#12359).
 
-    Of five voters three shall stay. The change is over, and the leader alone knows it, when it dies; the two that
-    are out are switched off, as they may be. Of the old five only two live, of the new three they are a majority.
+    Five voters shrink to three. The leader crashes while it is the only member that knows the change is committed,
+    and the two removed members shut down. The two survivors are a minority of the old five voters, but a majority
+    of the new three.
     """
     table = settled(FIVE)
     host = table.with_host()
@@ -52,9 +55,9 @@ def test_the_new_voters_elect_though_they_do_not_know_that_the_change_is_over():
 
 
 def test_long_logs_of_old_terms_and_short_ones_of_high_terms_find_a_leader_in_a_joint_membership():
-    """Symptom: leaderless for ever with pre-vote, as refusals carried no term (databendlabs/openraft#1796).
+    """Symptom: no leader is ever elected, because pre-vote rejections carry no term (databendlabs/openraft#1796).
 
-    A is dead. B and D hold the change and know term 1; C and E do not, and are in term 6.
+    A has crashed. B and D have the change and are in term 1. C and E lack it and are in term 6.
     """
     long = [*log_of(1), entry(2, 1, membership=JOINT), entry(3, 1)]
     table = Cluster(
@@ -68,14 +71,18 @@ def test_long_logs_of_old_terms_and_short_ones_of_high_terms_find_a_leader_in_a_
 
 SIDES = [frozenset(side) for size in (1, 2) for side in combinations(FIVE, size)]
 MOMENTS_S = (0.0, 0.0015, 0.0025, 0.0035)
-"""Nothing has arrived, the joint membership has, the answers have, the new one has."""
+"""When to partition: before anything arrives, then after the joint entry, its responses and the final entry
+arrive.
+"""
 
 
 @pytest.mark.parametrize("moment_s", MOMENTS_S)
 def test_a_partition_in_the_middle_of_a_change_loses_nothing_and_makes_no_second_host(moment_s):
-    """Symptoms: lost updates, two leaders (RedisLabs/redisraft#17, #28, #44): change, partition and crash.
+    """Symptoms: lost updates and two leaders after a change, a partition and a crash (RedisLabs/redisraft#17, #28,
+    #44).
 
-    Every way to part five members, at every step of a change; then the host of before crashes, and all is healed.
+    Tries every partition of five members at every step of a change. Then the original host crashes and the
+    partition heals.
     """
     for side in SIDES:
         table = settled(FIVE, learners=frozenset((D, E)))
@@ -87,7 +94,7 @@ def test_a_partition_in_the_middle_of_a_change_loses_nothing_and_makes_no_second
         table.run(moment_s)
         table.isolate(*side)
         for n in range(60):
-            if table.host is not None:  # which looks whether there is a second one
+            if table.host is not None:  # this property also asserts that there is at most one host
                 table.host.propose(f"{n}")
             table.run(0.01)
         table.crash(host.core.me)

@@ -1,7 +1,8 @@
-"""Who should vote: a table of clusters and decisions, and what holds for every cluster.
+"""Voter selection: a table of clusters with the expected decisions, and properties that hold for every cluster.
 
-A cluster is written as one word for each member: a capital votes, a small letter is warm; `*` leads, `~` is gone,
-`-` is about to close, `?` is not steady, `!` failed as a host, `+` is a witness; a number is its hint.
+A cluster is written as one word per member. An uppercase letter is a voter and a lowercase letter is a learner.
+The suffix `*` marks the leader, `~` a failed member, `-` a closing member, `?` an unsteady member, `!` a member
+that failed as the host, and `+` a witness. A number is the member's fitness score.
 """
 
 from __future__ import annotations
@@ -51,7 +52,7 @@ def decide(text: str, *, may_swap: bool = False, kept: int = 1) -> str:
 @pytest.mark.parametrize(
     ("before", "voters"),
     [
-        # as many as are of use, an odd number
+        # as many voters as improve fault tolerance, preferably an odd number
         ("A*", AS_IT_IS),
         ("A* b", "A B"),
         ("A* B", AS_IT_IS),
@@ -63,34 +64,34 @@ def decide(text: str, *, may_swap: bool = False, kept: int = 1) -> str:
         ("A* B C D E f", AS_IT_IS),
         ("A* B C D E F", "A B C D E"),
         ("A* b c d e f g h i j", "A B C D E"),
-        # the fittest of them; who votes already comes first
+        # the fittest members are chosen, but current voters come first
         ("A* b10 c30 d20", "A C D"),
         ("A*1 b10 c10 d10 e20 f20 g20", "A B E F G"),
         ("A*9 B1 c200 d100", "A B C"),
         ("A*1 B10 C30 D20", "A C D"),
         ("A* b!200 c30 d20", "A C D"),
-        # only who is steady is given a vote
+        # only steady members are promoted
         ("A* b?", AS_IT_IS),
         ("A* B c? d", "A B D"),
         ("A* B c- d~", AS_IT_IS),
         ("A* B C? D", "A B D"),
-        # who is gone gives its vote to a warm member
+        # a learner replaces a failed voter
         ("A* B C~ d", "A B D"),
         ("A* B~ C d20 e30", "A C E"),
         ("A* B C D~ E f", "A B C E F"),
         ("A* B C D~ E~ f g", "A B C F G"),
         ("A* B C D~ E~ f", "A B C"),
-        # ... or just gives it up, where more failures are survived then
+        # a failed voter is demoted without replacement if that improves fault tolerance
         ("A* B C D E~", AS_IT_IS),
         ("A* B C D~ E~", "A B C"),
         ("A* B C D~", "A B C"),
         ("A* B C~", AS_IT_IS),
         ("A* B C~ d?", AS_IT_IS),
-        ("A* B~", "A"),  # which no lease will permit
-        # who returns is warm, and votes again where that is of use
+        ("A* B~", "A"),  # the lease check will reject this change
+        # a returning member is a learner, and is promoted again if that improves fault tolerance
         ("A* B D c", AS_IT_IS),
         ("A* B C d e~", AS_IT_IS),
-        # who is about to close gives up its vote
+        # a closing member gives up its vote
         ("A* B-", "A"),
         ("A* B C-", "A B"),
         ("A* B C- d", "A B D"),
@@ -101,7 +102,7 @@ def decide(text: str, *, may_swap: bool = False, kept: int = 1) -> str:
         ("A* B C D E- f", "A B C D F"),
         ("A* B- C~ d", "A D C"),
         ("A*- B C", AS_IT_IS),
-        # a witness makes three of two, five of four, and gives way to who can host
+        # a witness brings two voters to three or four to five, and yields to a member that can host
         ("A* B w+", "A B W"),
         ("A* w+", AS_IT_IS),
         ("A* W+ b", "A B W"),
@@ -111,14 +112,14 @@ def decide(text: str, *, may_swap: bool = False, kept: int = 1) -> str:
         ("A* B W+~", AS_IT_IS),
         ("A* B- W+", "A"),
         ("A* B~ W+", AS_IT_IS),
-        # a player and a witness need each other, and one of them cannot host
+        # a player and a witness as the only voters would depend on each other, and the witness cannot host
         ("A* W+", "A"),
-        # one that leads hands over, or gives a vote to whoever it can hand over to
+        # a witness that leads hands over, or promotes a member that it can hand over to
         ("A*+ B c", AS_IT_IS),
         ("A*+ B~ W+ c", "A C W"),
         ("A*+ B? W+ c", "A B C"),
         ("A*+ B~ W+", AS_IT_IS),
-        # more voters than we would make, made by hand, stay while they are of use
+        # a manually enlarged voter set is kept while it improves fault tolerance
         ("A* B C D E F G", AS_IT_IS),
         ("A* B C D E F G~", AS_IT_IS),
         ("A* B C D E F~ G~", "A B C D E"),
@@ -140,7 +141,7 @@ def test_the_decision(before, voters):
         ("A* B- C- D E-", "A B D"),
         ("A* B- C- D- E-", "A B C"),
         ("A* B- W+", AS_IT_IS),
-        # where there were never three, one vote is as good as two
+        # a cluster that never had three voters shrinks to one, which is as good as two
         ("A* B-", "A"),
     ],
 )
@@ -198,7 +199,6 @@ def test_nothing_is_decided_while_a_change_is_in_progress():
 
 
 def test_four_players_survive_two_crashes_one_after_the_other():
-    """design.md, section 5."""
     for first, second in (("b", "c"), ("b", "d"), ("c", "b"), ("d", "b")):
         members = {"a": "A*", "b": "B", "c": "C", "d": "d"}
         members[first] += "~"
@@ -207,14 +207,14 @@ def test_four_players_survive_two_crashes_one_after_the_other():
         assert len(alive) >= majority(len(voters)), (first, second, voters)
 
 
-# --- what holds for every cluster ---
+# --- properties of every cluster ---
 
 LETTERS = "abcdefghij"
 
 
 @st.composite
 def clusters(draw, most_voters=5):
-    """A cluster in which a quorum is there, as it is where anything can be decided at all."""
+    """Generate a cluster with a live quorum, because no decision can be made without one."""
     size = draw(st.integers(1, 10))
     voters = draw(st.integers(1, min(size, most_voters)))
     away_max = voters - majority(voters)

@@ -1,4 +1,4 @@
-"""A witness votes and holds the log, and never hosts (design.md, section 4)."""
+"""A witness votes and stores the log, but never becomes the host."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def test_a_witness_that_is_asked_to_take_over_does_not():
 
 
 def test_a_witness_stands_after_all_who_may_host():
-    """Rank: the id would let it stand first."""
+    """By ID alone, the witness would campaign first."""
     witnessed = Membership(frozenset((A, B, C)), witnesses=frozenset((A,)))
     stood = {me: Bench(me, log=log_of(1, membership=witnessed)).stand().now for me in (A, B, C)}
     assert stood[B] < stood[C] < stood[A]
@@ -117,14 +117,14 @@ def announced(last_index: int, term: int = 2) -> InstallSnapshot:
 
 
 def witness_with_log() -> Bench:
-    """C holds, and knows as committed, entries up to 21."""
+    """Return witness C with a log that is committed up to index 21."""
     return bench(C, timing=replace(TIMING, snapshot_entries=10, kept_entries=4)).get(
         A, append(2, (1, 1), *[2] * 20, commit=21)
     )
 
 
 def test_a_witness_keeps_the_leaders_snapshot_and_cuts_its_log_short():
-    """Its log would grow for ever: it has no state of which to take a snapshot."""
+    """A witness has no state to snapshot, so its log would otherwise grow forever."""
     member = witness_with_log().get(A, announced(15))
     assert [kept.last_index for kept in member.keeps] == [15] and not member.installs
     assert member.core.log.base_index == 0, "not before it is durable"
@@ -171,7 +171,7 @@ def host_with_snapshot() -> Bench:
 
 
 def holds(leader: Bench, follower, covered: int = 0) -> Bench:
-    """It holds all, and has a snapshot up to `covered`."""
+    """Have the witness report a complete log and a snapshot up to index `covered`."""
     leader.propose()
     last = leader.core.log.last_index
     return leader.get(follower, AppendResponse(leader.core.term, True, last, LogIndex(covered)))
@@ -195,7 +195,7 @@ def test_a_witness_that_has_a_snapshot_as_new_is_sent_none():
 
 
 def test_a_witness_takes_one_snapshot_at_a_time():
-    """The bytes of the second would be taken for those of the first."""
+    """Otherwise the bytes of the second snapshot would be mistaken for those of the first."""
     witness = witness_with_log().get(A, announced(15), announced(90))
     assert [kept.last_index for kept in witness.keeps] == [15] and not witness.installs
     witness.core.on_snapshot_stored(witness.keeps[0], witness.now)
