@@ -28,7 +28,7 @@ def witness_with(*followers) -> Bench:
 def test_a_witness_brings_the_other_player_up_to_date_and_hands_over():
     """The host crashed after committing an entry with the witness, and the other player lacks that entry."""
     witness = witness_with(B)
-    assert not witness.take(HandOver), "its own no-op is not committed"
+    assert not witness.take(HandOver), "the witness's no-op is not committed yet"
     assert witness.answer_appends(B).take(HandOver, B) == [HandOver(Term(2), Release(C, Term(2)))]
     witness.get(B, vote(3, (9, 9), Release(C, Term(2))))
     assert witness.core.role is Role.FOLLOWER and witness.core._state.voted_for == B
@@ -56,7 +56,7 @@ def test_a_witness_tries_another_player_when_the_first_goes_silent():
     witness.get(A, AppendResponse(Term(2), True, witness.core.log.last_index))
     assert witness.take(HandOver, A)
     witness.at(witness.now + 0.16)
-    assert witness.core._leader_role is None, "released, so it cannot lead on"
+    assert witness.core._leader_role is None, "a leader that has released its lease must step down"
     witness.win((A, B)).answer_heartbeats(A, B).answer_appends(A, B)
     assert witness.take(HandOver, A) == [] and witness.core._leader_role.transfer.target == B
 
@@ -104,7 +104,7 @@ def test_a_leader_whose_server_function_never_ends_hands_over_so_that_there_is_a
     leader.keep_lease(0.9, B, C)
     assert not leader.take(HandOver), "most functions end within a second"
     leader.keep_lease(0.3, B, C)
-    assert leader.take(HandOver), "that old tenure's lease is long over: nothing to wait for"
+    assert leader.take(HandOver), "the old lease has expired, so there is nothing to wait for"
 
 
 def test_a_leader_whose_server_function_ends_in_time_hosts():
@@ -155,7 +155,7 @@ def test_a_leader_whose_entries_never_arrive_makes_way():
     leader = Bench(A).lead()
     leader.propose()
     answer_without_entries(leader, 4.5, reaches=2)
-    assert leader.core.role is Role.LEADER, "a slow link may take so long"
+    assert leader.core.role is Role.LEADER, "a slow link may need this long"
     answer_without_entries(leader, 1.0, reaches=2)
     assert leader.core._leader_role is None and leader.stops == [StopReason.LEASE_LOST]
 

@@ -113,7 +113,7 @@ def test_entering_keeps_everybody_until_leaving_and_ends_exactly_as_asked(before
     assert (during.voters, during.outgoing) == (voters, before.voters)
     assert during.members == before.voters | voters | learners
     assert during.all_voters == before.voters | voters
-    assert not during.learners & during.all_voters, "who still votes is no learner yet"
+    assert not during.learners & during.all_voters, "a member that still votes is not a learner yet"
     after = during.leave_joint()
     assert not after.is_joint
     assert (after.voters, after.learners) == (voters, learners)

@@ -130,7 +130,7 @@ def test_the_backlog_of_who_is_away_is_not_sent_again_and_again():
     leader.answer_appends(B).keep_lease(5.0, B)
     sent = [message for to, message in leader.sent if to == C and isinstance(message, AppendEntries)]
     assert sum(len(message.entries) for message in sent) < 500
-    assert sent[-1].entries == (), "it is still asked whether it is there"
+    assert sent[-1].entries == (), "the follower must still be probed with empty appends"
 
 
 def test_who_is_back_gets_its_backlog():

@@ -69,11 +69,11 @@ def test_questions_that_come_during_a_round_share_the_next_one():
     first = ask(leader)
     leader.take(Heartbeat)
     later = [ask(leader) for _ in range(50)]
-    assert not leader.take(Heartbeat), "a round is under way"
+    assert not leader.take(Heartbeat), "a round is already in flight"
     round_ = leader.core._leader_role.lease.round
     leader.get(B, HeartbeatResponse(Term(2), round_, 0.075, LogIndex(2)))
     assert [number for number, _ in answers(leader)] == [first]
-    assert len(leader.sent) == 2, "one heartbeat to each of two followers, for fifty questions"
+    assert len(leader.sent) == 2, "fifty reads must share one heartbeat to each of the two followers"
     leader.answer_heartbeats(C)
     assert [number for number, _ in answers(leader)] == later
 

@@ -76,7 +76,7 @@ def test_a_follower_that_answers_nothing_is_sent_no_snapshot():
     leader = compacted_leader()
     leader.keep_lease(3.0, B)
     assert leader.snapshots_sent == []
-    assert probe_behind(leader).snapshots_sent == [C], "it is back"
+    assert probe_behind(leader).snapshots_sent == [C], "the follower is responding again"
 
 
 def test_after_the_snapshot_the_follower_gets_what_comes_behind_it():
@@ -153,7 +153,7 @@ def test_a_follower_that_crashed_before_the_snapshot_was_stored_gets_it_again():
     leader.core.on_snapshot_sent(C, leader.now, arrived=True)
     base = leader.core.log.base_index
     refuse(leader, C, base, (1, 1))
-    assert leader.snapshots_sent == [C], "it was asked before all had arrived"
+    assert leader.snapshots_sent == [C], "the rejected probe was sent before the transfer ended"
     leader.keep_lease(RETRANSMIT_MAX_S + 0.05, B)
     refuse(leader, C, base, (1, 1))
     probe_behind(leader)
@@ -263,7 +263,7 @@ def test_a_joint_membership_survives_a_snapshot_and_a_restart():
     joint = THREE.enter_joint((A,), ())
     member = Bench(A, log=[], term=5, snapshot=meta(10, 3, joint, 7)).at(FAR)
     assert member.core.log.membership == joint and member.core.log.membership_index == 7
-    assert not member.hosted, "alone it is no quorum of the outgoing half"
+    assert not member.hosted, "the member alone is not a quorum of the outgoing voters"
 
 
 def test_a_useful_snapshot_is_installed_and_answered():

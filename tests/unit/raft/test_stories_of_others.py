@@ -46,7 +46,9 @@ def test_the_new_voters_elect_though_they_do_not_know_that_the_change_is_over():
     log = host.core.log
     table.until(lambda: len(log.membership.voters) == 3 and host.core.commit_index >= log.membership_index)
     assert not log.membership.is_joint
-    assert all(table[name].core.commit_index < log.membership_index for name in (one, two)), "they do not know"
+    assert all(table[name].core.commit_index < log.membership_index for name in (one, two)), (
+        "the followers must not know that the change is committed"
+    )
     for name in (host.core.me, *out):
         table.crash(name)
     new = table.with_host()

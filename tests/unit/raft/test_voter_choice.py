@@ -279,7 +279,7 @@ def test_decisions_come_to_an_end_and_then_nothing_changes(text, may_swap):
         wanted = voters_wanted(membership, me=me, health=seen, swap=swap)
         if wanted is None:
             break
-        assert wanted not in (membership.voters, *decided), "it goes round in circles"
+        assert wanted not in (membership.voters, *decided), "voter selection is cycling"
         decided.append(wanted)
         membership = after(membership, wanted)
         assert len(decided) <= 10
