@@ -60,7 +60,7 @@ def up(simulation: CoreSimulation) -> list[SimulatedMember]:
 
 @pytest.mark.parametrize("players", by_tier(4, range(1, 11)))
 @pytest.mark.parametrize("who", ["host", "last", "host and last in turn"])
-def test_players_of_games_of_every_size_leave_one_by_one_and_the_rest_plays_on(players, who):
+def test_clusters_of_every_size_stay_available_as_members_leave_one_by_one(players, who):
     simulation = game(players)
     for turn in range(players - 1):
         is_host = who == "host" or (who != "last" and turn % 2 == 0)
@@ -71,7 +71,7 @@ def test_players_of_games_of_every_size_leave_one_by_one_and_the_rest_plays_on(p
 
 
 @pytest.mark.parametrize("seed", by_tier(2, range(6)))
-def test_players_who_leave_at_the_same_time_leave_a_game_that_goes_on(seed):
+def test_the_cluster_stays_available_when_members_leave_at_the_same_time(seed):
     simulation = game(7, seed)
     leavers = up(simulation)[: 2 + seed % 3]
     for member in leavers:
@@ -83,7 +83,7 @@ def test_players_who_leave_at_the_same_time_leave_a_game_that_goes_on(seed):
 
 @pytest.mark.parametrize("players", by_tier(2, range(4, 11)))
 @pytest.mark.parametrize("seed", by_tier(1, range(3)))
-def test_one_crash_after_another_is_survived_as_long_as_two_are_left(players, seed):
+def test_consecutive_crashes_are_survived_while_two_members_remain(players, seed):
     """Four members suffer two consecutive crashes, of the host or of any other member."""
     simulation = game(players, seed)
     while len(up(simulation)) > 2:
@@ -96,7 +96,7 @@ def test_one_crash_after_another_is_survived_as_long_as_two_are_left(players, se
 
 @pytest.mark.parametrize("who", ["host", "another voter"])
 @pytest.mark.parametrize("seed", by_tier(2, range(10)))
-def test_of_four_one_closes_while_the_warm_member_is_late_and_the_rest_survives_a_crash_at_once(who, seed):
+def test_four_members_survive_a_close_and_a_crash_while_the_learner_is_lagging(who, seed):
     simulation = game(4, seed)
     membership, host = simulation.one_history.membership, simulation.host()
     simulation.members[min(membership.learners)].pause(0.25)
@@ -107,7 +107,7 @@ def test_of_four_one_closes_while_the_warm_member_is_late_and_the_rest_survives_
     plays_on(simulation)
 
 
-def test_who_closes_does_not_wait_long_for_a_warm_member_that_crashed():
+def test_a_closing_member_does_not_wait_long_for_a_crashed_learner():
     simulation = game(4)
     simulation.members[min(simulation.one_history.membership.learners)].crash()
     host = simulation.host()
@@ -117,13 +117,13 @@ def test_who_closes_does_not_wait_long_for_a_warm_member_that_crashed():
     assert host.me not in simulation.one_history.membership.all_voters
 
 
-def test_three_players_and_one_crash():
+def test_three_members_survive_one_crash():
     simulation = game(3)
     simulation.host().crash()
     plays_on(simulation)
 
 
-def test_who_returns_votes_again_where_that_is_of_use():
+def test_a_returning_member_regains_its_vote_if_that_improves_fault_tolerance():
     simulation = game(5)
     gone = [member for member in up(simulation) if member is not simulation.host()][:2]
     for member in gone:
@@ -137,7 +137,7 @@ def test_who_returns_votes_again_where_that_is_of_use():
     assert not simulation.one_history.membership.is_joint
 
 
-def test_a_silence_shorter_than_the_grace_changes_nothing():
+def test_an_outage_shorter_than_the_grace_period_changes_nothing():
     simulation = game(4)
     before = simulation.one_history.membership
     voter = next(simulation.members[v] for v in sorted(before.voters) if v != simulation.host().me)
@@ -148,7 +148,7 @@ def test_a_silence_shorter_than_the_grace_changes_nothing():
 
 
 @pytest.mark.slow
-def test_a_voter_that_comes_and_goes_is_swapped_once():
+def test_a_flapping_voter_is_replaced_only_once():
     simulation = game(4)
     voter = next(
         simulation.members[v]
@@ -182,7 +182,7 @@ def closing(commit: int) -> Bench:
     return member.get(A, AppendEntries(Term(2), LogIndex(1), Term(1), entries, LogIndex(commit)))
 
 
-def test_who_closes_waits_until_the_membership_without_it_is_committed():
+def test_a_closing_member_waits_until_its_demotion_is_committed():
     """Otherwise the leader could crash before storing the change, and need the departed member's vote after a
     restart.
     """
@@ -191,21 +191,21 @@ def test_who_closes_waits_until_the_membership_without_it_is_committed():
     assert not member.get(A, CommitNotice(Term(2), LogIndex(3))).core._candidate_role.is_vote_needed(member.now)
 
 
-def test_who_leads_is_not_waited_for_it_hands_over():
+def test_a_leader_hands_over_instead_of_waiting_for_its_demotion():
     assert not Bench(A).lead().core._candidate_role.is_vote_needed(0.0)
 
 
-def test_who_has_no_log_has_no_vote():
+def test_the_vote_of_a_member_without_a_log_is_not_needed():
     assert not Bench(D, log=[]).core._candidate_role.is_vote_needed(0.0)
 
 
-def test_who_closes_waits_for_no_leader_that_is_gone():
+def test_a_closing_member_does_not_wait_for_a_failed_leader():
     member = closing(commit=2)
     assert not member.oversleep(FAR + TIMING.promise_max_s + 0.1).core._candidate_role.is_vote_needed(member.now)
 
 
 @pytest.mark.parametrize("seed", by_tier(3, range(20)))
-def test_of_two_one_closes_and_the_other_crashes_meanwhile_and_plays_on_when_it_is_back(seed):
+def test_a_member_that_crashes_while_its_only_peer_is_closing_recovers_on_restart(seed):
     """Only the closing member may know the newest membership, so it stays until the other member leads."""
     simulation = game(2, seed)
     host = simulation.host()
@@ -225,7 +225,7 @@ def test_of_two_one_closes_and_the_other_crashes_meanwhile_and_plays_on_when_it_
 # --- demoted voters ---
 
 
-def test_who_is_to_lose_its_vote_may_stand_until_that_is_committed():
+def test_a_demoted_voter_may_campaign_until_its_demotion_is_committed():
     """Dissertation, 4.2.2 and figure 4.6: the demoted voter may be the only member that has the entry."""
     member = closing(commit=2)
     member.core.set_leaving(False)
@@ -236,7 +236,7 @@ def test_who_is_to_lose_its_vote_may_stand_until_that_is_committed():
     assert not member.at(FAR + 10).take(PreVoteRequest)
 
 
-def test_a_voter_that_became_one_of_one_and_crashed_is_elected_by_those_who_know():
+def test_a_demoted_voter_is_elected_if_the_sole_new_voter_lost_the_change_in_a_crash():
     """Found by simulation: {a, b, c} becomes {c}, and c crashes before the entry is on its disk.
 
     Then a and b have the longer log but no vote, and c has a vote but the shorter log, so no member could be
@@ -254,7 +254,7 @@ def test_a_voter_that_became_one_of_one_and_crashed_is_elected_by_those_who_know
     assert knows.core._leader_role is None or knows.core._leader_role.transfer.target == C
 
 
-def test_who_lost_its_vote_in_an_entry_that_its_heir_lost_stands_after_a_restart_too():
+def test_a_demoted_voter_campaigns_after_a_restart_if_its_successor_lost_the_change():
     """Found by simulation: {a, b} becomes {b}, b crashes before the entry is on its disk, and a crashes too.
 
     According to its shorter log, b needs the vote of a. According to its longer log, a has no vote. Neither knows
@@ -272,7 +272,7 @@ def test_who_lost_its_vote_in_an_entry_that_its_heir_lost_stands_after_a_restart
     assert knows.core._leader_role is None or knows.core._leader_role.transfer.target == B
 
 
-def test_who_lost_its_vote_long_ago_does_not_stand_after_a_restart():
+def test_a_member_demoted_long_ago_does_not_campaign_after_a_restart():
     joint, alone = TWO.enter_joint((B,), (A,)), Membership(frozenset((B,)), learners=frozenset((A,)))
     later = alone.with_learners((A, C))
     log = [*log_of(1, membership=TWO), entry(2, 1, membership=joint)]

@@ -34,7 +34,7 @@ def test_a_witness_brings_the_other_player_up_to_date_and_hands_over():
     assert witness.core.role is Role.FOLLOWER and witness.core._state.voted_for == B
 
 
-def test_a_witness_hands_over_to_whoever_is_there_first():
+def test_a_witness_hands_over_to_the_first_player_that_catches_up():
     witness = witness_with(A, B)
     witness.answer_appends(A)
     assert witness.take(HandOver, A)
@@ -51,7 +51,7 @@ def test_a_witness_waits_for_a_player():
     assert witness.take(HandOver, A)
 
 
-def test_a_witness_tries_another_player_when_the_first_goes_silent():
+def test_a_witness_tries_another_player_if_the_first_stops_responding():
     witness = witness_with(A, B)
     witness.get(A, AppendResponse(Term(2), True, witness.core.log.last_index))
     assert witness.take(HandOver, A)
@@ -61,7 +61,7 @@ def test_a_witness_tries_another_player_when_the_first_goes_silent():
     assert witness.take(HandOver, A) == [] and witness.core._leader_role.transfer.target == B
 
 
-def test_a_witness_promotes_a_warm_player_where_no_player_votes_any_more():
+def test_a_witness_promotes_a_learner_if_no_voting_player_is_left():
     """Two witnesses outlived the only voting player."""
     membership = Membership(frozenset((A, B, C)), learners=frozenset((D,)), witnesses=frozenset((B, C)))
     witness = Bench(C, log=log_of(1, membership=membership)).win((B,)).answer_heartbeats(B, D).answer_appends(B, D)
@@ -74,7 +74,7 @@ def test_a_witness_promotes_a_warm_player_where_no_player_votes_any_more():
 # --- a leader without a vote ---
 
 
-def test_a_leader_whose_vote_goes_with_the_change_it_completes_makes_way():
+def test_a_leader_that_is_demoted_by_the_change_it_completes_hands_over():
     """The leader was elected under a joint membership that its predecessor began, and must complete that
     change.
     """
@@ -99,7 +99,7 @@ def stuck_leader() -> Bench:
     return leader
 
 
-def test_a_leader_whose_server_function_never_ends_hands_over_so_that_there_is_a_host():
+def test_a_leader_whose_old_server_function_never_stops_hands_over():
     leader = stuck_leader()
     leader.keep_lease(0.9, B, C)
     assert not leader.take(HandOver), "most functions end within a second"
@@ -107,14 +107,14 @@ def test_a_leader_whose_server_function_never_ends_hands_over_so_that_there_is_a
     assert leader.take(HandOver), "the old lease has expired, so there is nothing to wait for"
 
 
-def test_a_leader_whose_server_function_ends_in_time_hosts():
+def test_a_leader_whose_old_server_function_stops_in_time_becomes_the_host():
     leader = stuck_leader()
     leader.keep_lease(0.9, B, C).core.on_host_stopped(leader.now)
     leader.round().keep_lease(1.0, B, C)
     assert leader.hosted == [2, leader.core.term] and not leader.take(HandOver)
 
 
-def test_a_leader_whose_server_function_never_ends_stays_when_nobody_else_could_host():
+def test_a_leader_whose_old_server_function_never_stops_stays_if_no_other_can_host():
     alone = Bench(A, log=log_of(1, membership=WITNESSED)).lead((C,))
     alone.host_is_slow = True
     alone.at(alone.core.lease_until).win((C,)).answer_heartbeats(C).answer_appends(C)
@@ -124,7 +124,7 @@ def test_a_leader_whose_server_function_never_ends_stays_when_nobody_else_could_
     assert alone.round().hosted == [2, alone.core.term]
 
 
-def test_who_still_unwinds_stands_last():
+def test_a_member_whose_server_function_is_still_stopping_campaigns_last():
     rested, unwinding = Bench(A).lead(), Bench(A).lead()
     unwinding.host_is_slow = True
     for bench in (rested, unwinding):
@@ -148,7 +148,7 @@ def answer_without_entries(leader: Bench, seconds: float, *, reaches: int) -> Be
     return leader
 
 
-def test_a_leader_whose_entries_never_arrive_makes_way():
+def test_a_leader_whose_entries_never_arrive_steps_down():
     """Symptom: followers still in contact with a stuck leader elect no replacement
     (cockroachdb/cockroach#107060).
     """
@@ -167,7 +167,7 @@ def test_a_leader_whose_followers_wait_for_their_disks_stays():
     assert leader.core.role is Role.LEADER and not leader.stops
 
 
-def test_a_leader_whose_follower_takes_a_snapshot_stays():
+def test_a_leader_stays_while_its_follower_is_receiving_a_snapshot():
     leader = Bench(A).lead()
     leader.propose()
     leader.core._leader_role.replication.progress[B].begin_snapshot(LogIndex(2), Term(2), leader.now)
@@ -181,7 +181,7 @@ def test_a_leader_with_nothing_to_commit_stays():
     assert leader.core.role is Role.LEADER
 
 
-def test_making_way_in_vain_is_done_ever_more_rarely():
+def test_stepping_down_without_effect_backs_off():
     """No other member can be elected, because only this leader has the newest entries."""
     leader = Bench(A).lead()
     led_s = []
@@ -195,7 +195,7 @@ def test_making_way_in_vain_is_done_ever_more_rarely():
     assert led_s[0] < 6 < led_s[1] < 11 < led_s[2]
 
 
-def test_members_whose_leader_is_of_no_use_have_another_one_soon():
+def test_a_leader_that_cannot_replicate_is_replaced_promptly():
     """The leader's appends are lost but its heartbeats arrive. The links between the other members work."""
     simulation = CoreSimulation(1, 3)
     simulation.run_until(lambda: simulation.host() is not None, 5)

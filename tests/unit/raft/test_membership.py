@@ -45,7 +45,7 @@ def quorums_of(membership: Membership) -> list[frozenset[MemberId]]:
 
 
 @given(memberships)
-def test_a_quorum_is_a_majority_of_the_voters_and_while_joint_of_the_outgoing_too(membership):
+def test_a_quorum_is_a_majority_of_the_voters_and_of_any_outgoing_voters(membership):
     for chosen in SUBSETS:
         expected = more_than_half(membership.voters, chosen)
         if membership.is_joint:
@@ -54,7 +54,7 @@ def test_a_quorum_is_a_majority_of_the_voters_and_while_joint_of_the_outgoing_to
 
 
 @given(memberships, groups)
-def test_what_survives_a_number_of_failures_is_what_no_such_loss_stops(membership, here):
+def test_survivable_is_the_number_of_failures_that_always_leaves_a_quorum(membership, here):
     survives = membership.survivable(here)
     voters_here = membership.all_voters & here
     for chosen in SUBSETS:
@@ -73,7 +73,7 @@ def test_any_two_quorums_of_one_membership_share_a_voter(membership):
 
 
 @given(joint())
-def test_quorums_before_and_after_a_change_meet_those_of_the_joint_membership(membership):
+def test_old_and_new_quorums_intersect_those_of_the_joint_membership(membership):
     """Raft, 6: the old and the new voters can never make decisions independently."""
     before, after = Membership(membership.outgoing), membership.leave_joint()
     for together in quorums_of(membership):
@@ -82,20 +82,20 @@ def test_quorums_before_and_after_a_change_meet_those_of_the_joint_membership(me
 
 
 @given(memberships)
-def test_learners_count_in_nothing(membership):
+def test_learners_never_count_toward_a_quorum(membership):
     for chosen in SUBSETS:
         assert membership.has_quorum(chosen) == membership.has_quorum(chosen - membership.learners)
     assert not membership.has_quorum(membership.learners)
 
 
 @given(memberships, groups)
-def test_a_quorum_stays_possible_exactly_while_those_who_did_not_refuse_would_be_one(membership, refusing):
+def test_a_quorum_is_possible_exactly_while_the_members_that_did_not_reject_form_one(membership, refusing):
     others = membership.members - refusing
     assert membership.can_reach_quorum(refusing) == membership.has_quorum(others)
 
 
 @given(memberships, st.lists(st.integers(0, 9), min_size=6, max_size=6))
-def test_agreed_is_the_largest_value_that_a_quorum_has_reached(membership, numbers):
+def test_the_quorum_value_is_the_largest_value_that_a_quorum_has_reached(membership, numbers):
     values = dict(zip(PEOPLE, numbers, strict=True))
 
     def reached_by_quorum(value: int) -> bool:
@@ -105,7 +105,7 @@ def test_agreed_is_the_largest_value_that_a_quorum_has_reached(membership, numbe
 
 
 @given(simple(), voter_groups, groups)
-def test_entering_keeps_everybody_until_leaving_and_ends_exactly_as_asked(before, voters, learners):
+def test_a_joint_change_keeps_all_members_and_ends_with_the_requested_membership(before, voters, learners):
     learners = learners - voters
     assume(voters - before.witnesses)
     during = before.enter_joint(voters, learners)
@@ -129,7 +129,7 @@ def test_a_second_change_waits_for_the_end_of_the_first(membership, voters, lear
 
 
 @given(simple(), people)
-def test_learners_come_and_go_without_touching_the_quorums(membership, member):
+def test_adding_and_removing_learners_does_not_change_quorums(membership, member):
     assume(member not in membership.members)
     more = membership.with_learners(membership.learners | {member})
     assert more.members == membership.members | {member}
@@ -159,7 +159,7 @@ def test_there_is_always_a_voter_that_may_host(membership):
 
 
 @given(simple())
-def test_a_membership_that_is_not_joint_has_nothing_to_leave(membership):
+def test_only_a_joint_membership_can_be_left(membership):
     assert membership.voter_sets() == (membership.voters,)
     with pytest.raises(AssertionError):
         membership.leave_joint()
@@ -181,6 +181,6 @@ A, B = frozenset(PEOPLE[:1]), frozenset(PEOPLE[1:2])
         {"voters": A, "outgoing": A | B, "witnesses": A},
     ],
 )
-def test_impossible_memberships_are_not_made(sets):
+def test_invalid_memberships_are_rejected(sets):
     with pytest.raises(AssertionError):
         Membership(**sets)

@@ -43,7 +43,7 @@ def test_every_named_test_exists(page):
     assert [pair for pair in named if pair[1] not in names_in(pair[0])] == []
 
 
-def test_every_test_of_the_paper_is_on_its_page():
+def test_every_paper_test_is_listed_in_the_docs():
     named = {pair for row in rows(PAPER) for pair in NAMED.findall(row[-1])}
     files = [path.stem.removeprefix("test_") for path in (RAFT / "paper").glob("test_*.py")]
     made = {(f"paper/{file}", name) for file in files for name in names_in(f"paper/{file}")}
@@ -54,7 +54,7 @@ def test_every_rule_of_the_paper_has_its_test():
     assert [row for row in rows(PAPER) if not NAMED.search(row[-1])] == []
 
 
-def test_every_bug_has_its_test_or_the_reason_why_it_cannot_be_here():
+def test_every_known_bug_has_a_test_or_a_reason_why_it_cannot_apply():
     bare = [row for row in rows(BUGS) if not NAMED.search(row[-1]) and not row[-1].startswith("cannot apply: ")]
     assert bare == []
     assert sum(row[-1].startswith("cannot apply") for row in rows(BUGS)) < 15

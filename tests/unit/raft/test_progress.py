@@ -53,7 +53,7 @@ def test_the_window_counts_bytes():
 
 
 @given(st.lists(st.tuples(st.sampled_from(("send", "match", "refuse", "late", "snapshot")), st.integers(0, 30))))
-def test_windows_never_leak_and_indexes_never_fall(steps):
+def test_the_window_never_leaks_and_indexes_never_decrease(steps):
     """Symptom: replication stalls, in-flight bytes not reset (etcd-io/raft e419ba5, a370b6f)."""
     progress, now, match = Progress(TIMING, LogIndex(10)), 0.0, 0
     for what, number in steps:
@@ -79,7 +79,7 @@ def test_windows_never_leak_and_indexes_never_fall(steps):
 
 
 @pytest.mark.parametrize("sign_of_life", ["an append is answered", "a heartbeat is answered"])
-def test_the_first_sign_of_life_ends_the_patience_with_a_silent_follower(sign_of_life):
+def test_the_first_response_from_an_unresponsive_follower_resets_the_backoff(sign_of_life):
     """Symptom: the backoff state is cleared in only one of two places (databendlabs/openraft#1723)."""
     progress = replicating()
     for n in range(10):
@@ -97,7 +97,7 @@ def test_the_first_sign_of_life_ends_the_patience_with_a_silent_follower(sign_of
         assert progress.retransmit_at - 10.1 < 0.1
 
 
-def test_a_spell_of_errors_does_not_slow_down_what_comes_after_it():
+def test_a_burst_of_errors_does_not_slow_down_later_appends():
     """Symptom: every later message is delayed by 200 ms (databendlabs/openraft#1723)."""
     progress = replicating()
     for n in range(8):
@@ -113,7 +113,7 @@ def test_a_spell_of_errors_does_not_slow_down_what_comes_after_it():
     assert progress.retransmit_at - 10.6 < min(slow, 0.5)
 
 
-def test_caught_up_means_close_and_in_the_flow():
+def test_a_follower_is_caught_up_only_if_it_is_close_and_replicating():
     progress = replicating(100)
     assert progress.is_caught_up(LogIndex(100 + CAUGHT_UP_ENTRIES - 1))
     assert not progress.is_caught_up(LogIndex(100 + CAUGHT_UP_ENTRIES))
@@ -121,7 +121,7 @@ def test_caught_up_means_close_and_in_the_flow():
     assert not progress.is_caught_up(LogIndex(100))
 
 
-def test_the_backlog_of_who_is_away_is_not_sent_again_and_again():
+def test_the_backlog_of_an_unresponsive_follower_is_not_retransmitted_repeatedly():
     """Otherwise the follower would be sent 64 KiB per second for as long as its channel stays open."""
     leader = Bench(A).lead()
     leader.sent.clear()
@@ -133,7 +133,7 @@ def test_the_backlog_of_who_is_away_is_not_sent_again_and_again():
     assert sent[-1].entries == (), "the follower must still be probed with empty appends"
 
 
-def test_who_is_back_gets_its_backlog():
+def test_a_follower_that_responds_again_gets_its_backlog():
     leader = Bench(A).lead()
     for _ in range(100):
         leader.propose()
@@ -143,7 +143,7 @@ def test_who_is_back_gets_its_backlog():
     assert len(leader.last(AppendEntries, C).entries) == 100
 
 
-def test_a_lost_first_append_is_sent_again_as_soon_as_heartbeats_show_how_near_the_follower_is():
+def test_a_lost_first_append_is_retransmitted_as_soon_as_heartbeats_measure_the_latency():
     """The first append holds the new leader's no-op, and there is no host until that entry is committed."""
     leader = Bench(A).win()
     leader.oversleep(leader.now + 0.001).answer_heartbeats(B, C)

@@ -38,7 +38,7 @@ def test_the_first_promises_cover_the_round_trip_of_the_election():
 
 @pytest.mark.parametrize("timing", [DEFAULT, TIMING], ids=["default", "wired"])
 @pytest.mark.parametrize("round_trip_s", [0.06, 0.12, 0.4, 0.7])
-def test_distant_learners_get_their_votes_and_take_over(timing, round_trip_s):
+def test_distant_learners_are_promoted_and_can_take_over(timing, round_trip_s):
     """A lone voter's promises must grow enough for a lease under the new voters, or no learner could be
     promoted.
     """
@@ -75,7 +75,7 @@ def test_an_outage_that_no_promise_could_outlast_does_not_lengthen_promises():
     assert host.core._state.policy.promise_length.seconds(0.0, cluster.now) == DEFAULT.promise_s
 
 
-def test_stalls_longer_than_the_lease_stop_moving_the_host():
+def test_stalls_longer_than_the_lease_eventually_stop_causing_host_migrations():
     cluster = cluster_of(A, B, C, timing=DEFAULT)
     hosts = []
     for _ in range(6):
@@ -119,7 +119,7 @@ def test_a_lease_does_not_begin_with_a_promise_that_ends_before_the_next_heartbe
         ({"promise_s": 0.2, "heartbeat_s": 0.1}, 0.1, 0.2),
     ],
 )
-def test_the_defaults_fit_themselves_to_the_values_that_were_given(given, heartbeat_s, promise_s):
+def test_default_timings_adapt_to_explicitly_given_values(given, heartbeat_s, promise_s):
     for timing in (Timing(**given), replace(DEFAULT, **given)):
         assert (timing.heartbeat_s, timing.promise_s) == (heartbeat_s, promise_s)
 

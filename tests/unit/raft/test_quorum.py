@@ -27,11 +27,11 @@ def test_two_majorities_overlap_and_no_smaller_number_would_do(size):
 
 
 @given(members, members)
-def test_only_the_voters_among_the_agreeing_count(voters, agreeing):
+def test_only_voters_count_toward_a_majority(voters, agreeing):
     assert quorum.is_majority(voters, agreeing) == (2 * len(voters & agreeing) > len(voters))
 
 
-def test_nobody_is_no_majority():
+def test_an_empty_set_is_not_a_majority():
     assert not quorum.is_majority(set(), set())
     assert not quorum.is_majority(set(), {MemberId(b"a" * 32)})
 
@@ -56,7 +56,7 @@ def test_the_majority_value_is_the_largest_that_a_majority_has_reached(values):
         lambda v: st.tuples(st.just(v), st.permutations(v))
     )
 )
-def test_the_order_of_values_means_nothing(both):
+def test_the_order_of_values_does_not_matter(both):
     assert quorum.majority_value(both[0]) == quorum.majority_value(both[1])
 
 

@@ -43,7 +43,7 @@ def test_a_read_does_not_wait_for_the_next_regular_heartbeat():
     assert {to for to, m in leader.sent if isinstance(m, Heartbeat)} == {B, C}
 
 
-def test_an_answer_to_an_older_heartbeat_confirms_nothing():
+def test_a_response_to_an_older_heartbeat_does_not_confirm_a_read():
     """Symptom: delayed heartbeat responses confirm a retried read (etcd-io/etcd#20418, etcd-io/raft#397)."""
     leader = host()
     older = leader.core._leader_role.lease.round
@@ -53,7 +53,7 @@ def test_an_answer_to_an_older_heartbeat_confirms_nothing():
     assert answers(leader) == []
 
 
-def test_the_same_question_asked_again_is_a_new_question():
+def test_a_repeated_read_needs_its_own_confirmation():
     """The round that confirmed the first request does not confirm the second."""
     leader = host()
     first = ask(leader)
@@ -64,7 +64,7 @@ def test_the_same_question_asked_again_is_a_new_question():
     assert answers(leader) == [(second, leader.core.commit_index)]
 
 
-def test_questions_that_come_during_a_round_share_the_next_one():
+def test_reads_that_arrive_during_a_round_share_the_next_one():
     leader = host()
     first = ask(leader)
     leader.take(Heartbeat)
@@ -78,7 +78,7 @@ def test_questions_that_come_during_a_round_share_the_next_one():
     assert [number for number, _ in answers(leader)] == later
 
 
-def test_a_lost_round_is_made_up_for_by_the_next_heartbeats():
+def test_later_heartbeats_confirm_a_read_if_its_round_is_lost():
     leader = host()
     number = ask(leader)
     leader.sent.clear()
@@ -86,7 +86,7 @@ def test_a_lost_round_is_made_up_for_by_the_next_heartbeats():
     assert [each for each, _ in answers(leader)] == [number]
 
 
-def test_the_index_is_that_of_the_moment_of_asking():
+def test_the_read_index_is_the_commit_index_at_the_time_of_the_request():
     leader = host()
     before = leader.core.commit_index
     ask(leader)
@@ -95,19 +95,19 @@ def test_the_index_is_that_of_the_moment_of_asking():
     assert answers(leader) == [(1, before)] and leader.core.commit_index > before
 
 
-def test_no_read_before_the_own_no_op_is_committed():
+def test_no_read_is_served_before_the_leaders_no_op_is_committed():
     """Symptom: stale read by a fresh leader (etcd-io/etcd#7331, tikv/tikv#6340, #9239)."""
     leader = Bench(A).win().answer_heartbeats(B, C)
     assert ask(leader) is None
     assert ask(leader.answer_appends(B, C)) is not None
 
 
-def test_a_follower_and_a_candidate_are_not_asked():
+def test_followers_and_candidates_reject_reads():
     assert ask(Bench(B).oversleep(10).get(A, beat(2))) is None
     assert ask(Bench(A).at(10).stand()) is None
 
 
-def test_a_minority_confirms_nothing():
+def test_a_minority_cannot_confirm_a_read():
     """Symptom: reads are served with one response fewer than a majority (openraft d60f1e85)."""
     five = Membership(frozenset((A, B, C, D, E)))
     leader = Bench(A, log=log_of(1, membership=five)).lead((B, C))
@@ -117,13 +117,13 @@ def test_a_minority_confirms_nothing():
     assert answers(leader.answer_heartbeats(E)) == [(number, leader.core.commit_index)]
 
 
-def test_learners_and_strangers_confirm_nothing():
+def test_learners_and_non_members_cannot_confirm_a_read():
     leader = host(log=log_of(1, membership=Membership(THREE.voters, learners=frozenset((D,)))))
     ask(leader)
     assert answers(leader.answer_heartbeats(D, E)) == []
 
 
-def test_a_joint_membership_needs_both_halves():
+def test_a_joint_membership_needs_both_voter_sets_to_confirm_a_read():
     leader = Bench(A).lead()
     leader.get(D, HeartbeatResponse(Term(2), 1, 0.075, LogIndex(1)))
     assert leader.core.change_membership((A, B, C), (D, E), b"", leader.now)
@@ -141,14 +141,14 @@ def test_a_lone_voter_confirms_its_reads_itself():
     assert number is not None and answers(lone) == [(number, lone.core.commit_index)]
 
 
-def test_a_higher_term_refuses_all_that_wait():
+def test_a_higher_term_rejects_all_pending_reads():
     leader = host()
     numbers = [ask(leader) for _ in range(3)]
     leader.get(B, beat(3))
     assert answers(leader) == [(number, None) for number in numbers]
 
 
-def test_the_end_of_the_lease_refuses_all_that_wait():
+def test_losing_the_lease_rejects_all_pending_reads():
     """A pending read ends with the leader's role, and that role ends with the lease."""
     leader = host()
     number = ask(leader)
@@ -156,7 +156,7 @@ def test_the_end_of_the_lease_refuses_all_that_wait():
     assert answers(leader) == [(number, None)]
 
 
-def test_a_release_refuses_all_that_wait_and_all_that_come():
+def test_a_release_rejects_all_pending_and_future_reads():
     """Symptom: reads not gated by a transfer (openraft#1747)."""
     leader = host()
     number = ask(leader)
@@ -165,7 +165,7 @@ def test_a_release_refuses_all_that_wait_and_all_that_come():
     assert answers(leader) == [(number, None)] and ask(leader) is None
 
 
-def test_an_answer_of_an_earlier_leadership_confirms_nothing_in_a_later_one():
+def test_a_response_from_an_earlier_term_does_not_confirm_a_later_read():
     leader = host()
     leader.keep_lease(0.5, B, C)
     late = HeartbeatResponse(Term(2), leader.core._leader_role.lease.round, 0.075, LogIndex(2))
@@ -175,7 +175,7 @@ def test_an_answer_of_an_earlier_leadership_confirms_nothing_in_a_later_one():
     assert answers(leader.get(B, late).get(C, late)) == []
 
 
-def test_a_bounded_number_waits():
+def test_the_number_of_pending_reads_is_bounded():
     leader = host()
     numbers = [ask(leader) for _ in range(READS_MAX + 10)]
     assert numbers.count(None) == 10
@@ -183,7 +183,7 @@ def test_a_bounded_number_waits():
     assert len(answers(leader)) == READS_MAX and ask(leader) is not None
 
 
-def test_what_is_answered_is_said_once():
+def test_each_read_result_is_reported_once():
     leader = host()
     number = ask(leader)
     leader.answer_heartbeats(B, C)

@@ -62,7 +62,7 @@ def test_a_notice_that_reaches_only_one_member_is_forwarded():
     assert all(cluster[name].core._state.crashed_term == 2 for name in (B, C, D, E))
 
 
-def test_a_member_that_does_not_know_notices_votes_for_the_first_candidate():
+def test_a_member_without_notice_support_votes_for_the_first_candidate():
     """The vote request carries the release, in a form that members of older versions understand."""
     cluster = hosted_by_a(A, B, C)
     cluster.crash(A)
@@ -100,7 +100,7 @@ def test_a_notice_that_is_replayed_after_a_restart_does_not_depose_the_new_proce
     assert cluster.run(2.0)[A].core.host_term == term
 
 
-def test_a_heartbeat_that_the_notice_overtook_renews_no_promise():
+def test_a_heartbeat_delayed_past_the_exit_notice_renews_no_promise():
     member = Bench(C, timing=DEFAULT).get(A, beat(2), ExitCommitment(Term(2), DIGEST))
     assert notify(member)
     member.sent.clear()
@@ -128,7 +128,7 @@ def test_the_commitment_is_sent_a_few_times_and_again_to_a_restarted_member():
     assert time_to_host(cluster) < 0.01, "and need not wait out the promises that it has forgotten"
 
 
-def test_a_leader_that_resigns_releases_everybody_once_its_server_function_has_stopped():
+def test_a_resigning_leader_releases_all_promises_once_its_server_function_stops():
     cluster = hosted_by_a(A, B, C)
     cluster[A].host_is_slow = True
     cluster[A].core.resign(cluster.now)
@@ -148,7 +148,7 @@ def test_the_candidate_waits_for_the_vote_of_a_distant_leader_that_resigned():
 
 
 @pytest.mark.parametrize("delay_s", [0.02, 0.05, 0.2])
-def test_a_silent_leader_is_replaced_without_a_split_vote_on_a_slow_link(delay_s):
+def test_an_unresponsive_leader_is_replaced_without_a_split_vote_on_a_slow_link(delay_s):
     cluster = hosted_by_a(A, B, C, delay_s=delay_s)
     term = cluster[A].core.term
     cluster.crash(A)
@@ -184,7 +184,7 @@ def test_a_closing_learner_is_dismissed_only_if_no_promotion_is_in_flight():
     assert promoted, "in some of the runs, the promotion and the goodbye must cross"
 
 
-def test_a_response_that_the_goodbye_overtook_does_not_take_it_back():
+def test_a_delayed_response_does_not_undo_a_closing_announcement():
     leader = Bench(A, log=log_of(1, membership=PAIR), timing=DEFAULT).at(0.2).answer_appends(B)
     earlier = leader.last(Heartbeat)
     leader.get(B, HeartbeatResponse(earlier.term, 0, 0.0, LogIndex(2), is_leaving=True))

@@ -43,14 +43,14 @@ def leader() -> Bench:
     return leader
 
 
-def test_what_is_missing_is_sent_at_once_and_nothing_else(leader):
+def test_only_the_missing_entries_are_retransmitted_and_at_once(leader):
     end = leader.core.log.last_index
     refuses(leader, at=end - 2, log_ends=end - 3)
     (message,) = leader.take(AppendEntries, B)
     assert (message.prev_log_index, [entry.command for entry in message.entries]) == (end - 3, [b"x"])
 
 
-def test_the_pipeline_goes_on_meanwhile(leader):
+def test_pipelining_continues_during_a_fast_retransmit(leader):
     end = leader.core.log.last_index
     refuses(leader, at=end - 2, log_ends=end - 3).sent.clear()
     leader.propose("w")
@@ -58,7 +58,7 @@ def test_the_pipeline_goes_on_meanwhile(leader):
     assert [entry.command for entry in message.entries] == [b"w"]
 
 
-def test_many_refusals_tell_of_one_loss(leader):
+def test_many_rejections_for_one_gap_cause_one_retransmission(leader):
     end = leader.core.log.last_index
     refuses(leader, at=end - 2, log_ends=end - 3).sent.clear()
     refuses(leader, at=end - 1, log_ends=end - 3)
@@ -70,7 +70,7 @@ def test_many_refusals_tell_of_one_loss(leader):
     assert [entry.command for entry in message.entries] == [b"x"], "the repair was lost, too"
 
 
-def test_another_gap_is_another_loss(leader):
+def test_a_second_gap_causes_a_second_retransmission(leader):
     end = leader.core.log.last_index
     refuses(leader, at=end - 2, log_ends=end - 3)
     refuses(leader, at=end - 1, log_ends=end - 2)
@@ -82,7 +82,7 @@ def round_trip_of(leader: Bench) -> float:
     return leader.core._leader_role.replication.progress[B]._append_round_trip.smoothed_s
 
 
-def test_a_repair_is_not_measured_as_a_slow_answer(leader):
+def test_a_retransmission_does_not_inflate_the_round_trip_estimate(leader):
     """Otherwise each loss would lengthen the timeout for the next one."""
     end, before = leader.core.log.last_index, round_trip_of(leader)
     refuses(leader, at=end - 2, log_ends=end - 3)
@@ -90,7 +90,7 @@ def test_a_repair_is_not_measured_as_a_slow_answer(leader):
     assert round_trip_of(leader) == before == pytest.approx(ROUND_TRIP_S, rel=0.01)
 
 
-def test_a_pipeline_does_not_make_the_way_look_short():
+def test_pipelining_does_not_shrink_the_round_trip_estimate():
     """The gap between responses reflects the sending rate, not the round-trip time."""
     leader, sent = leader_of_far_members(), list[tuple[float, int]]()
     for _ in range(200):
@@ -104,7 +104,7 @@ def test_a_pipeline_does_not_make_the_way_look_short():
     assert round_trip_of(leader) == pytest.approx(ROUND_TRIP_S, rel=0.05)
 
 
-def test_what_was_overtaken_by_a_hair_is_given_time():
+def test_slight_reordering_does_not_trigger_a_retransmission():
     leader = leader_of_far_members()
     for command in "xy":
         leader.propose(command)
@@ -117,7 +117,7 @@ def test_what_was_overtaken_by_a_hair_is_given_time():
     assert leader.take(AppendEntries, B) == []
 
 
-def test_a_transfer_that_is_overtaken_is_not_sent_again_in_small():
+def test_a_large_append_overtaken_by_small_ones_is_not_retransmitted():
     leader = leader_of_far_members()
     for command in ("x" * 1_500, "y", "z"):
         leader.propose(command)
@@ -129,7 +129,7 @@ def test_a_transfer_that_is_overtaken_is_not_sent_again_in_small():
     assert leader.take(AppendEntries, B) == []
 
 
-def test_a_conflicting_tail_is_backed_up_over_and_not_repaired():
+def test_a_conflicting_tail_causes_backtracking_and_not_a_fast_retransmit():
     leader = leader_of_far_members()
     for command in "xy":
         leader.propose(command)
@@ -142,7 +142,7 @@ def test_a_conflicting_tail_is_backed_up_over_and_not_repaired():
     assert leader.core._leader_role.replication.progress[B].sending is Sending.PROBE
 
 
-def test_a_late_refusal_of_what_has_come_since_stops_no_pipeline(leader):
+def test_a_stale_rejection_does_not_stop_pipelining(leader):
     end, term = leader.core.log.last_index, leader.core.term
     leader.get(B, AppendResponse(term, True, LogIndex(end - 1)))
     refuses(leader, at=end, log_ends=end - 3)
@@ -150,7 +150,7 @@ def test_a_late_refusal_of_what_has_come_since_stops_no_pipeline(leader):
     assert leader.core._leader_role.replication.progress[B].sending is Sending.REPLICATE
 
 
-def test_what_travels_as_a_transfer_looks_after_itself():
+def test_an_append_sent_as_a_reliable_transfer_is_not_fast_retransmitted():
     leader = leader_of_far_members()
     leader.propose("x" * 2_000)
     leader.propose("y")
@@ -160,7 +160,7 @@ def test_what_travels_as_a_transfer_looks_after_itself():
     assert leader.take(AppendEntries, B) == []
 
 
-def test_what_is_compacted_meanwhile_cannot_be_sent_again():
+def test_compacted_entries_are_not_retransmitted():
     leader = leader_of_far_members(timing=replace(TIMING, snapshot_entries=45, kept_entries=0))
     end = leader.core.log.last_index
     for _ in range(10):
@@ -184,7 +184,7 @@ def snapshot_of(leader: Bench) -> SnapshotMeta:
     return SnapshotMeta(index, term, at.membership, at.index)
 
 
-def test_who_holds_another_history_for_committed_is_asked_again_in_time_and_not_at_once():
+def test_a_follower_with_a_conflicting_committed_history_is_retried_with_backoff():
     """The follower's snapshot came from a faulty leader, so no append can match. Retrying immediately after each
     rejection would keep both computers fully busy.
     """

@@ -20,7 +20,7 @@ HEAD = "A title\nA sentence.\n\n"
 
 
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.stem)
-def test_a_story_goes_as_it_is_written(path):
+def test_a_script_produces_its_recorded_trace(path):
     written = path.read_text(encoding="utf-8")
     try:
         real = str(script_language.run(script_language.read(written)))
@@ -54,7 +54,7 @@ def test_a_story_goes_as_it_is_written(path):
         (HEAD + "> cluster a b\n> crash a\n> a proposes x\n> expect nobody hosts\n", "line 6.*down"),
     ],
 )
-def test_a_script_that_is_wrong_says_where(text, complaint):
+def test_an_invalid_script_is_reported_with_its_line_number(text, complaint):
     with pytest.raises(ScriptError, match=f"(?s){complaint}"):
         script_language.run(script_language.read(text))
 
@@ -79,12 +79,12 @@ def test_an_expectation_that_does_not_hold_fails_the_script(sentence):
         script_language.run(script_language.read(f"{start}> expect {sentence}\n"))
 
 
-def test_what_is_read_is_written_the_same():
+def test_a_script_round_trips_through_parsing_and_formatting():
     text = HEAD + "> cluster a b\n    a           a trace\n\n# A comment.\n> expect nobody hosts\n"
     assert str(script_language.read(text)) == text
 
 
-def test_a_rewrite_does_not_turn_a_story_round():
+def test_regenerating_traces_still_checks_the_expectations():
     """A recorded trace that agrees with a false expectation does not make the expectation pass."""
     script = script_language.read(HEAD + "> cluster a b led by a\n    b leads\n> expect b leads\n")
     with pytest.raises(AssertionError, match="line 6: > expect b leads"):

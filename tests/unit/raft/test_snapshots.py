@@ -69,7 +69,7 @@ def test_a_follower_behind_the_compacted_log_gets_the_snapshot():
     assert leader.snapshots_sent == [C]
 
 
-def test_a_follower_that_answers_nothing_is_sent_no_snapshot():
+def test_an_unresponsive_follower_is_not_sent_a_snapshot():
     """Otherwise the snapshot would be read and sent about once per second for as long as the follower is
     unreachable.
     """
@@ -79,7 +79,7 @@ def test_a_follower_that_answers_nothing_is_sent_no_snapshot():
     assert probe_behind(leader).snapshots_sent == [C], "the follower is responding again"
 
 
-def test_after_the_snapshot_the_follower_gets_what_comes_behind_it():
+def test_a_follower_gets_the_entries_that_follow_its_snapshot():
     """Scenario: a later append response confirms the snapshot (etcd-io/etcd#10308)."""
     leader = probe_behind(compacted_leader())
     base = leader.core.log.base_index
@@ -89,7 +89,7 @@ def test_after_the_snapshot_the_follower_gets_what_comes_behind_it():
     assert leader.last(AppendEntries, C).prev_log_index == base
 
 
-def test_the_lost_word_that_a_snapshot_was_installed_is_asked_for_again():
+def test_the_leader_probes_again_if_the_snapshot_acknowledgment_is_lost():
     """Otherwise the follower stays behind for the rest of the term. Found by simulation seed 44."""
     leader = probe_behind(compacted_leader())
     leader.sent.clear()
@@ -100,7 +100,7 @@ def test_the_lost_word_that_a_snapshot_was_installed_is_asked_for_again():
     assert leader.core._leader_role.replication.progress[C].match_index == leader.core.log.base_index
 
 
-def test_a_snapshot_that_was_overtaken_by_compaction_is_followed_by_the_next():
+def test_a_snapshot_made_obsolete_by_compaction_is_followed_by_a_newer_one():
     """The log is compacted further during the transfer, so the follower needs more. Found by simulation seed
     593.
     """
@@ -115,7 +115,7 @@ def test_a_snapshot_that_was_overtaken_by_compaction_is_followed_by_the_next():
     assert leader.snapshots_sent == [C, C]
 
 
-def test_a_refusal_that_shows_the_overtaken_snapshot_leads_to_the_next():
+def test_a_rejection_that_reveals_an_obsolete_snapshot_triggers_a_newer_one():
     """The scenario of seed 593, but the follower's acknowledgment of the snapshot is lost."""
     leader = probe_behind(compacted_leader())
     first = leader.core.log.base_index
@@ -160,7 +160,7 @@ def test_a_follower_that_crashed_before_the_snapshot_was_stored_gets_it_again():
     assert leader.snapshots_sent == [C, C]
 
 
-def test_a_follower_that_refuses_while_the_snapshot_is_on_its_way_is_sent_no_other():
+def test_a_rejection_during_a_snapshot_transfer_does_not_start_another():
     leader = probe_behind(compacted_leader())
     for _ in range(5):
         leader.keep_lease(RETRANSMIT_MAX_S + 0.05, B)
@@ -168,7 +168,7 @@ def test_a_follower_that_refuses_while_the_snapshot_is_on_its_way_is_sent_no_oth
     assert leader.snapshots_sent == [C]
 
 
-def test_transfers_that_always_fail_are_tried_ever_more_rarely():
+def test_failing_snapshot_transfers_back_off():
     """Each attempt reads a whole snapshot, so a follower that cannot receive it must not keep the leader's disk
     busy.
     """
@@ -187,7 +187,7 @@ def test_transfers_that_always_fail_are_tried_ever_more_rarely():
     assert pauses[0] < 0.1 and pauses == sorted(pauses) and pauses[-1] > 5
 
 
-def test_answers_from_before_the_snapshot_do_not_end_its_transfer():
+def test_responses_from_before_the_snapshot_do_not_end_its_transfer():
     """Symptom: a follower is considered ready while its snapshot is still in flight (etcd-io/raft#31)."""
     leader = probe_behind(compacted_leader())
     leader.core._leader_role.replication.progress[C].match_index = LogIndex(1)
@@ -196,7 +196,7 @@ def test_answers_from_before_the_snapshot_do_not_end_its_transfer():
     assert not leader.take(AppendEntries, C) and leader.snapshots_sent == [C]
 
 
-def test_nothing_compacted_ever_matches():
+def test_a_compacted_index_never_matches():
     """Symptom: a message with term 0 "matches" a missing entry (etcd-io/raft#31)."""
     log = Log(meta(10, 3), [])
     assert log.term_at(LogIndex(9)) is None
@@ -210,7 +210,7 @@ def test_a_tail_is_kept_so_that_a_short_absence_needs_no_snapshot():
     assert leader.writes[-1].compact_to == leader.core.log.base_index
 
 
-def test_a_snapshot_with_no_more_before_it_than_is_kept_cuts_nothing_off():
+def test_a_snapshot_compacts_nothing_if_all_entries_fit_in_the_kept_tail():
     bench = Bench(A, timing=replace(TIMING, snapshot_entries=10, kept_entries=10)).lead((B,))
     while not bench.snapshots_taken:
         bench.propose()
@@ -220,7 +220,7 @@ def test_a_snapshot_with_no_more_before_it_than_is_kept_cuts_nothing_off():
     assert bench.core.log.base_index == 0 and len(bench.writes) == writes
 
 
-def test_a_snapshot_waits_until_what_it_covers_is_durable():
+def test_a_snapshot_waits_until_the_entries_it_covers_are_durable():
     """The applied index may run ahead of the durable index, but stored snapshots and compaction may not."""
     leader = Bench(A, timing=SMALL).lead()
     leader.disk_is_slow = True
@@ -234,7 +234,7 @@ def test_a_snapshot_waits_until_what_it_covers_is_durable():
     assert leader.snapshots_taken == 1
 
 
-def test_a_snapshot_that_failed_is_asked_for_again():
+def test_a_failed_snapshot_is_requested_again():
     """Symptom: snapshots stop forever after a request is dropped but recorded as attempted
     (databendlabs/openraft#1829).
     """
@@ -266,7 +266,7 @@ def test_a_joint_membership_survives_a_snapshot_and_a_restart():
     assert not member.hosted, "the member alone is not a quorum of the outgoing voters"
 
 
-def test_a_useful_snapshot_is_installed_and_answered():
+def test_a_needed_snapshot_is_installed_and_acknowledged():
     follower = Bench(B).at(FAR).get(A, install(3, 50, 2))
     assert follower.installs == [meta(50, 2)]
     finish_install(follower)
@@ -297,7 +297,7 @@ def test_a_suffix_that_agrees_with_the_snapshot_is_kept():
     assert (follower.core.log.base_index, follower.core.log.last_index) == (3, 5)
 
 
-def test_a_suffix_that_conflicts_with_the_snapshot_goes():
+def test_a_suffix_that_conflicts_with_the_snapshot_is_discarded():
     """Symptom: conflicting logs after the install (openraft 674e78aa)."""
     follower = Bench(B, log=log_of(1, 1, 1, 1, 1)).at(FAR).get(A, install(3, 3, 2))
     finish_install(follower)
@@ -314,7 +314,7 @@ def test_nothing_is_applied_or_appended_while_a_snapshot_is_installed():
     assert follower.core.applied_index >= 4 and [e.index for e in follower.applied] == [5]
 
 
-def test_a_candidate_takes_the_snapshot_that_it_needs():
+def test_a_candidate_installs_a_snapshot_that_it_needs():
     """Symptom: a candidate rejects the snapshot and loops for ever (vesoft-inc/nebula#1769)."""
     member = Bench(B).at(FAR).stand()
     member.get(A, install(member.core.term, 50, 2))
@@ -326,14 +326,14 @@ def test_a_snapshot_of_an_old_leader_is_refused():
     assert not follower.installs and follower.last(AppendResponse).term == 7
 
 
-def test_a_later_leader_hears_of_the_installed_snapshot():
+def test_an_installed_snapshot_is_acknowledged_to_a_later_leader():
     """Symptom: the joiner stalls for ever after a change during its snapshot (NuRaft#562, #590)."""
     follower = Bench(B).at(FAR).get(A, install(3, 50, 2)).get(C, beat(4))
     finish_install(follower)
     assert follower.last(AppendResponse, C) == AppendResponse(Term(4), True, LogIndex(50))
 
 
-def test_ones_own_late_snapshot_does_not_go_back_behind_a_leaders():
+def test_a_late_local_snapshot_does_not_replace_a_newer_one_from_the_leader():
     """Symptom: the snapshot index goes backward when two snapshots race (NuRaft#479)."""
     follower = Bench(B, timing=SMALL).at(FAR)
     follower.get(A, append(2, (1, 1), *[2] * 12, commit=13))
@@ -353,7 +353,7 @@ def test_the_first_no_op_after_a_restart_commits_what_the_snapshot_does_not_cove
     assert [e.index for e in member.applied] == [11, 12] and member.hosted == [4]
 
 
-def test_a_restart_with_a_kept_tail_behind_the_snapshot():
+def test_a_restart_works_with_entries_kept_from_before_the_snapshot():
     """Symptom: a gap between log and snapshot at restart (RedisLabs/redisraft#43)."""
     tail = [entry(index, 2 if index < 9 else 3, str(index)) for index in range(7, 13)]
     member = Bench(B, log=tail, term=3, snapshot=meta(10, 3)).at(FAR)
@@ -364,14 +364,14 @@ def test_a_restart_with_a_kept_tail_behind_the_snapshot():
     assert [e.index for e in member.applied] == [11, 12, 13]
 
 
-def test_a_conflict_at_the_base_index_is_answered_with_the_base():
+def test_a_conflict_at_the_base_index_is_reported_with_the_base_index():
     follower = Bench(B, log=[], term=3, snapshot=meta(10, 3)).at(FAR)
     follower.get(A, append(4, (12, 4), 4))
     refusal = follower.last(AppendResponse)
     assert (refusal.success, refusal.hint_index, refusal.hint_term) == (False, 10, 3)
 
 
-def test_an_append_from_before_the_snapshot_is_taken_as_far_as_it_is_news():
+def test_an_append_that_overlaps_the_snapshot_adds_only_its_new_entries():
     """The follower lacks only the last entry, and the append starts before its base index."""
     follower = Bench(B, log=[], term=3, snapshot=meta(10, 3)).at(FAR)
     follower.get(A, append(4, (7, 2), 3, 3, 3, 4))
@@ -389,7 +389,7 @@ def test_compaction_keeps_the_membership_that_is_in_force(upto):
     assert log.membership == THREE
 
 
-def test_few_large_entries_stay_behind_a_snapshot():
+def test_the_tail_kept_after_a_snapshot_is_bounded_in_bytes():
     """Keeping 5,000 entries of 64 KiB would take 320 MB of memory and disk. A follower that far behind gets the
     snapshot.
     """

@@ -32,7 +32,7 @@ def settled(names: tuple[MemberId, ...], learners: frozenset[MemberId] = frozens
     return table
 
 
-def test_the_new_voters_elect_though_they_do_not_know_that_the_change_is_over():
+def test_new_voters_elect_a_leader_without_knowing_that_the_change_is_committed():
     """Symptom: a live majority cannot elect a leader, because it still asks the old voters (etcd-io/etcd#12359).
 
     Five voters shrink to three. The leader crashes while it is the only member that knows the change is committed,
@@ -56,7 +56,7 @@ def test_the_new_voters_elect_though_they_do_not_know_that_the_change_is_over():
     assert new.propose("on") is not None
 
 
-def test_long_logs_of_old_terms_and_short_ones_of_high_terms_find_a_leader_in_a_joint_membership():
+def test_a_joint_membership_elects_a_leader_when_longer_logs_have_lower_terms():
     """Symptom: no leader is ever elected, because pre-vote rejections carry no term (databendlabs/openraft#1796).
 
     A has crashed. B and D have the change and are in term 1. C and E lack it and are in term 6.
@@ -79,7 +79,7 @@ arrive.
 
 
 @pytest.mark.parametrize("moment_s", MOMENTS_S)
-def test_a_partition_in_the_middle_of_a_change_loses_nothing_and_makes_no_second_host(moment_s):
+def test_a_partition_during_a_membership_change_loses_nothing_and_allows_no_second_host(moment_s):
     """Symptoms: lost updates and two leaders after a change, a partition and a crash (RedisLabs/redisraft#17, #28,
     #44).
 

@@ -125,7 +125,7 @@ def decide(text: str, *, may_swap: bool = False, kept: int = 1) -> str:
         ("A* B C D E F~ G~", "A B C D E"),
     ],
 )
-def test_the_decision(before, voters):
+def test_voter_selection_makes_the_expected_decision(before, voters):
     assert decide(before) == " ".join(sorted(voters.split()))
 
 
@@ -145,7 +145,7 @@ def test_the_decision(before, voters):
         ("A* B-", "A"),
     ],
 )
-def test_three_keep_their_votes_where_that_is_wanted(before, voters):
+def test_three_voters_are_kept_if_voters_kept_is_three(before, voters):
     assert decide(before, kept=3) == voters
 
 
@@ -167,7 +167,7 @@ def test_three_keep_their_votes_where_that_is_wanted(before, voters):
         ("A*9 B9 C9 w+200", AS_IT_IS),
     ],
 )
-def test_a_swap_for_mere_fitness_needs_a_margin_and_two_hints(before, voters):
+def test_a_fitness_swap_needs_a_margin_and_two_known_scores(before, voters):
     assert decide(before, may_swap=True) == voters
 
 
@@ -187,7 +187,7 @@ def test_a_swap_for_mere_fitness_needs_a_margin_and_two_hints(before, voters):
         ("A*100 B50 C50 d250", None),
     ],
 )
-def test_only_a_well_voter_that_is_clearly_fitter_is_worth_a_change_of_host(members, fitter):
+def test_only_a_healthy_and_clearly_fitter_voter_justifies_a_host_migration(members, fitter):
     membership, me, seen = cluster(members)
     assert fitter_host(membership, me=me, health=seen, margin=64) == (fitter and fitter.encode())
 
@@ -247,7 +247,7 @@ def here(membership: Membership, me: MemberId, seen: dict[MemberId, MemberHealth
 
 @given(clusters(), st.booleans())
 @settings(max_examples=600)
-def test_no_decision_lets_fewer_failures_be_survived(text, may_swap):
+def test_no_decision_reduces_fault_tolerance(text, may_swap):
     membership, me, seen = cluster(text)
     swap = fitness_swap(membership, me=me, health=seen, margin=48) if may_swap else None
     wanted = voters_wanted(membership, me=me, health=seen, swap=swap)
@@ -258,7 +258,7 @@ def test_no_decision_lets_fewer_failures_be_survived(text, may_swap):
 
 @given(clusters(most_voters=9))
 @settings(max_examples=600)
-def test_nobody_is_removed_and_the_leader_stays(text):
+def test_no_member_is_removed_and_the_leader_stays_a_voter(text):
     membership, me, seen = cluster(text)
     wanted = voters_wanted(membership, me=me, health=seen)
     if wanted is not None:
@@ -271,7 +271,7 @@ def test_nobody_is_removed_and_the_leader_stays(text):
 
 @given(clusters(most_voters=9), st.booleans())
 @settings(max_examples=600)
-def test_decisions_come_to_an_end_and_then_nothing_changes(text, may_swap):
+def test_repeated_decisions_reach_a_fixed_point(text, may_swap):
     membership, me, seen = cluster(text)
     decided = []
     while True:
@@ -296,7 +296,7 @@ def test_a_structural_change_takes_one_decision(text):
 
 
 @given(clusters(), st.permutations(range(10)))
-def test_the_order_of_looking_means_nothing(text, order):
+def test_the_decision_does_not_depend_on_member_order(text, order):
     membership, me, seen = cluster(text)
     shuffled = dict(sorted(seen.items(), key=lambda item: order[item[0][0] - 97]))
     assert voters_wanted(membership, me=me, health=shuffled) == voters_wanted(membership, me=me, health=seen)

@@ -41,7 +41,7 @@ def test_a_witness_counts_for_commits_and_for_the_lease():
     assert not leader.keep_lease(1.0, C).stops
 
 
-def test_nobody_hands_over_to_a_witness():
+def test_a_witness_cannot_be_a_hand_over_target():
     leader = host()
     assert not leader.core.hand_over(C, leader.now)
     leader.core.hand_over(None, leader.now)
@@ -53,25 +53,25 @@ def test_a_lone_player_cannot_hand_over_to_its_witness():
     assert not leader.core.hand_over(None, leader.now)
 
 
-def test_a_witness_that_is_asked_to_take_over_does_not():
+def test_a_witness_ignores_a_hand_over():
     member = bench(C).oversleep(FAR).get(A, append(2, (1, 1), 2), beat(2))
     assert member.get(A, HandOver(Term(2), Release(A, Term(2)))).core.role is Role.FOLLOWER
 
 
-def test_a_witness_stands_after_all_who_may_host():
+def test_a_witness_campaigns_after_all_members_that_can_host():
     """By ID alone, the witness would campaign first."""
     witnessed = Membership(frozenset((A, B, C)), witnesses=frozenset((A,)))
     stood = {me: Bench(me, log=log_of(1, membership=witnessed)).stand().now for me in (A, B, C)}
     assert stood[B] < stood[C] < stood[A]
 
 
-def test_a_witness_stands_all_the_same_where_nobody_else_does():
+def test_a_witness_campaigns_if_no_other_member_does():
     member = bench(C).oversleep(FAR).get(A, append(2, (1, 1), 2, 2), beat(2, promise=0.075))
     member.sent.clear()
     assert member.at(FAR + 0.2).take(PreVoteRequest, B)
 
 
-def test_a_newcomer_can_be_a_witness_and_stays_one_when_it_is_promoted():
+def test_a_joiner_can_be_a_witness_and_remains_one_when_promoted():
     leader = Bench(A, log=log_of(1, membership=Membership(frozenset((A, B))))).lead((B,))
     assert leader.core.change_membership((A, B), (D,), b"", leader.now, new_witnesses=(D,))
     leader.round().answer_appends(B, D).keep_lease(0.7, B, D)
@@ -80,7 +80,7 @@ def test_a_newcomer_can_be_a_witness_and_stays_one_when_it_is_promoted():
     assert not membership.is_joint and membership.voters == {A, B, D} and membership.witnesses == {D}
 
 
-def test_nobody_becomes_a_witness_or_ceases_to_be_one():
+def test_witness_status_cannot_be_changed():
     leader = host()
     leader.core.change_membership((A, B, C), (D,), b"", leader.now, new_witnesses=(B,))
     leader.round().answer_appends(B, C)
@@ -102,7 +102,7 @@ def test_witnesses_survive_a_snapshot_and_a_restart(membership):
     assert member.core.log.membership.witnesses == membership.witnesses
 
 
-def test_a_witness_takes_no_snapshot_for_it_has_no_state():
+def test_a_witness_takes_no_snapshots_because_it_has_no_state():
     timing = replace(TIMING, snapshot_entries=10, kept_entries=0)
     for me, expected in ((B, 1), (C, 0)):
         member = bench(me, timing=timing).get(A, append(2, (1, 1), *[2] * 20, commit=21))
@@ -123,7 +123,7 @@ def witness_with_log() -> Bench:
     )
 
 
-def test_a_witness_keeps_the_leaders_snapshot_and_cuts_its_log_short():
+def test_a_witness_stores_the_leaders_snapshot_and_compacts_its_log():
     """A witness has no state to snapshot, so its log would otherwise grow forever."""
     member = witness_with_log().get(A, announced(15))
     assert [kept.last_index for kept in member.keeps] == [15] and not member.installs
@@ -134,12 +134,12 @@ def test_a_witness_keeps_the_leaders_snapshot_and_cuts_its_log_short():
     assert member.core.applied_index == 21, "and nothing is applied again"
 
 
-def test_a_witness_goes_on_answering_while_it_stores_a_snapshot():
+def test_a_witness_keeps_responding_while_it_stores_a_snapshot():
     member = witness_with_log().get(A, announced(15)).get(A, append(2, (21, 2), 2))
     assert member.last(AppendResponse).index == 22
 
 
-def test_a_witness_says_how_far_its_snapshot_reaches():
+def test_a_witness_reports_its_snapshot_index():
     member = witness_with_log().get(A, announced(15))
     assert member.get(A, append(2, (21, 2), 2)).last(AppendResponse).hint_index == 0
     member.core.on_snapshot_stored(member.keeps[0], member.now)
@@ -155,7 +155,7 @@ def test_a_witness_stores_one_snapshot_at_a_time_and_no_older_one():
     assert len(member.get(A, announced(18)).keeps) == 2
 
 
-def test_nobody_else_keeps_a_snapshot_that_it_does_not_need():
+def test_an_ordinary_member_ignores_a_snapshot_that_it_does_not_need():
     member = bench(B).get(A, append(2, (1, 1), *[2] * 20, commit=21), announced(15))
     assert not member.keeps and not member.installs
 
@@ -189,12 +189,12 @@ def test_a_leader_sends_its_witness_each_newer_snapshot_once():
     assert leader.snapshots_sent == [C, C]
 
 
-def test_a_witness_that_has_a_snapshot_as_new_is_sent_none():
+def test_a_witness_with_an_up_to_date_snapshot_is_not_sent_another():
     leader = host_with_snapshot()
     assert holds(leader, C, 12).snapshots_sent == [] and holds(leader, C, 40).snapshots_sent == []
 
 
-def test_a_witness_takes_one_snapshot_at_a_time():
+def test_a_witness_receives_one_snapshot_at_a_time():
     """Otherwise the bytes of the second snapshot would be mistaken for those of the first."""
     witness = witness_with_log().get(A, announced(15), announced(90))
     assert [kept.last_index for kept in witness.keeps] == [15] and not witness.installs
@@ -204,7 +204,7 @@ def test_a_witness_takes_one_snapshot_at_a_time():
 
 
 @pytest.mark.slow
-def test_a_snapshot_that_does_not_reach_the_witness_is_sent_again_ever_more_rarely():
+def test_failed_snapshot_transfers_to_a_witness_back_off():
     leader = holds(host_with_snapshot(), C)
     for _ in range(400):
         if leader.core._leader_role.replication.progress[C].offered_index:
