@@ -325,7 +325,7 @@ def test_the_least_fit_member_leads_if_it_is_the_only_eligible_one():
     table.until(lambda: table[C].core.log.membership.voters == {C})
     table.crash(C)
     table.restart(C).core.deprioritize(table.now + 60)
-    assert table.with_host().core.me == C, "nobody else is left to vote"
+    assert table.with_host().core.me == C, "C is the only voter left"
 
 
 # --- handing over to a fitter member ---

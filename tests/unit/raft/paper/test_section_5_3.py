@@ -25,7 +25,7 @@ def test_a_command_is_appended_and_sent_to_each_follower_before_anything_else():
         (B, (made,)),
         (C, (made,)),
     ]
-    assert leader.core.commit_index == 2, "nobody else has it"
+    assert leader.core.commit_index == 2, "no follower has the entry yet"
 
 
 def test_the_leader_applies_an_entry_as_soon_as_it_is_committed():
