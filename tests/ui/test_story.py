@@ -198,12 +198,12 @@ def test_game_continues_after_the_host_is_killed_and_the_host_can_rejoin(screen:
     back.sees_scene("menu")
     back.click("rejoin")
     back.sees_scene("board")
-    everybody = [*left, back]
+    all_windows = [*left, back]
     back.see(
         lambda f: (f["table"]["place"] >= 0 and not f["table"]["away"][f["table"]["place"]]) or None, "its seat"
     )
-    play_on(everybody)
-    for window in everybody:
+    play_on(all_windows)
+    for window in all_windows:
         window.see(lambda f: f["table"]["agreement"][1:] == [3, 3] or None, "matching digests")
 
 

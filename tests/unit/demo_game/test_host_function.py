@@ -129,15 +129,15 @@ def test_no_ticks_are_proposed_without_a_turn_timer(room: Any) -> None:
 
 def test_each_disconnect_and_reconnect_is_recorded_once(room: Any) -> None:
     room.deal(3)
-    everybody = frozenset(room.members)
-    assert watch(room.table, everybody) is None
-    fewer = everybody - {room.members[1]}
+    connected = frozenset(room.members)
+    assert watch(room.table, connected) is None
+    fewer = connected - {room.members[1]}
     assert watch(room.table, fewer) == Away(room.members[1])
     room.do(Away(room.members[1]))
     assert watch(room.table, fewer) is None
-    assert watch(room.table, everybody) == Back(room.members[1])
+    assert watch(room.table, connected) == Back(room.members[1])
     room.do(Back(room.members[1]))
-    assert watch(room.table, everybody) is None
+    assert watch(room.table, connected) is None
 
 
 def alone(room: Any, bots: int = 2, **options: int) -> None:

@@ -53,7 +53,7 @@ def test_one_member_may_have_several_seats(room: Any) -> None:
 
 def test_joining_again_takes_no_second_seat(room: Any) -> None:
     room.do(Join("Ada"), 0)
-    room.do(Join("Somebody else"), 0)
+    room.do(Join("Another name"), 0)
     assert [seat.name for seat in room.table.seats] == ["Ada"]
 
 
