@@ -1,1 +1,1 @@
-"""Every state that a few real cores can reach, within bounds: what the guarantees rest on, tried without luck."""
+"""A bounded model checker: checks the safety guarantees in every state that a few real Raft cores can reach."""

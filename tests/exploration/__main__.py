@@ -1,7 +1,8 @@
-"""`python -m tests.exploration --json FILE`: explore every model, then find every planted bug.
+"""`python -m tests.exploration --json FILE` explores every model, then searches for every planted bug.
 
-`--model NAME` explores one, `--planted` looks for the bugs only, `--story NAME` tells how one of them, or what is
-broken in a model, comes about. Exits with 1 if a guarantee is broken or a planted bug is not found.
+`--model NAME` explores one model, and `--planted` searches only for the bugs. `--story NAME` prints the shortest
+trace that exposes a planted bug or a violation in a model. Exits with status 1 if a guarantee is violated or a
+planted bug is not found.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ PLANTED_STATES_MAX = 3_000_000
 
 @dataclass
 class Report:
-    """What is written to the file."""
+    """The results that `--json` writes."""
 
     models: list[dict[str, object]]
     planted: list[dict[str, object]]
@@ -32,25 +33,25 @@ class Report:
 
     @property
     def is_good(self) -> bool:
-        """Whether nothing is broken and every planted bug was found."""
+        """True if no guarantee was violated and every planted bug was found."""
         return not self.violations and all(bug["found"] for bug in self.planted)
 
 
 def explore(model: Model, states_max: int | None) -> tuple[Search, Found]:
-    """Search one model."""
+    """Explore one model, up to `states_max` states or the model's own limit."""
     search = Search(model)
     return search, search.run(states_max or model.states_max)
 
 
 def find(bug: Planted, states_max: int | None = None) -> tuple[Search, Found]:
-    """Look for one planted bug."""
+    """Plant one bug and explore its model until a violation appears or the state limit is reached."""
     with bug.plant():
         search = Search(bug.model)
         return search, search.run(states_max or PLANTED_STATES_MAX)
 
 
 def explore_all(models: list[Model], states_max: int | None, report: Report) -> None:
-    """Explore the models, one line each."""
+    """Explore the models, printing one line for each and adding the results to `report`."""
     for model in models:
         search, found = explore(model, states_max)
         report.models.append(
@@ -75,7 +76,7 @@ def explore_all(models: list[Model], states_max: int | None, report: Report) -> 
 
 
 def find_all(report: Report, states_max: int | None) -> None:
-    """Find the planted bugs, one line each."""
+    """Search for every planted bug, printing one line for each and adding the results to `report`."""
     for bug in PLANTED:
         _, found = find(bug, states_max)
         is_found = found.broken is not None
@@ -97,7 +98,7 @@ def _speed(found: Found) -> str:
 
 
 def story(name: str, states_max: int | None) -> int:
-    """Tell one; returns the exit status."""
+    """Print the counterexample trace for a planted bug or a model, and return the exit status."""
     bug = next((bug for bug in PLANTED if bug.name == name), None)
     if bug is None:
         search, found = explore(BY_NAME[name], states_max)
@@ -116,7 +117,7 @@ def story(name: str, states_max: int | None) -> int:
 
 
 def main() -> int:
-    """Explore as asked; return the exit status."""
+    """Run the command and return its exit status."""
     parser = argparse.ArgumentParser(prog="python -m tests.exploration", description=__doc__)
     names = [*BY_NAME, *(bug.name for bug in PLANTED)]
     parser.add_argument("--json", type=Path, metavar="FILE", help="write what was seen")

@@ -1,9 +1,9 @@
-"""What the explorer leaves out of the real core: measurements, repeats of what was sent, and who is fit for what.
+"""Patches that remove latency measurements, retransmissions and the leader's policy from the explored core.
 
-Measured delays decide only how long a promise is asked for; here that is a choice, made by an action. Repeats
-decide only how often a message is sent; here every message can arrive any number of times at any later moment.
-Who shall vote and who shall host is chosen by actions too, in the place of the autopilot. Everything else is the
-core as it ships.
+Measured delays affect only the length of the promises that a leader requests, so an explorer action chooses that
+length instead. Retransmissions affect only how often a message is sent, and the modeled network can already
+deliver any message any number of times. Explorer actions also replace the policy that selects voters and hosts.
+Everything else is the production core.
 """
 
 from __future__ import annotations
@@ -20,21 +20,21 @@ UNMEASURED = property(lambda self: 0.0, lambda self, value: None)
 
 
 class Chosen:
-    """Stands for a `DecayingMax`: shows the value that was chosen, whatever is measured."""
+    """Replaces `DecayingMax` with a value that the explorer sets, ignoring all samples."""
 
     def __init__(self, half_life_s: float) -> None:
         self.value_s = 0.0
 
     def add(self, sample: float, now: float) -> None:
-        """Measure nothing."""
+        """Ignore the sample."""
 
     def value(self, now: float) -> float:
-        """Show what was chosen."""
+        """Return the value that the explorer set."""
         return self.value_s
 
 
 class NeverRepeated:
-    """Stands for a `RoundTrip`: nothing is ever so late that it is sent again."""
+    """Replaces `RoundTrip` with an infinite timeout, so that nothing is ever retransmitted."""
 
     is_measured = True
     smoothed_s, deviation_s = 1e9, 0.0
@@ -43,16 +43,15 @@ class NeverRepeated:
         pass
 
     def add(self, sample_s: float) -> None:
-        """Measure nothing."""
+        """Ignore the sample."""
 
     def timeout_s(self, least_s: float) -> float:
-        """Wait for ever."""
         return math.inf
 
 
 @contextmanager
 def abstracted() -> Iterator[None]:
-    """Explore within this block."""
+    """Apply the patches for the duration of the block. All exploration must happen inside it."""
     with (
         patch.object(promise_length, "DecayingMax", Chosen),
         patch.object(promise_length, "LEASE_FRACTION", math.inf),  # round trips add nothing to a promise

@@ -1,4 +1,4 @@
-"""What must hold in every state, whatever happened: the guarantees, as oracles that know no faults."""
+"""The safety invariants that must hold in every reachable state, regardless of the faults that led to it."""
 
 from __future__ import annotations
 
@@ -15,46 +15,46 @@ if TYPE_CHECKING:
 
 
 class History(NamedTuple):
-    """What has happened, as far as the guarantees speak of it."""
+    """The facts about the past that the invariants refer to, and the remaining action budget."""
 
     leaders: tuple[tuple[Term, int], ...]
-    """Who led which term."""
+    """(term, member index) for every leader so far."""
     hosted: tuple[Term, ...]
-    """The terms that had a tenure."""
+    """The terms in which a host session started."""
     committed: tuple[tuple[Entry, Term], ...]
-    """Every entry that a leader counted as committed, and in which term it did."""
+    """Every entry that a leader has committed, with the term in which it was committed."""
     budget: tuple[int, ...]
-    """What may still happen, for each kind of rationed action."""
+    """How many more times each kind of budgeted action may occur."""
     ticks: int
 
     def spent(self, kind: int) -> History:
-        """One less of this kind."""
+        """Return a copy in which the budget for this kind of action is reduced by one."""
         left = tuple(count - (place == kind) for place, count in enumerate(self.budget))
         return self._replace(budget=left)
 
 
 @dataclass(frozen=True, slots=True)
 class MemberHealth:
-    """One member's state, as the checks and the choice of actions see it."""
+    """The parts of a member's state that the checks and the selection of actions need."""
 
     term: Term
     durable_term: Term
     leads: Term | None
     is_host: bool
-    """As far as it knows; it may be past the end of its lease."""
+    """True if the core considers itself host, which it may still do after its lease has expired."""
     is_acting: bool
-    """Whether its server function may act at this instant: it has not unwound, and the lease has not ended."""
+    """True if the server function may act at this instant: it has not stopped, and the lease has not expired."""
     log: tuple[Entry, ...]
     disk: tuple[Entry, ...]
     commit_index: int
     rounds: int
     membership: Membership | None
     own: tuple[str, ...]
-    """What it can do by itself."""
+    """Actions that the member can take without receiving a message: "tick", "write" or "unwind"."""
 
     @classmethod
     def of(cls, member: Member) -> MemberHealth:
-        """Look at a member."""
+        """Extract the view from a live member."""
         core = member.core
         own = []
         if core._state.deadline <= NOW:
@@ -81,7 +81,10 @@ class MemberHealth:
 def check(
     cluster: Cluster, parts: Components, place: int, was: MemberHealth, began: Term | None, history: History
 ) -> tuple[History, str | None]:
-    """Look at the state after `place` acted; returns the history from now on, and what is broken."""
+    """Check the state after the member at index `place` has acted.
+
+    Returns the updated history, and a description of the violated guarantee or None.
+    """
     now = cluster.seen[parts[2 * place]]
     if now is was:
         return history, None
@@ -107,7 +110,7 @@ def check(
 
 
 def _logs_match(everybody: list[MemberHealth], place: int, name: list[str]) -> str | None:
-    """Log matching (Raft, figure 3): the same index and term, the same entries up to there."""
+    """Check log matching (Raft, figure 3): logs with the same term at an index are identical up to that index."""
     mine = everybody[place].log
     for other, seen in enumerate(everybody):
         if seen.log is mine:
@@ -121,7 +124,7 @@ def _logs_match(everybody: list[MemberHealth], place: int, name: list[str]) -> s
 
 
 def _leads(history: History, now: MemberHealth, place: int, name: list[str]) -> tuple[History, str | None]:
-    """Election safety and leader completeness (Raft, figure 3)."""
+    """Check election safety and leader completeness (Raft, figure 3)."""
     assert now.leads is not None
     known = dict(history.leaders)
     if now.leads in known and known[now.leads] != place:
@@ -140,7 +143,7 @@ def _leads(history: History, now: MemberHealth, place: int, name: list[str]) -> 
 def _commits(
     history: History, everybody: list[MemberHealth], place: int, cluster: Cluster
 ) -> tuple[History, str | None]:
-    """Committed stays committed, everywhere the same, and is on the disks of a quorum from the first."""
+    """Check that members agree on committed entries, and that each is durable on a quorum when it is committed."""
     now, name = everybody[place], cluster.names[place].decode()
     known = history.committed
     for entry, (agreed, _) in zip(now.log[: now.commit_index], known, strict=False):
@@ -155,7 +158,8 @@ def _commits(
         if len(seen.disk) >= newest.index and seen.disk[newest.index - 1] == newest
     }
     memberships = [entry.membership for entry in now.log if entry.membership is not None]
-    # A change that was appended in the same step is in force since then only.
+    # A membership change appended in this same step took effect only afterward, so the previous membership counts
+    # too.
     if not any(membership.has_quorum(holders) for membership in memberships[-2:]):
         return history, f"{name} commits entry {newest.index}, which only {len(holders)} disks hold"
     news = tuple((entry, now.term) for entry in now.log[len(known) : now.commit_index])
@@ -163,7 +167,7 @@ def _commits(
 
 
 def _begins(history: History, now: MemberHealth, term: Term, me: MemberId) -> str | None:
-    """A term has at most one tenure; it begins where an application is, with all that earlier hosts accepted."""
+    """Check a new host session: it is the term's first, is not on a witness, and has all earlier commits."""
     name = me.decode()
     if now.membership is not None and me in now.membership.witnesses:
         return f"{name} hosts, and is a witness"

@@ -1,12 +1,12 @@
-"""A few explored members and the network between them: one action on one state gives the next state.
+"""The transition function of the model checker: applies one action to a cluster state to produce the next state.
 
-A state is one number, put together from numbers of parts that states share: each member's state (`freezing.py`),
-what is on its way to it, and the history that the checks need. So each member's step from each of its states is
-computed by the real core once, however many states of the cluster contain it.
+A cluster state is a single integer, packed from the IDs of interned parts that many states share: each member's
+state (`freezing.py`), the messages in flight to each member, and the history that the checks need. The real core
+therefore computes each step from each member state only once, however many cluster states contain it.
 
-A message that was sent stays: it arrives at any later moment, any number of times, or never. That is loss, delay,
-reordering and duplication in one. It is forgotten when it can do nothing any more: an answer when its receiver
-is durably in a later term, anything else when its sender is, too.
+A sent message stays in the network, and can be delivered at any later time, any number of times, or never. This
+one rule models loss, delay, reordering and duplication. A message is discarded once it can have no effect: a
+response when its receiver has durably moved to a later term, and any other message when its sender has as well.
 """
 
 from __future__ import annotations
@@ -24,35 +24,35 @@ from tests.exploration.member import Do, ExitNotice, Member, Receive, Sent
 from tests.exploration.model import TICK_S, Model
 
 WIDTH = 24
-"""Bits for each part of a state's number."""
+"""Number of bits that each part occupies in a packed state."""
 MASK = (1 << WIDTH) - 1
 
 Components = list[int]
-"""Per member its state and its inbox, last the history: [member 0, inbox 0, member 1, ..., history]."""
+"""An unpacked state, as IDs of interned parts: [member 0, inbox 0, member 1, inbox 1, ..., history]."""
 
 ANSWERS = (HeartbeatResponse, AppendResponse)
 VOTE_ANSWERS = (PreVoteResponse, VoteResponse)
 
 
 class Step(NamedTuple):
-    """What an action makes of one member, whatever the others are doing."""
+    """The effect of one action on one member, which does not depend on the state of the other members."""
 
     after: int
     sent: tuple[tuple[int, int], ...]
-    """To which member, which `Receive`."""
+    """(index of the receiving member, ID of the `Receive` action) for each datagram sent."""
     began: Term | None
     broken: str | None
 
 
 class Cluster:
-    """All states of one model, as far as they have been asked for."""
+    """The state space of one model, computed lazily and cached."""
 
     def __init__(self, model: Model) -> None:
         self.model = model
         self.names = model.members
         self.freezer = Freezer()
         self.seen: list[MemberHealth] = []
-        """What the checks look at, for each member state."""
+        """The view that the checks use, indexed by member state ID."""
         self._states: list[bytes] = []
         self._state_numbers: dict[bytes, int] = {}
         self._steps: list[dict[int, Step | None]] = []
@@ -68,12 +68,12 @@ class Cluster:
         self._rationed = self._rationed_actions()
         self._time = self.by_itself["time"]
         self.rounds_before: tuple[Term, int] | None = None
-        """The term of the first host, and the rounds of heartbeats that it had before the search began."""
+        """The first host's term, and the number of heartbeat rounds that it had sent before the search began."""
 
     # --- states and their parts ---
 
     def first(self, rates: tuple[float, ...]) -> int:
-        """The founding: nobody leads, clocks run at these rates."""
+        """Return the state of a newly created cluster without a leader, whose clocks run at the given rates."""
         voters = frozenset(self.model.voters)
         founding = Entry(1, Term(1), b"", Membership(voters=voters, witnesses=frozenset(self.model.witnesses)))  # type: ignore[arg-type]
         hard_state = HardState(Term(1), None, self.model.timing.promise_ceiling_first_s)
@@ -89,23 +89,23 @@ class Cluster:
         return self.together([*parts, self.history(History((), (), ((founding, Term(1)),), budget, 0))])
 
     def together(self, parts: Components) -> int:
-        """Make one number of the parts."""
+        """Pack the parts into a single integer."""
         number = 0
         for part in reversed(parts):
             number = number << WIDTH | part
         return number
 
     def apart(self, state: int) -> Components:
-        """Take a state's number apart."""
+        """Unpack a state into its parts."""
         return [state >> WIDTH * place & MASK for place in range(2 * len(self.names) + 1)]
 
     def member(self, number: int, after_s: float = 0.0) -> Member:
-        """A live member in this state."""
+        """Rebuild a live member from a member state ID, with its clock advanced by `after_s`."""
         member: Member = self.freezer.thaw(self._states[number], after_s)
         return member
 
     def action(self, action: Receive | Do) -> int:
-        """Number an action."""
+        """Intern an action and return its ID."""
         number = self._action_numbers.setdefault(action, len(self.actions))
         if number == len(self.actions):
             self.actions.append(action)
@@ -134,7 +134,7 @@ class Cluster:
         return number
 
     def inbox(self, messages: tuple[int, ...]) -> int:
-        """Number the messages on their way to one member."""
+        """Intern the messages in flight to one member, and return the inbox's ID."""
         number = self._inbox_numbers.setdefault(messages, len(self.inboxes))
         if number == len(self.inboxes):
             self.inboxes.append(messages)
@@ -142,16 +142,16 @@ class Cluster:
         return number
 
     def history(self, history: History) -> int:
-        """Number a history."""
+        """Intern a history and return its ID."""
         number = self._history_numbers.setdefault(history, len(self.histories))
         if number == len(self.histories):
             self.histories.append(history)
         return number
 
-    # --- what can happen, and what it leads to ---
+    # --- enabled actions and their results ---
 
     def possible(self, parts: Components) -> list[tuple[int, int]]:
-        """All that may happen next: (member, action); member -1 for time."""
+        """Return every enabled action as (member index, action ID). The index is -1 for the passage of time."""
         found = [(-1, self._time)]
         budget = self.histories[parts[-1]].budget
         for place in range(len(self.names)):
@@ -174,9 +174,9 @@ class Cluster:
         return seen.is_host if kind == "propose" else seen.leads is not None
 
     def after(self, parts: Components, place: int, action: int) -> tuple[Components, str | None] | None:
-        """The parts of the next state and the guarantee broken on the way there, if one is.
+        """Apply an action, and return the next state's parts and the violated guarantee, if any.
 
-        None if nothing changes, or what comes is out of the model's bounds.
+        Returns None if the action changes nothing or leads outside the model's bounds.
         """
         if place < 0:
             return self._time_passes(parts)
@@ -205,7 +205,7 @@ class Cluster:
         return result, step.broken or broken
 
     def _first_time(self, before: int, action: int) -> Step | None:
-        """Let the real core do it."""
+        """Compute a step by running the real core, and cache the result."""
         member, done = self.member(before), self.actions[action]
         try:
             outcome = member.act(done, self.model)
@@ -227,7 +227,7 @@ class Cluster:
         return self.rounds_before[1] + self.model.rounds_more
 
     def _datagrams(self, sender: MemberId, sent: list[Sent]) -> tuple[tuple[int, int], ...]:
-        """Put what was sent on the network: who gets which `Receive`."""
+        """Group the sent messages into datagrams, and return (receiver index, `Receive` ID) for each."""
         for_each: dict[int, list[Message]] = {}
         for to, message in sent:
             if to in self.names:
@@ -286,7 +286,7 @@ def _matters(message: Message | ExitNotice, receivers_term: int, senders_term: i
 
 
 def _rounded(message: Message) -> Message:
-    """The same message, so that sums of floats that differ in the last bit make no difference."""
+    """Round the message's durations, so that floating-point error does not create distinct states."""
     if isinstance(message, VOTE_ANSWERS):
         return replace(message, retry_after_s=round(message.retry_after_s, 6))
     if isinstance(message, HeartbeatResponse):

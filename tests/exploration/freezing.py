@@ -1,11 +1,12 @@
-"""A live member as a value: its whole state as bytes, and back.
+"""Serializes a member's entire state to canonical bytes ("freezing") and rebuilds a live member from them.
 
-Two members in the same state give the same bytes, whenever that was: times are kept relative to the member's own
-clock, which shows 0 in every value, and are rounded to a microsecond. A time that has passed counts as just
-passed, where the core only asks whether it has; so a state repeats although time goes on.
+Members in equivalent states produce the same bytes, whatever the absolute time. Timestamps are stored relative to
+the member's own clock, which reads 0 in every frozen state, and are rounded to a microsecond. Where the core only
+checks whether a timestamp has passed, all past values are clamped to `JUST_PASSED`. States can therefore repeat
+even though time advances.
 
-The walk knows no class of the core by name. It meets a new field of them by itself, and refuses a new float until
-`TIMES` or `DURATIONS` says what it is.
+The traversal is generic, so it picks up new fields of the core automatically. It rejects a new float field until
+that field is listed in `TIMES` or `DURATIONS`.
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ TIMES = {
     "_Pending": ("since",),
     "Member": ("function_until", "promised"),
 }
-"""Fields that hold a moment on the member's clock, alone or as the values of a dictionary."""
+"""Fields that hold a timestamp on the member's clock, either directly or as the values of a dictionary."""
 DURATIONS = {
     "PolicyState": ("fitter_rest_s", "commit_timeout_s"),
     "Promise": ("ceiling_s", "ceiling_written_s", "granted_s"),
@@ -58,23 +59,24 @@ DURATIONS = {
     "Member": ("tick_s",),
     "Chosen": ("value_s",),
 }
+"""Float fields that are not timestamps, and so do not shift when time advances."""
 JUST_PASSED = -0.001
 REMEMBERED_S = {
     ("Progress", "heard_at"): -1.001,
     ("Lease", "_sent"): -1.001,
     ("LeaderPolicy", "elected_at"): -0.301,
 }
-"""Fields from which the core counts on: how long ago they matter."""
+"""Timestamps from which the core measures elapsed time, with the earlier limit to which each is clamped."""
 
 OBJECT, AGAIN, VALUE, LIST, DEQUE, DICT, SET, TUPLE = range(8)
 MAKERS: dict[int, Callable[..., Any]] = {LIST: list, DEQUE: deque, SET: set, TUPLE: tuple}
 
 Field = tuple[str, bool, float]
-"""Name, whether it holds times, and how far back those matter."""
+"""A field's name, whether it holds timestamps, and the limit to which past timestamps are clamped."""
 
 
 class Freezer:
-    """Turns members into bytes and bytes into members. Frozen values inside are kept once and numbered."""
+    """Converts members to bytes and back. Immutable values inside a member are interned and stored as IDs."""
 
     def __init__(self) -> None:
         self._values: list[Hashable] = []
@@ -84,16 +86,16 @@ class Freezer:
         self._shift_s = 0.0
 
     def freeze(self, member: object) -> bytes:
-        """Return the state of `member`, whose clock shows 0."""
+        """Serialize `member`, whose clock must read 0."""
         return marshal.dumps(self._frozen(member, {}, None), 2)
 
     def thaw(self, state: bytes, after_s: float = 0.0) -> Any:
-        """Return a member in this state, `after_s` later on its own clock; the clock shows 0 again."""
+        """Rebuild a member as it would be `after_s` later on its own clock, shifted so that the clock reads 0."""
         self._shift_s = after_s
         return self._thawed(marshal.loads(state), [], False)
 
     def number(self, value: Hashable) -> int:
-        """Name a frozen value; equal values have one number."""
+        """Intern an immutable value and return its ID. Equal values of the same type share an ID."""
         key = (type(value), value)
         number = self._numbers.get(key)
         if number is None:
@@ -102,7 +104,7 @@ class Freezer:
         return number
 
     def value(self, number: int) -> Any:
-        """Return what `number` names."""
+        """Return the interned value with this ID."""
         return self._values[number]
 
     def _frozen(self, thing: Any, seen: dict[int, int], floor: float | None) -> Any:
@@ -118,7 +120,7 @@ class Freezer:
                 return (tag, *[self._frozen(item, seen, floor) for item in thing])
             case set():
                 return (SET, *sorted(thing))
-            case dict() if id(thing) in seen:  # the leader's policy shares the table of its followers
+            case dict() if id(thing) in seen:  # the leader and its policy share the table of followers
                 return (AGAIN, seen[id(thing)])
             case dict():
                 seen[id(thing)] = len(seen)

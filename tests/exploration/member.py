@@ -1,6 +1,7 @@
-"""One explored member: a real core, its disk, and the server function that it began. One action, one step.
+"""One member in the model checker: a real Raft core, a modeled disk and a modeled server function.
 
-A member knows nothing of the others: what it sends is handed back. Its clock always shows 0 (`freezing.py`).
+A member has no reference to the others: each step returns the messages that it sent. Its clock always reads 0 (see
+`freezing.py`).
 """
 
 from __future__ import annotations
@@ -34,22 +35,22 @@ Sent = tuple[MemberId, Message]
 
 
 def earliest() -> float:
-    """Dice that always let a member stand at once: that it is called later covers every other throw."""
+    """Replace the RNG so that a member may campaign immediately. Delaying its tick covers all other values."""
     return 0.0
 
 
 @dataclass(frozen=True, slots=True)
 class ExitNotice:
-    """A watchdog's datagram."""
+    """The datagram that a watchdog sends when its member's process dies."""
 
     secret: bytes
     term: Term
-    """The last term that the dead process led. Only the checks see this."""
+    """The last term in which the dead process was leader. Only the checks use this field."""
 
 
 @dataclass(frozen=True, slots=True)
 class Receive:
-    """A datagram arrives."""
+    """An action that delivers a datagram."""
 
     sender: MemberId
     messages: tuple[Message | ExitNotice, ...]
@@ -57,46 +58,48 @@ class Receive:
 
 @dataclass(frozen=True, slots=True)
 class Do:
-    """Something else happens to the member; `arguments` are those of the core's method."""
+    """Any action other than a delivery. `arguments` are passed to the corresponding method of the core."""
 
     what: str
     arguments: tuple[object, ...] = ()
 
 
 class Outcome:
-    """What a step did besides changing the member."""
+    """The effects of a step outside the member itself."""
 
     def __init__(self) -> None:
         self.sent: list[Sent] = []
         self.began: Term | None = None
-        """The term of a tenure that began."""
+        """The term of the host session that started in this step, if any."""
         self.broken: str | None = None
-        """The guarantee that this member broke."""
+        """A description of the guarantee that the member violated in this step, if any."""
 
 
 class Member:
-    """A process, alive or starting, with everything that decides what it will do."""
+    """A member's process and disk, including all state that affects its future behavior."""
 
     def __init__(self, me: MemberId, tick_s: float, hard_state: HardState, entries: tuple[Entry, ...]) -> None:
         self.me = me
         self.tick_s = tick_s
-        """How far its clock moves while true time moves by one tick."""
+        """How far the member's clock advances during one tick of true time."""
         self.hard_state = hard_state
         self.entries = entries
-        """On the disk."""
+        """The entries that are durable on disk."""
         self.pending: list[tuple[Write, tuple[Sent, ...]]] = []
-        """Being written, and what leaves when it is."""
+        """Writes in progress, each with the messages to send when it completes."""
         self.function_until = -math.inf
-        """Until when its server function may act: to the end of the lease, unless it has unwound before."""
+        """The time until which the server function may act: the end of the lease, unless it has already
+        stopped.
+        """
         self.promised: dict[Release, float] = {}
-        """What its answers have promised, which no restart undoes."""
+        """Expiry of each promise that the member has sent. The checks keep this record across restarts."""
         self.secret = me
-        """The secret of its watchdog, which differs for each process."""
+        """The watchdog's secret, which is different for each process."""
         self.led_term = Term(0)
         self.core: Core
 
     def start(self, model: Model) -> None:
-        """Start the process from its disk."""
+        """Start a new process from the state on disk."""
         self.pending = []
         self.function_until = -math.inf
         self.core = Core(
@@ -113,7 +116,7 @@ class Member:
             self.core.set_exit_commitment(sha256(self.secret).digest())
 
     def act(self, action: Receive | Do, model: Model) -> Outcome:
-        """Let one thing happen, and carry out everything that follows from it at once."""
+        """Perform one action and execute all of its immediate effects."""
         outcome = Outcome()
         before = self._helped()
         if isinstance(action, Receive):
@@ -183,7 +186,8 @@ class Member:
             self.pending.append((effects.write, effects.messages_after_store))
         elif effects.messages_after_store and self.pending:
             write, waiting = self.pending[-1]
-            # Once each: the network keeps what was sent, and a state must not grow with every repeated question.
+            # Deduplicate, so that repeated requests do not grow the state. The network can redeliver a message
+            # anyway.
             self.pending[-1] = (write, tuple(dict.fromkeys(waiting + effects.messages_after_store)))
         else:
             self._send(effects.messages_after_store, model, outcome)
@@ -200,7 +204,7 @@ class Member:
             outcome.sent.append((to, message))
 
     def _grant_pre_votes(self) -> bool:
-        """Everybody would vote for this member."""
+        """Grant a pending pre-vote on behalf of every voter."""
         election = self.core._candidate_role.election
         if election is None or election.stage is not Stage.PRE_VOTE:
             return False
@@ -225,7 +229,7 @@ class Member:
         self.core.on_host_stopped(NOW)
         self.function_until = -math.inf
 
-    # --- promises, judged from what is said ---
+    # --- checking promises against the messages sent ---
 
     def _helped(self) -> tuple[Term, MemberId | None, Election | None]:
         return self.core.term, self.core._state.voted_for, self.core._candidate_role.election
@@ -249,7 +253,7 @@ class Member:
             if isinstance(release, Release | ReleaseNotice | ExitNotice):
                 self.promised = {key: until for key, until in self.promised.items() if key.term > release.term}
         if ReleaseNotice(core.term, crashed=False) in (message for _, message in outcome.sent):
-            self.promised.clear()  # it has released its own term, and with it all earlier ones
+            self.promised.clear()  # releasing its own term also releases all earlier terms
         has_voted = (core.term, core._state.voted_for) != before[:2] and core._state.voted_for is not None
         if has_voted and not (isinstance(action, Do) and action.what == "crash"):
             for holder, until in self.promised.items():
@@ -261,7 +265,7 @@ class Member:
         return outcome.sent + [said for _, waiting in self.pending for said in waiting]
 
     def forget(self) -> None:
-        """Let go of what can make no difference any more, so that states repeat."""
+        """Discard state that can no longer affect behavior, so that equivalent states are identical."""
         self.promised = {holder: until for holder, until in self.promised.items() if until > NOW}
         if self.function_until <= NOW:
             self.function_until = -math.inf

@@ -1,4 +1,4 @@
-"""What is explored: who the members are, what may happen to them how often, and where the exploring ends."""
+"""Defines a model: its members, the actions allowed and their budgets, and the bounds of the search."""
 
 from __future__ import annotations
 
@@ -9,17 +9,19 @@ from failover.ids import MemberId
 from failover.raft.timing import Timing
 
 TICK_S = 0.1
-"""True time moves in ticks. All that happens at one tick happens at one instant, in every order."""
+"""True time advances in ticks of this length. Actions within a tick are simultaneous, and occur in every order."""
 SLOW, EXACT, FAST = 0.9, 1.0, 1.1
-"""Clock rates at the extremes of the bound, and in the middle."""
+"""The slowest supported clock rate, the exact rate, and the fastest supported rate."""
 SHORT_S, LONG_S = 0.22, 0.44
-"""Promises of exactly 2 and 4 ticks on a fast clock; 0.81 of them are 1.98 and 3.96 ticks on a slow one."""
+"""Promise lengths of exactly 2 and 4 ticks on a fast clock. Leases (81 %) last 1.98 and 3.96 ticks on a slow
+one.
+"""
 
 A, B, C, D = (MemberId(name) for name in (b"A", b"B", b"C", b"D"))
 
 
 def timing(promise_max_s: float = SHORT_S, ceiling_first_s: float = SHORT_S) -> Timing:
-    """Few rounds, nothing staggered: a member may do anything as early as the core allows, or later."""
+    """Return timings with few heartbeat rounds and no stagger, so a member may act as early as the core allows."""
     return Timing(
         heartbeat_s=0.09,  # a new round at every tick, even on a slow clock
         promise_s=SHORT_S,
@@ -35,57 +37,68 @@ def timing(promise_max_s: float = SHORT_S, ceiling_first_s: float = SHORT_S) -> 
 
 
 Change = tuple[frozenset[MemberId], frozenset[MemberId]]
-"""Voters and learners to change to."""
+"""The voters and learners of a target membership."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Model:
-    """One matter, explored deeply with its own alphabet."""
+    """A small scenario, limited to the actions that affect one part of the protocol so that it is explored
+    deeply.
+    """
 
     name: str
     about: str
     voters: tuple[MemberId, ...] = (A, B, C)
     strangers: tuple[MemberId, ...] = ()
-    """No members yet; they hold the founding entry."""
+    """Processes that are not yet members. They start with the cluster's first log entry."""
     witnesses: tuple[MemberId, ...] = ()
     rates: tuple[tuple[float, ...], ...] = ((SLOW, FAST, FAST), (FAST, SLOW, SLOW))
-    """Clock rates of all members; each assignment is explored."""
+    """Assignments of clock rates to the members. Each assignment is explored."""
     timing: Timing = field(default_factory=timing)
     slow_disks: tuple[MemberId, ...] = ()
-    """Their writes complete in an action of their own, and are lost in a crash before; other disks are instant."""
+    """Members whose writes complete in a separate action, and are lost in an earlier crash. Other disks are
+    instant.
+    """
     slow_function: bool = False
-    """A stopped server function unwinds in an action of its own; otherwise within the step that stops it."""
+    """If True, the server function finishes stopping in a separate action, and not in the step that stops it."""
     pre_votes: bool = False
-    """Otherwise every pre-vote is granted at once. It changes nothing where it is granted, and no guarantee
-    rests on it: without its messages there are more behaviours in fewer states."""
+    """If True, pre-vote messages are modeled; otherwise every pre-vote is granted immediately.
+
+    Granting a pre-vote changes no state and no guarantee depends on pre-votes, so omitting them covers more
+    behaviors with fewer states.
+    """
     elected: bool = True
-    """Begin when A hosts term 2, not at the founding."""
+    """If True, the search starts with A as host of term 2; otherwise it starts at cluster creation."""
     asks_long: bool = False
-    """Whether leaders ask for long promises at first."""
+    """If True, leaders initially request long promises."""
     late: MemberId | None = None
-    """The first host has committed a command, which is still on its way to this member."""
+    """If set, the first host has committed a command that is still in flight to this member."""
     budget: dict[str, int] = field(default_factory=dict)
-    """How often each may happen: crash, propose, resign, hand over, change, ask, forge."""
+    """Maximum number of occurrences of each action: crash, propose, resign, hand over, change, ask, forge."""
     watchdogs: tuple[MemberId, ...] = ()
-    """Members whose crashes send an exit notice. Like any message, it may arrive at any time, often or never."""
+    """Members whose crashes send an exit notice. Like any message, it may be delayed, duplicated or lost."""
     crashing: tuple[MemberId, ...] = (A, B, C, D)
     hand_over_to: tuple[MemberId, ...] = ()
     changes: tuple[Change, ...] = ()
     passive: tuple[MemberId, ...] = ()
-    """Members that only answer: they never stand. Where all others are alike, one that may stand is enough."""
+    """Members that respond but never campaign. If the followers are symmetric, one possible candidate is
+    enough.
+    """
     bundled: bool = False
-    """What one step sends to one member travels in one datagram, as it does in fact; fewer, larger steps."""
+    """If True, one step's messages to a member share a datagram, as in production. This gives fewer, larger
+    steps.
+    """
     term_max: int = 4
     rounds_max: int = 2
-    """Rounds of heartbeats in one term."""
+    """Maximum number of heartbeat rounds in one term."""
     rounds_more: int = 1
-    """Rounds that the host with which the search begins may add to those of its election."""
+    """Number of heartbeat rounds that the initial host may send after the search begins."""
     ticks_max: int | None = None
-    """Ticks of true time, if those are to be bounded."""
+    """Maximum number of ticks of true time, or None for no limit."""
     states_max: int = 400_000
-    """The search ends after so many states, if it has not seen them all."""
+    """The search stops after this many states, even if more are reachable."""
 
     @property
     def members(self) -> tuple[MemberId, ...]:
-        """Everybody."""
+        """The voters, followed by the processes that are not yet members."""
         return self.voters + self.strangers

@@ -1,4 +1,4 @@
-"""The models: each a matter of its own, with only those actions that bear on it, so that it is explored deeply."""
+"""The models to explore. Each covers one part of the protocol and allows only the actions that affect it."""
 
 from __future__ import annotations
 

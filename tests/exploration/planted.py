@@ -1,4 +1,4 @@
-"""The explorer is tested too: each of these bugs must be found, and the shortest way to it is its story."""
+"""Mutation tests for the model checker: bugs that it must find, each with a shortest counterexample."""
 
 from __future__ import annotations
 
@@ -27,30 +27,30 @@ Plant = Callable[[], AbstractContextManager[object]]
 
 @dataclass(frozen=True)
 class Planted:
-    """A bug, and the model in which it shows."""
+    """A planted bug and the model that exposes it."""
 
     plant: Plant
     model: Model
 
     @property
     def name(self) -> str:
-        """What the bug is called."""
+        """The bug's name, as given to `--story`."""
         return self.plant.__name__
 
 
 def lease_of_95_percent() -> AbstractContextManager[object]:
-    """0.95 P on a slow clock is longer than P on a fast one."""
+    """The lease outlasts the promise: 95 % of a promise on a slow clock is longer than 100 % on a fast clock."""
     return patch.object(lease, "LEASE_FRACTION", 0.95)
 
 
 def release_before_the_function_stopped() -> AbstractContextManager[object]:
-    """The old host's server function still unwinds when the promises to it are void."""
+    """The old host releases the promises made to it while its server function is still running."""
     is_stopped = property(lambda self: self.host_term is None, lambda self, value: None)
     return patch.object(MemberState, "host_is_stopped", is_stopped, create=True)
 
 
 def latest_promise_wins() -> AbstractContextManager[object]:
-    """A short promise after a long one cuts the long one."""
+    """A short promise overwrites a longer one that is still in effect."""
 
     def grant(self, term, asked_s, now):
         granted = min(asked_s, self.ceiling_s)
@@ -61,7 +61,7 @@ def latest_promise_wins() -> AbstractContextManager[object]:
 
 
 def restart_forgets_promises() -> AbstractContextManager[object]:
-    """A restarted member does not wait out what it may have promised."""
+    """A restarted member does not wait for the promises that it may have made before the restart to expire."""
     born = Promise.__init__
 
     def forget(self, ceiling_s, term, restarted_at):
@@ -71,12 +71,12 @@ def restart_forgets_promises() -> AbstractContextManager[object]:
 
 
 def vote_leaves_before_it_is_stored() -> AbstractContextManager[object]:
-    """A vote that a crash undoes, and that counted already."""
+    """A vote is sent before it is durable, so a crash can erase a vote that has already been counted."""
     return _sent_at_once(VoteResponse)
 
 
 def membership_counts_when_committed() -> AbstractContextManager[object]:
-    """The followers that have not heard of the commit go on with the old quorums."""
+    """A membership takes effect only when committed, so followers unaware of the commit use the old quorums."""
     commit = MemberState.commit
 
     def remember(self, index):
@@ -94,7 +94,7 @@ def membership_counts_when_committed() -> AbstractContextManager[object]:
 
 
 def lease_counts_from_the_answer() -> AbstractContextManager[object]:
-    """The promise began when it was granted, not when its answer came."""
+    """The lease is measured from the arrival of the response, although the promise started earlier."""
     heard = LeaderRole._on_heartbeat_response
 
     def late(self, sender, progress, message, now):
@@ -106,12 +106,12 @@ def lease_counts_from_the_answer() -> AbstractContextManager[object]:
 
 
 def release_voids_every_promise() -> AbstractContextManager[object]:
-    """A late release of an old term voids what was promised in a later one."""
+    """A delayed release of an old term voids a promise made in a later term."""
     return patch.object(Promise, "void", lambda self, term: setattr(self, "_until", -math.inf))
 
 
 def commits_by_counting_old_terms() -> AbstractContextManager[object]:
-    """Figure 8 of the paper."""
+    """The leader commits entries of earlier terms by counting replicas (Raft, figure 8)."""
 
     def advance(self, now):
         index = LogIndex(int(self._state.log.membership.quorum_value(self.match_index)))
@@ -122,17 +122,17 @@ def commits_by_counting_old_terms() -> AbstractContextManager[object]:
 
 
 def votes_while_promised() -> AbstractContextManager[object]:
-    """A promise bars nobody from voting."""
+    """A member votes even though its promise has not expired."""
     return patch.object(Core, "_vote_withheld_until", lambda self, now: -math.inf)
 
 
 def log_is_not_compared() -> AbstractContextManager[object]:
-    """Whoever asks gets the vote."""
+    """A member grants its vote without checking that the candidate's log is up to date."""
     return patch.object(Log, "is_up_to_date", lambda self, index, term: True)
 
 
 def promise_exceeds_the_durable_ceiling() -> AbstractContextManager[object]:
-    """A higher ceiling is used before it is on the disk."""
+    """A member grants a promise longer than the ceiling that is durable on its disk."""
 
     def grant(self, term, asked_s, now):
         self._term, self._until = term, max(self._until, now + asked_s)
@@ -142,27 +142,27 @@ def promise_exceeds_the_durable_ceiling() -> AbstractContextManager[object]:
 
 
 def votes_are_asked_for_before_the_log_is_durable() -> AbstractContextManager[object]:
-    """What a vote was given to is lost in a crash, and the vote is not."""
+    """A candidate requests votes for a log that a crash can still shorten, while the votes remain valid."""
     return _sent_at_once(VoteRequest)
 
 
 def deposed_host_votes_at_once() -> AbstractContextManager[object]:
-    """... while its server function unwinds."""
+    """A deposed host votes while its server function is still running."""
     return patch.object(Promise, "withheld_until", Promise.until)
 
 
 def witness_hosts() -> AbstractContextManager[object]:
-    """Permission to host does not ask who has an application."""
+    """A witness becomes host, although it has no application."""
     return patch.object(MemberState, "is_witness", property(lambda self: False))
 
 
 def any_exit_notice_is_believed() -> AbstractContextManager[object]:
-    """The secret is not checked against the commitment."""
+    """The secret in an exit notice is not checked against the leader's commitment."""
     return patch.object(FollowerRole, "is_exit_notice", lambda self, secret: True)
 
 
 def exit_commitment_outlives_its_term() -> AbstractContextManager[object]:
-    """A replayed notice deposes the dead host's successor."""
+    """A replayed exit notice deposes the dead host's successor."""
 
     def ignoring_the_term(self, secret):
         return self._commitment is not None and self._commitment.digest == sha256(secret).digest()
@@ -171,7 +171,7 @@ def exit_commitment_outlives_its_term() -> AbstractContextManager[object]:
 
 
 def late_release_notice_ends_the_current_term() -> AbstractContextManager[object]:
-    """A forwarded notice is not bound to its term."""
+    """A forwarded release notice is applied to the current term instead of its own."""
     on_release = Core._on_release
 
     def as_if_current(self, notice, now):

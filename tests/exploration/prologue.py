@@ -1,4 +1,4 @@
-"""The way to a first state in which a member hosts, so that a search need not find it each time."""
+"""Builds an initial state that already has a host, so that searches do not have to explore the first election."""
 
 from __future__ import annotations
 
@@ -10,9 +10,10 @@ TICKS_MAX = 50
 
 
 def elect(cluster: Cluster, first: int, candidate: int) -> int:
-    """Return the state in which `candidate` hosts, all voters know it, and no message is on its way.
+    """Return a state in which `candidate` is host and all voters know that its log is committed.
 
-    Real steps from `first` on: time passes, only `candidate` stands, every message arrives once.
+    The state is reached by real steps from `first`: time passes, only `candidate` campaigns, and every message is
+    delivered once. No messages remain in flight, except to the model's `late` member.
     """
     cluster.rounds_before = (Term(2), TICKS_MAX)
     parts = cluster.apart(first)
@@ -26,7 +27,7 @@ def elect(cluster: Cluster, first: int, candidate: int) -> int:
                 parts = _propose(cluster, parts, candidate, cluster.names.index(cluster.model.late))
             return cluster.together(parts)
         parts = _done(cluster, parts, -1, "time")
-        parts[-1] = cluster.history(cluster.histories[parts[-1]]._replace(ticks=0))  # the model's begin later
+        parts[-1] = cluster.history(cluster.histories[parts[-1]]._replace(ticks=0))  # not counted toward ticks_max
     raise AssertionError("nobody was elected")
 
 
@@ -39,7 +40,7 @@ def _propose(cluster: Cluster, parts: Components, host: int, late: int) -> Compo
 
 
 def _settled(cluster: Cluster, parts: Components) -> Components:
-    """Deliver and write until there is nothing left."""
+    """Deliver messages and complete writes until none are pending."""
     while True:
         for place in range(len(cluster.names)):
             messages = cluster.inboxes[parts[2 * place + 1]]

@@ -1,8 +1,8 @@
-"""Breadth first over all states of a model: what is found first is found by a shortest way.
+"""Breadth-first search over the states of a model, which makes every counterexample as short as possible.
 
-Every state that was reached is kept exactly, as one number (no hashes that could collide), with its parent and the
-action that led to it, so that a way can be told. States that differ in the names of members alone are told apart:
-names give rank and clock, and so would have to be renamed with both.
+Each visited state is stored exactly, as one integer, so there are no hash collisions. Its parent and the action
+that led to it are stored too, for reconstructing the trace. There is no symmetry reduction: a member's name
+determines its rank and clock rate, so states that differ only in names are treated as distinct.
 """
 
 from __future__ import annotations
@@ -17,28 +17,30 @@ from tests.exploration.model import Model
 from tests.exploration.prologue import elect
 
 Way = list[tuple[int, int]]
-"""(member, action), from a first state on."""
+"""A path from an initial state, as (member index, action ID) pairs."""
 
 
 @dataclass
 class Found:
-    """What a search saw."""
+    """The result of a search."""
 
     states: int = 0
     depth: int = 0
-    """Actions from a first state to the farthest one that was expanded."""
+    """Number of actions from an initial state to the deepest state that was expanded."""
     seconds: float = 0.0
     is_complete: bool = False
-    """Whether every state within the model's bounds was reached."""
+    """True if every state within the model's bounds was reached."""
     broken: str | None = None
+    """A description of the violated guarantee, or None if there was no violation."""
     first: int = 0
-    """The first state of the way to what is broken."""
+    """The initial state of the counterexample."""
     way: Way = field(default_factory=list)
     levels: list[int] = field(default_factory=list)
+    """Number of states at each depth."""
 
 
 class Search:
-    """One search through one model."""
+    """A breadth-first search of one model."""
 
     def __init__(self, model: Model) -> None:
         self.cluster = Cluster(model)
@@ -47,7 +49,7 @@ class Search:
         self.firsts: list[int] = []
 
     def run(self, states_max: int) -> Found:
-        """Search until all is seen, `states_max` states are, or something is broken."""
+        """Search until all states are visited, `states_max` is reached, or a guarantee is violated."""
         began, found = time.perf_counter(), Found()
         with abstracted():
             self.firsts = [self._first(rates) for rates in self.cluster.model.rates]

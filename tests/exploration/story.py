@@ -1,4 +1,4 @@
-"""A way through states, told: what happened, when, and how every member stands after it."""
+"""Formats a counterexample as a readable trace: each action, its time, and the member states that it changed."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ WORDS = {
 
 
 def tell(cluster: Cluster, found: Found) -> Iterator[str]:
-    """Yield the lines of the story of what is broken."""
+    """Yield the lines of the counterexample trace."""
     parts, ticks = cluster.apart(found.first), 0
     yield f"At first (times in ticks of true time, {1000 * TICK_S:.0f} ms each):"
     yield from _members(cluster, parts, None)

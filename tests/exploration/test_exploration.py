@@ -1,6 +1,6 @@
-"""The explorer within a few seconds: every model a little way, and the planted bugs that are near.
+"""A quick run of the model checker: the first states of every model, and the planted bugs with short traces.
 
-`python -m tests.exploration` goes the whole way.
+`python -m tests.exploration` runs the full search.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
-"""Many seeded runs by hand: `python -m tests.simulation --seeds 1000`; `--seed 17 --trace` shows one.
+"""Run many seeded simulations: `python -m tests.simulation --seeds 1000`, or trace one with `--seed 17 --trace`.
 
-Exits with 0 if nothing failed and, from 200 seeds on, everything that must go wrong in so many runs did go wrong.
+Exits with status 1 if a run fails. With 200 or more seeds, it also exits with 1 if an expected fault never
+occurred.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ SEED_MAX = 10**9
 
 
 def main() -> int:
-    """Do what the command line says; returns the exit status."""
+    """Run the command and return its exit status."""
     if any(word.startswith("--calm-hours") for word in sys.argv):
         return calm.main(sys.argv[1:])
     arguments = parse()
@@ -54,7 +55,7 @@ def main() -> int:
 
 
 def parse() -> argparse.Namespace:
-    """Read the command line."""
+    """Parse and validate the command line."""
     parser = argparse.ArgumentParser(
         prog="python -m tests.simulation",
         description=__doc__,
@@ -98,12 +99,12 @@ def parse() -> argparse.Namespace:
 
 
 def names(text: str) -> frozenset[str]:
-    """Split at commas."""
+    """Parse a comma-separated list of names."""
     return frozenset(name.strip() for name in text.split(",") if name.strip())
 
 
 def chosen_seeds(arguments: argparse.Namespace) -> tuple[range | None, int]:
-    """The seeds to run; without end, from a first one on, where only the time is given."""
+    """Return the range of seeds to run, or None and a random first seed if only a time limit was given."""
     if arguments.seed is not None:
         return range(arguments.seed, arguments.seed + 1), 0
     if arguments.seeds is None and arguments.minutes is not None:
@@ -115,7 +116,7 @@ def chosen_seeds(arguments: argparse.Namespace) -> tuple[range | None, int]:
 
 
 def show_trace(arguments: argparse.Namespace, variation: Variation) -> int:
-    """Print what happens in one run."""
+    """Print every event of one run, and return the exit status."""
 
     def show(line: str) -> None:
         if float(line.split(maxsplit=1)[0]) >= arguments.since:
@@ -131,7 +132,7 @@ def show_trace(arguments: argparse.Namespace, variation: Variation) -> int:
 
 
 def show_smallest(run: Run, variation: Variation) -> None:
-    """Shrink a failing run and print the smallest that fails in the same way."""
+    """Shrink a failing run and print the smallest variation that fails in the same way."""
     assert run.failure is not None
     smallest = shrink(run.level, run.seed, run.failure, start=variation, say=CONSOLE.print)
     again = run_seed(run.level, run.seed, smallest)

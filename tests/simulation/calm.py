@@ -1,9 +1,9 @@
-"""Count false host changes: play in virtual time on an imperfect network while no member crashes or leaves.
+"""Count spurious host migrations: simulate a cluster on an imperfect network while no member crashes or leaves.
 
   python -m tests.simulation --calm-hours 1 --profile all --members 4 --silent-hosts 5
 
-Every tenure after the founder's first counts as a false change, including those that begin while members are still
-joining. Each member makes requests throughout. Each seed covers about an hour.
+Every host session after the first counts as a spurious migration, including sessions that start while members are
+still joining. Each member makes requests throughout. Each seed covers about an hour.
 """
 
 from __future__ import annotations
@@ -68,10 +68,10 @@ class Outcome:
     seed: int
     false_changes: int = 0
     events: list[str] = field(default_factory=list)
-    """Trace lines for every lost quorum, and for each start or end of a tenure after the first start."""
+    """Trace lines for every lost quorum, and for each start or end of a host session after the first start."""
     requests: int = 0
     failovers_s: list[float] = field(default_factory=list)
-    """For each silent host, the time until another member hosted."""
+    """For each host that was cut off, the time until another member became host."""
     happened: Counter[str] = field(default_factory=Counter)
 
 
@@ -131,7 +131,7 @@ def run_many(calm: Calm, seeds: range, seconds: float, jobs: int) -> Iterator[Ou
 
 
 def report(calm: Calm, arguments: argparse.Namespace) -> int:
-    """Run all seeds under these conditions, print a summary, and return the number of false changes."""
+    """Run all seeds under these conditions, print a summary, and return the number of spurious migrations."""
     hours = arguments.calm_hours
     if arguments.trace:
         return run_calm(calm, arguments.seed, hours * HOUR_S, print).false_changes
@@ -154,7 +154,7 @@ def report(calm: Calm, arguments: argparse.Namespace) -> int:
 
 
 def main(words: list[str]) -> int:
-    """Run the command, and return 1 if there was a false host change."""
+    """Run the command, and return 1 if there was a spurious host migration."""
     arguments = parse(words)
     changes = 0
     for profile in PROFILES if arguments.profile == "all" else [arguments.profile or ""]:

@@ -1,7 +1,7 @@
-"""The simulators behind one interface: cores alone, and whole members.
+"""A common interface to the two simulators: "core" runs bare Raft cores, and "stack" runs complete members.
 
-A `Variation` makes a run of a seed smaller than the seed alone would: a shorter storm, fewer kinds of bad luck,
-calmer networks, fewer members. It can be written as options of the command, so that every run can be repeated.
+A `Variation` reduces the run that a seed generates: it can shorten the fault phase, disable faults, or start with
+fewer members. Every variation can be expressed as command-line options, so every run can be replayed.
 """
 
 from __future__ import annotations
@@ -20,25 +20,25 @@ from tests.core_simulation.simulation import Faults as CoreFaults
 from tests.core_simulation.trial import STORMY_S, Trial
 
 CALM = ("loss", "double", "late", "disk", "clocks")
-"""What can be taken out of a run beside strokes."""
+"""Background faults of the network, disks and clocks that `--calm` can disable."""
 Trace = Callable[[str], None]
 
 
 @dataclass(frozen=True)
 class Variation:
-    """How a run differs from what its seed says."""
+    """Overrides that reduce the run generated from a seed."""
 
     seconds: float | None = None
-    """Of storm; None = as usual."""
+    """Length of the fault phase, or None for the simulator's default."""
     without: frozenset[str] = frozenset()
-    """These strokes never come."""
+    """Kinds of scheduled faults that are disabled."""
     calm: frozenset[str] = frozenset()
-    """Of `CALM`."""
+    """Background faults that are disabled; a subset of `CALM`."""
     members: int | None = None
-    """At the beginning; None = as drawn."""
+    """Initial number of members, or None to let the seed decide."""
 
     def options(self) -> str:
-        """As options of the command."""
+        """Return the command-line options that select this variation, each preceded by a space."""
         words = []
         if self.seconds is not None:
             words.append(f"--seconds {self.seconds:g}")
@@ -51,28 +51,30 @@ class Variation:
 
 
 class Runnable(Protocol):
-    """A `Trial`, or something like it."""
+    """The interface shared by `Trial` and `ClusterTrial`."""
 
     def run(self) -> TrialResult: ...
 
 
 @dataclass(frozen=True)
 class Level:
-    """One simulator."""
+    """One of the two simulators, with its faults and the coverage expected of it."""
 
     name: str
     stormy_s: float
+    """Default length of the fault phase."""
     strokes: tuple[str, ...]
+    """Names of the faults that the simulator can schedule."""
     must_occur: tuple[str, ...]
-    """In a hundred runs or two; else they were worth little."""
+    """Counters that must be nonzero after `seeds_to_occur` runs; otherwise the runs have tested too little."""
     seeds_to_occur: int
     make: Callable[[int, Variation, Trace | None], Runnable]
     members: Callable[[int], int]
-    """How many this seed begins with."""
+    """Returns the initial number of members for a seed."""
 
 
 def core_plan(seed: int, variation: Variation) -> Plan:
-    """The seed's plan, varied."""
+    """Generate the plan for a seed and apply the variation to it."""
     plan = Plan.draw(seed)
     quiet = CoreFaults()
     faults, calm = plan.faults, variation.calm

@@ -1,7 +1,8 @@
-"""Bugs for the checkers to find: each is put into the core for a while, and must be found within a few seeds.
+"""Mutation tests for the checkers: bugs that are temporarily patched into the Raft core and must be detected.
 
-Most are bugs that other Rafts had, or nearly had here. A bug stands beside the kind of run in which it shows, and
-how many seeds it may take. `NoProgress` does not count as found: it does not say what is wrong.
+Most of these bugs occurred in other Raft implementations, or nearly did in this one. Each is registered with the
+kind of run that exposes it, and must be detected within `SEEDS_MAX` seeds. `NoProgress` does not count as
+detection, because it does not identify the problem.
 """
 
 from __future__ import annotations
@@ -44,16 +45,16 @@ WHOLE_MEMBERS = "whole members"
 
 @dataclass(frozen=True)
 class Bug:
-    """A mutation of the core."""
+    """A planted bug and the kind of run that exposes it."""
 
     plant: Callable[[Patch], None]
     kind: str
-    """Of the runs that look for it; "whole members" = of the other simulator."""
+    """The kind of `Plan` for the core simulator, or `WHOLE_MEMBERS` for the full-stack simulator."""
     options: dict[str, Any] = field(default_factory=dict)
-    """For a run of whole members."""
+    """Keyword arguments for `ClusterTrial`; used only by the full-stack simulator."""
 
     def run(self, seed: int) -> None:
-        """Run one seed of the kind of run that looks for it."""
+        """Run one seed of the kind of run that exposes this bug."""
         if self.kind == WHOLE_MEMBERS:
             ClusterTrial(seed, **self.options).run()
         else:
@@ -68,6 +69,8 @@ BUGS: list[Bug] = []
 
 
 def shows_in(kind: str) -> Callable[[Callable[[Patch], None]], Callable[[Patch], None]]:
+    """Return a decorator that registers a bug in `BUGS`, with the kind of run that exposes it."""
+
     def note(plant: Callable[[Patch], None]) -> Callable[[Patch], None]:
         BUGS.append(Bug(plant, kind))
         return plant
@@ -431,7 +434,7 @@ def reads_are_answered_before_the_own_no_op(patch):
 
 
 def bugs_of_whole_members() -> list[Bug]:
-    """Those of the upper layers, which stand beside their test."""
+    """Return the bugs for the full-stack simulator, which are defined in test_stack_planted_bugs.py."""
     from tests.simulation import test_stack_planted_bugs as whole_members
 
     return [Bug(plant, WHOLE_MEMBERS, whole_members.KIND_OF_RUN.get(plant, {})) for plant in whole_members.BUGS]
@@ -439,23 +442,24 @@ def bugs_of_whole_members() -> list[Bug]:
 
 @dataclass(frozen=True)
 class Found:
-    """What became of a planted bug."""
+    """The result of searching for a planted bug."""
 
     seeds: int
-    """How many were run until it was found, or in vain."""
+    """Number of seeds that were run until the bug was detected or the search gave up."""
     seconds: float
     how: str | None
-    """The first line of what a checker said; None if none said anything."""
+    """The first line of the checker's message, or None if the bug was not detected."""
 
 
 def look_for(bug: Bug, seeds_max: int = SEEDS_MAX, *, by_effect: bool = False, first_seed: int = 0) -> Found:
-    """Plant the bug, run seeds until a checker or an assert of the core finds something, and take it out again.
+    """Plant the bug, run seeds until a checker or an assertion in the core detects it, and remove it again.
 
     Args:
-        bug: which.
-        seeds_max: how many seeds it may take.
-        by_effect: nobody watches the rules; only what comes of breaking one can be found.
-        first_seed: where to start; the seeds before it are tried last.
+        bug: The bug to plant.
+        seeds_max: Maximum number of seeds to run.
+        by_effect: Disable the checkers of the protocol rules, so that only a consequence of the bug can be
+            detected.
+        first_seed: The seed to try first. The search wraps around, so lower seeds are tried last.
     """
     began = time.monotonic()
     with Patch.context() as patch:

@@ -1,4 +1,4 @@
-"""Runs many seeds, in this process or in several, and keeps what came of each."""
+"""Runs many seeds, in this process or in a process pool, and collects their results."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ LAST_LINES = 15
 
 @dataclass(frozen=True)
 class Failure:
-    """A run that found something."""
+    """The exception that ended a failed run."""
 
     kind: str
-    """The exception's class."""
+    """Name of the exception's class."""
     text: str
 
     def is_like(self, other: Failure | None) -> bool:
-        """Whether it is the same thing, as far as its words say: numbers and members may differ."""
+        """Return True if both failures have the same type and the same leading words, ignoring numbers."""
         return other is not None and (self.kind, self._words()) == (other.kind, other._words())
 
     def _words(self) -> list[str]:
@@ -36,7 +36,7 @@ class Failure:
 
 @dataclass(frozen=True)
 class Run:
-    """One seed at one level, and what came of it."""
+    """The result of running one seed in one simulator."""
 
     level: str
     seed: int
@@ -47,12 +47,12 @@ class Run:
     happened: Counter[str]
 
     def command(self, variation: Variation) -> str:
-        """What repeats it exactly."""
+        """Return the command that replays this run exactly."""
         return f"python -m tests.simulation --level {self.level} --seed {self.seed}{variation.options()}"
 
 
 def run_seed(level: str, seed: int, variation: Variation) -> Run:
-    """Run one seed; whatever it raises is a finding."""
+    """Run one seed, recording any exception except KeyboardInterrupt as a failure."""
     began = time.monotonic()
     outcome = failure = None
     trial = LEVELS[level].make(seed, variation, None)
@@ -60,7 +60,7 @@ def run_seed(level: str, seed: int, variation: Variation) -> Run:
         outcome = trial.run()
     except KeyboardInterrupt:
         raise
-    except BaseException as error:  # `ProcessDied` is none that a server function could catch by mistake
+    except BaseException as error:  # `ProcessDied` is a BaseException, so server functions do not catch it
         failure = Failure(type(error).__name__, str(error))
     simulation = getattr(trial, "simulation", None)
     happened = getattr(simulation, "happened", Counter())
@@ -69,7 +69,7 @@ def run_seed(level: str, seed: int, variation: Variation) -> Run:
 
 
 def last_lines(level: str, seed: int, variation: Variation) -> list[str]:
-    """Run a seed again, for the last that happened in it."""
+    """Replay a seed and return the last lines of its trace."""
     lines: deque[str] = deque(maxlen=LAST_LINES)
     with suppress(Exception, ProcessDied):
         LEVELS[level].make(seed, variation, lines.append).run()
@@ -78,16 +78,16 @@ def last_lines(level: str, seed: int, variation: Variation) -> list[str]:
 
 @dataclass
 class Mixture:
-    """Which seed comes next: levels take turns so that each gets its share of the time."""
+    """Yields (level, seed) pairs, alternating between the simulators so that each gets an equal share of time."""
 
     levels: list[Level]
     seeds: range | None
-    """None = without end."""
+    """The seeds to run, or None to count up from `first` indefinitely."""
     first: int
     given_s: Counter[str] = field(default_factory=Counter)
     given: Counter[str] = field(default_factory=Counter)
     mean_s: dict[str, float] = field(default_factory=lambda: {"core": 0.3, "stack": 1.0})
-    """How long a run takes, as far as is known."""
+    """Moving average of the wall-clock time of one run, by level."""
 
     def __iter__(self) -> Iterator[tuple[str, int]]:
         while self.seeds is None or sum(self.given.values()) < len(self.seeds):
@@ -98,12 +98,12 @@ class Mixture:
             yield level.name, self.first + number if self.seeds is None else self.seeds[number]
 
     def finished(self, run: Run) -> None:
-        """Learn how long a run of this level takes."""
+        """Update the estimated duration of a run at this run's level."""
         self.mean_s[run.level] = 0.9 * self.mean_s[run.level] + 0.1 * run.wall_s
 
 
 def run_all(mixture: Mixture, variation: Variation, jobs: int, ends: float | None) -> Iterator[Run]:
-    """Run the seeds of a mixture and yield each as it is done; begin none after `ends` on the monotonic clock."""
+    """Run the seeds and yield each result as it completes. No run starts after the monotonic time `ends`."""
 
     def is_time_over() -> bool:
         return ends is not None and time.monotonic() >= ends

@@ -1,4 +1,4 @@
-"""Makes a failing run smaller while it fails in the same way: a shorter storm, less bad luck, fewer members."""
+"""Shrinks a failing run by shortening its fault phase, disabling faults and removing members."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ SECONDS_MIN = 0.5
 
 
 def smaller(level: str, seed: int, variation: Variation) -> Iterator[Variation]:
-    """Yield what is one step smaller, the largest steps first."""
+    """Yield the variations that are one step smaller than `variation`, trying large reductions first."""
     seconds = variation.seconds or LEVELS[level].stormy_s
     for part in SHORTER:
         if seconds * part >= SECONDS_MIN:
@@ -42,10 +42,10 @@ def shrink(
     say: Callable[[str], None],
     limit_s: float = 300.0,
 ) -> Variation:
-    """Return the smallest variation found in which the seed still fails in the same way.
+    """Return the smallest variation found that makes the seed fail in the same way.
 
-    Every smaller run draws its dice anew from there on, so a step that loses the failure may be one that only
-    shook it: steps are tried again after each success.
+    Any reduction changes the random choices that follow it, so it may hide the failure by accident. Rejected
+    reductions are therefore retried after each successful one.
     """
     best, ends, goes_on = start, time.monotonic() + limit_s, True
     while goes_on:

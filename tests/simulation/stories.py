@@ -1,4 +1,4 @@
-"""What the stories of whole members have in common: a quiet cluster, to which one thing happens."""
+"""Helpers for scenario tests ("stories"), which subject an idle simulated cluster to one specific event."""
 
 from __future__ import annotations
 
@@ -13,19 +13,19 @@ from failover.testing.simulation.example_game import ItemList
 from failover.testing.simulation.world import Program
 
 SETTLE_S = 2.0
-"""Enough for the members of a new cluster to get their votes."""
+"""Time for the members of a new cluster to become voters."""
 CALM_S = 6.0
-"""Enough for votes to be reassigned after a fault."""
+"""Time for the set of voters to be adjusted after a fault."""
 
 
 def quiet(**timing: float) -> Program:
-    """The guest list, and nobody who plays."""
+    """Return a program with the `ItemList` state machine and no workload. `timing` overrides `Timing` fields."""
     settings = Settings(timing=Timing(**timing))
     return Program(machine=ItemList, serve=None, play=None, settings=settings)
 
 
 def play(world: SimulatedCluster, players: int) -> list[Computer]:
-    """So many members, each with its vote; the first founded the cluster."""
+    """Start a cluster of `players` members and wait for it to settle. The first computer creates the cluster."""
     computers = [world.add_computer() for _ in range(players)]
     world.create_cluster()
     world.join_computers(computers[1:])
@@ -34,24 +34,24 @@ def play(world: SimulatedCluster, players: int) -> list[Computer]:
 
 
 def ask(computer: Computer, task: Any) -> list[Any]:
-    """Start it; what comes of it will be in the list."""
+    """Start `task(member)` on the computer, and return a list that will receive its result or exception."""
     results: list[Any] = []
     computer.process.run_task(task, results.append)
     return results
 
 
 def host_of(world: SimulatedCluster) -> Computer:
-    """Who hosts, within seconds."""
+    """Return the host's computer, waiting up to five simulated seconds for a host."""
     world.run_until(lambda: world.observer.host() is not None, 5.0)
     return world.observer.host().computer
 
 
 def log_of(computer: Computer) -> Log:
-    """Its process's log."""
+    """Return the Raft log of the member that runs on the computer."""
     return computer.process.node.engine._core.log
 
 
 def cut_off(world: SimulatedCluster, one: Computer, others: list[Computer]) -> None:
-    """Cut one off from the others, in both directions."""
+    """Partition `one` from `others`, in both directions."""
     world.network.cut |= {(one.number, other.number) for other in others}
     world.network.cut |= {(other.number, one.number) for other in others}

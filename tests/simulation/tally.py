@@ -1,4 +1,4 @@
-"""What many runs were worth: lines of progress, the table of faults, and the same as JSON."""
+"""Summarizes simulation runs as progress lines, a table of fault counts, and JSON."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ CONSOLE = Console(highlight=False, soft_wrap=True)
 
 @dataclass
 class Tally:
-    """Sums over all runs so far."""
+    """Totals over all completed runs."""
 
     variation: Variation
     began: float = field(default_factory=time.monotonic)
@@ -38,16 +38,16 @@ class Tally:
 
     @property
     def seeds(self) -> int:
-        """How many have run."""
+        """Number of completed runs."""
         return sum(self.runs.values())
 
     @property
     def wall_s(self) -> float:
-        """Since the beginning."""
+        """Wall-clock time since the tally was created."""
         return time.monotonic() - self.began
 
     def add(self, run: Run) -> None:
-        """Count one more."""
+        """Add a completed run to the totals."""
         self.runs[run.level] += 1
         self.happened[run.level] += run.happened
         self.simulated_s += run.simulated_s
@@ -59,7 +59,7 @@ class Tally:
             self.elected_s[run.level].append(run.outcome.elected_s)
 
     def progress(self) -> None:
-        """Say how far it is, every few seconds."""
+        """Print a progress line, at most once every `PROGRESS_EVERY_S`."""
         if self.wall_s - self._said < PROGRESS_EVERY_S:
             return
         self._said = self.wall_s
@@ -69,7 +69,7 @@ class Tally:
         )
 
     def missing(self) -> list[str]:
-        """What should have occurred in so many runs, and did not."""
+        """Return the events that should have occurred in this number of runs, but did not."""
         return [
             f"{level.name}: {what}"
             for level in LEVELS.values()
@@ -79,7 +79,7 @@ class Tally:
         ]
 
     def table(self) -> None:
-        """Print what happened how often, and the sums."""
+        """Print the event counts of each level, followed by the totals."""
         for name, number in self.runs.items():
             table = Table("what happened", "how often", "per run", title=f"{number} runs, {name}")
             for what, times in sorted(self.happened[name].items()):
@@ -95,7 +95,7 @@ class Tally:
         )
 
     def write(self, path: Path) -> None:
-        """Write the same as JSON."""
+        """Write the totals and the failures to a JSON file."""
         kinds = Counter(run.failure.kind for run in self.failures if run.failure is not None)
         document = {
             "seeds": self.seeds,
@@ -122,7 +122,7 @@ class Tally:
 
 
 def show_failure(run: Run, variation: Variation, lines: list[str]) -> None:
-    """Print what failed, what came just before, and how to see it again."""
+    """Print a failure, the trace lines that preceded it, and the command that replays it."""
     assert run.failure is not None
     CONSOLE.print(f"\n{run.level} seed {run.seed}: {run.failure.kind}", markup=False)
     for line in lines:
@@ -132,7 +132,7 @@ def show_failure(run: Run, variation: Variation, lines: list[str]) -> None:
 
 
 def show_planted() -> bool:
-    """Look for every planted bug and print the table; returns whether all were found."""
+    """Search for every planted bug, print a table of the results, and return True if all were detected."""
     table = Table("planted bug", "kind of run", "seeds", "s", "what a checker said")
     found: list[Found] = []
     bugs = [*BUGS, *bugs_of_whole_members()]
