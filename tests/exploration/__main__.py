@@ -66,7 +66,7 @@ def explore_all(models: list[Model], states_max: int | None, report: Report) -> 
         )
         report.states += found.states
         report.violations += found.broken is not None
-        extent = "all of it" if found.is_complete else "as far as the limit"
+        extent = "complete" if found.is_complete else "stopped at the limit"
         print(
             f"{model.name:10} {found.states:9,} states, depth {found.depth:2}, {extent}, {_speed(found)}",
             flush=True,
@@ -103,7 +103,7 @@ def story(name: str, states_max: int | None) -> int:
     if bug is None:
         search, found = explore(BY_NAME[name], states_max)
         if found.broken is None:
-            print(f"nothing is broken in {found.states:,} states")
+            print(f"no violation in {found.states:,} states")
             return 0
         print(*tell(search.cluster, found), sep="\n")
         return 1
@@ -120,12 +120,12 @@ def main() -> int:
     """Run the command and return its exit status."""
     parser = argparse.ArgumentParser(prog="python -m tests.exploration", description=__doc__)
     names = [*BY_NAME, *(bug.name for bug in PLANTED)]
-    parser.add_argument("--json", type=Path, metavar="FILE", help="write what was seen")
-    parser.add_argument("--model", choices=BY_NAME, help="only this one, without the planted bugs")
-    parser.add_argument("--states", type=int, metavar="N", help="limit for each search")
-    parser.add_argument("--planted", action="store_true", help="only the planted bugs")
+    parser.add_argument("--json", type=Path, metavar="FILE", help="write the results to this file")
+    parser.add_argument("--model", choices=BY_NAME, help="explore only this model, and skip the planted bugs")
+    parser.add_argument("--states", type=int, metavar="N", help="maximum number of states per search")
+    parser.add_argument("--planted", action="store_true", help="search only for the planted bugs")
     parser.add_argument(
-        "--story", choices=names, metavar="NAME", help="tell a planted bug, or a model's violation"
+        "--story", choices=names, metavar="NAME", help="print the counterexample for a planted bug or a model"
     )
     arguments = parser.parse_args()
     if arguments.story:

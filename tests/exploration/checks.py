@@ -94,7 +94,7 @@ def check(
     if now.is_acting:
         others = [name[other] for other, seen in enumerate(everybody) if seen.is_acting and other != place]
         if others:
-            broken = f"{name[place]} and {others[0]} host at the same instant"
+            broken = f"{name[place]} and {others[0]} are both hosts at the same instant"
     if now.log != was.log:
         broken = broken or _logs_match(everybody, place, name)
     if now.leads is not None and now.leads != was.leads:
@@ -118,7 +118,10 @@ def _logs_match(everybody: list[MemberHealth], place: int, name: list[str]) -> s
         for index in range(min(len(mine), len(seen.log)) - 1, -1, -1):
             if mine[index].term == seen.log[index].term:
                 if mine[: index + 1] != seen.log[: index + 1]:
-                    return f"the logs of {name[place]} and {name[other]} agree at {index + 1}, not before"
+                    return (
+                        f"the logs of {name[place]} and {name[other]} match at index {index + 1} but differ "
+                        "before it"
+                    )
                 break
     return None
 
@@ -128,14 +131,14 @@ def _leads(history: History, now: MemberHealth, place: int, name: list[str]) -> 
     assert now.leads is not None
     known = dict(history.leaders)
     if now.leads in known and known[now.leads] != place:
-        return history, f"{name[known[now.leads]]} and {name[place]} both lead term {now.leads}"
+        return history, f"{name[known[now.leads]]} and {name[place]} are both leaders of term {now.leads}"
     if now.leads in known:
-        return history, f"{name[place]} leads term {now.leads} a second time"
+        return history, f"{name[place]} became leader of term {now.leads} a second time"
     for entry, term in history.committed:
         if term < now.leads and (len(now.log) < entry.index or now.log[entry.index - 1] != entry):
             return (
                 history,
-                f"{name[place]} leads term {now.leads} without entry {entry.index}, which was committed",
+                f"{name[place]} became leader of term {now.leads} without committed entry {entry.index}",
             )
     return history._replace(leaders=tuple(sorted([*history.leaders, (now.leads, place)]))), None
 
@@ -148,7 +151,7 @@ def _commits(
     known = history.committed
     for entry, (agreed, _) in zip(now.log[: now.commit_index], known, strict=False):
         if entry != agreed:
-            return history, f"{name} takes another entry {entry.index} for committed than others did"
+            return history, f"{name} committed a different entry at index {entry.index} than other members did"
     if now.commit_index <= len(known):
         return history, None
     newest = now.log[now.commit_index - 1]
@@ -161,7 +164,7 @@ def _commits(
     # A membership change appended in this same step took effect only afterward, so the previous membership counts
     # too.
     if not any(membership.has_quorum(holders) for membership in memberships[-2:]):
-        return history, f"{name} commits entry {newest.index}, which only {len(holders)} disks hold"
+        return history, f"{name} committed entry {newest.index}, which is durable on only {len(holders)} disks"
     news = tuple((entry, now.term) for entry in now.log[len(known) : now.commit_index])
     return history._replace(committed=known + news), None
 
@@ -170,9 +173,9 @@ def _begins(history: History, now: MemberHealth, term: Term, me: MemberId) -> st
     """Check a new host session: it is the term's first, is not on a witness, and has all earlier commits."""
     name = me.decode()
     if now.membership is not None and me in now.membership.witnesses:
-        return f"{name} hosts, and is a witness"
+        return f"{name} is a witness but became host"
     if term in history.hosted:
-        return f"term {term} has a second tenure"
+        return f"a second host session started in term {term}"
     if any(entry.index > now.commit_index for entry, committed in history.committed if committed < term):
-        return f"{name} hosts without having applied all that was committed"
+        return f"{name} became host without having applied all committed entries"
     return None

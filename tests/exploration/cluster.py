@@ -210,7 +210,7 @@ class Cluster:
         try:
             outcome = member.act(done, self.model)
         except AssertionError as error:
-            step: Step | None = Step(before, (), None, f"the core's own assertion fails: {error!r}")
+            step: Step | None = Step(before, (), None, f"an assertion in the core failed: {error!r}")
         else:
             sent = self._datagrams(member.me, outcome.sent)
             after = self._state_number(member)

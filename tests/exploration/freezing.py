@@ -153,7 +153,7 @@ class Freezer:
         for name, is_time, _ in self._fields[cls]:
             if not is_time and name not in DURATIONS.get(cls.__name__, ()):
                 assert not _holds_floats(getattr(thing, name)), (
-                    f"{cls.__name__}.{name} is new: say in TIMES or DURATIONS what it is"
+                    f"float field {cls.__name__}.{name} is unknown; add it to TIMES or DURATIONS"
                 )
         return self._fields[cls]
 

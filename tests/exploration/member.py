@@ -259,7 +259,7 @@ class Member:
             for holder, until in self.promised.items():
                 if until > NOW:
                     whom = "itself" if core._state.voted_for == self.me else core._state.voted_for.decode()
-                    outcome.broken = f"votes for {whom} while its promise to {holder.leader.decode()} runs"
+                    outcome.broken = f"voted for {whom} before its promise to {holder.leader.decode()} expired"
 
     def _said(self, outcome: Outcome) -> list[Sent]:
         return outcome.sent + [said for _, waiting in self.pending for said in waiting]

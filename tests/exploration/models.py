@@ -13,7 +13,7 @@ def _set(*members: MemberId) -> frozenset[MemberId]:
 MODELS = (
     Model(
         name="pair",
-        about="two members, every message by itself, pre-votes too; elections from the founding on",
+        about="two members hold elections from cluster creation on, with pre-votes and one message per datagram",
         voters=(A, B),
         rates=((SLOW, FAST), (FAST, SLOW)),
         pre_votes=True,
@@ -25,7 +25,7 @@ MODELS = (
     ),
     Model(
         name="promises",
-        about="a leader asks for long and for short promises, in any order of messages, while others want to lead",
+        about="a leader requests long and short promises, delivered in any order, while other members campaign",
         timing=timing(promise_max_s=LONG_S, ceiling_first_s=LONG_S),
         asks_long=True,
         passive=(C,),
@@ -36,7 +36,7 @@ MODELS = (
     ),
     Model(
         name="deposed",
-        about="a host resigns or hears of a higher term, and its server function unwinds slowly",
+        about="a host resigns or learns of a higher term, and its server function is slow to stop",
         slow_function=True,
         bundled=True,
         budget={"resign": 1},
@@ -46,7 +46,7 @@ MODELS = (
     ),
     Model(
         name="release",
-        about="a host hands over, twice if it can; its server function unwinds slowly, and every word comes late",
+        about="up to two leadership transfers, with slow-stopping server functions and delayed messages",
         slow_function=True,
         bundled=True,
         budget={"hand over": 2},
@@ -56,7 +56,7 @@ MODELS = (
     ),
     Model(
         name="restart",
-        about="a member forgets what it promised, while the ceiling of its promises is being raised",
+        about="a member restarts and loses its promises while its promise ceiling is being raised",
         timing=timing(promise_max_s=LONG_S, ceiling_first_s=SHORT_S),
         slow_disks=(C,),
         crashing=(C,),
@@ -79,7 +79,7 @@ MODELS = (
     ),
     Model(
         name="relapse",
-        about="two hosts in a row crash, and voters restart without the commitments and promises that they had",
+        about="two hosts crash in a row, and voters restart without their exit commitments and promises",
         watchdogs=(A, B, C),
         bundled=True,
         budget={"crash": 2},
@@ -89,7 +89,7 @@ MODELS = (
     ),
     Model(
         name="log",
-        about="hosts append commands that reach some, and others lead",
+        about="hosts append commands that reach only some members, and then other members become leader",
         rates=((EXACT, FAST, FAST),),
         bundled=True,
         budget={"propose": 2},
@@ -99,7 +99,7 @@ MODELS = (
     ),
     Model(
         name="votes",
-        about="a member crashes with its vote half written",
+        about="a member crashes before its vote is durable",
         rates=((FAST, FAST, FAST),),
         slow_disks=(C,),
         crashing=(C,),
@@ -112,7 +112,7 @@ MODELS = (
     ),
     Model(
         name="disk",
-        about="a candidate crashes with its vote and its log half written, and stands again",
+        about="a candidate crashes before its vote and its log are durable, and campaigns again",
         rates=((EXACT, FAST, FAST),),
         slow_disks=(B,),
         crashing=(B,),
@@ -127,7 +127,7 @@ MODELS = (
     ),
     Model(
         name="joint",
-        about="a voter is replaced, added or removed while others want to lead",
+        about="a voter is replaced, added or removed while other members campaign",
         strangers=(D,),
         rates=((SLOW, FAST, FAST, FAST), (FAST, SLOW, SLOW, SLOW)),
         bundled=True,
@@ -139,7 +139,7 @@ MODELS = (
     ),
     Model(
         name="growing",
-        about="a cluster of one gets a second voter, which learns first, and loses it again",
+        about="a one-member cluster adds a learner, promotes it to voter, and removes it again",
         voters=(A,),
         strangers=(B,),
         rates=((SLOW, FAST), (FAST, SLOW)),
@@ -151,7 +151,7 @@ MODELS = (
     ),
     Model(
         name="witness",
-        about="one voter of three has no application: it votes and may lead, and hands over when it does",
+        about="one of three voters is a witness: it votes and may be elected, but then transfers leadership",
         witnesses=(C,),
         bundled=True,
         budget={"propose": 1, "crash": 1, "hand over": 1},

@@ -28,7 +28,7 @@ def elect(cluster: Cluster, first: int, candidate: int) -> int:
             return cluster.together(parts)
         parts = _done(cluster, parts, -1, "time")
         parts[-1] = cluster.history(cluster.histories[parts[-1]]._replace(ticks=0))  # not counted toward ticks_max
-    raise AssertionError("nobody was elected")
+    raise AssertionError(f"no host was elected within {TICKS_MAX} ticks")
 
 
 def _propose(cluster: Cluster, parts: Components, host: int, late: int) -> Components:

@@ -13,20 +13,20 @@ from tests.exploration.model import EXACT, TICK_S
 from tests.exploration.search import Found
 
 WORDS = {
-    "tick": "is called at its deadline",
-    "write": "finishes its oldest write",
-    "unwind": "says that its server function has unwound",
-    "crash": "crashes, and starts again from its disk",
+    "tick": "handles its expired timer",
+    "write": "completes its oldest write",
+    "unwind": "reports that its server function has stopped",
+    "crash": "crashes and restarts from its disk",
     "propose": "appends a command",
     "resign": "resigns",
-    "forge": "gets a forged exit notice",
+    "forge": "receives a forged exit notice",
 }
 
 
 def tell(cluster: Cluster, found: Found) -> Iterator[str]:
     """Yield the lines of the counterexample trace."""
     parts, ticks = cluster.apart(found.first), 0
-    yield f"At first (times in ticks of true time, {1000 * TICK_S:.0f} ms each):"
+    yield f"Initial state (times are in ticks of true time, {1000 * TICK_S:.0f} ms each):"
     yield from _members(cluster, parts, None)
     for number, (place, action) in enumerate(found.way, 1):
         with abstracted():
@@ -36,27 +36,27 @@ def tell(cluster: Cluster, found: Found) -> Iterator[str]:
         ticks += place < 0
         yield f"{number}. at {ticks}: {_happening(cluster, place, action)}"
         yield from _members(cluster, parts, before)
-    yield f"Broken: {found.broken}."
+    yield f"Violation: {found.broken}."
 
 
 def _happening(cluster: Cluster, place: int, number: int) -> str:
     action = cluster.actions[number]
     if place < 0:
-        return "time has moved on by one tick"
+        return "time advances by one tick"
     name = cluster.names[place].decode()
     if isinstance(action, Receive):
-        return f"{name} gets from {action.sender.decode()}: {' and '.join(map(_short, action.messages))}"
+        return f"{name} receives from {action.sender.decode()}: {' and '.join(map(_short, action.messages))}"
     return f"{name} {_doing(action)}"
 
 
 def _doing(action: Do) -> str:
     match action.what, action.arguments:
         case "hand over", (bytes() as to,):
-            return f"begins to hand over to {to.decode()}"
+            return f"starts a leadership transfer to {to.decode()}"
         case "change", (frozenset() as voters, frozenset() as learners):
             return f"changes the voters to {_names(voters)}, the learners to {_names(learners)}"
         case "ask", (float() as value,):
-            return f"asks for {'long' if value else 'short'} promises from now on"
+            return f"requests {'long' if value else 'short'} promises from now on"
     return WORDS[action.what]
 
 
@@ -81,14 +81,14 @@ def _members(cluster: Cluster, parts: Components, before: Components | None) -> 
 def _standing(member: Member) -> str:
     core, rate = member.core, member.tick_s / TICK_S
     said = [
-        f"{member.me.decode()} ({_clock(rate)}): {core.role.value} of term {core.term}",
+        f"{member.me.decode()} ({_clock(rate)}): {core.role.value} in term {core.term}",
         f"log {_terms([entry.term for entry in core.log.between(core.log.base_index, core.log.last_index)])}",
         f"commit {core.commit_index}",
     ]
     if core._state.voted_for is not None:
         said.append(f"voted for {core._state.voted_for.decode()}")
     if core.host_term is not None:
-        said.append("hosts")
+        said.append("is host")
     if member.function_until > NOW:
         said.append(f"may act for {_ticks(member.function_until, member)}")
     said += [
@@ -97,7 +97,7 @@ def _standing(member: Member) -> str:
         if until > NOW
     ]
     if member.pending:
-        said.append(f"{len(member.pending)} writes under way")
+        said.append(f"{len(member.pending)} pending writes")
     return ", ".join(said)
 
 
@@ -106,8 +106,8 @@ def _clock(rate: float) -> str:
 
 
 def _terms(terms: list[int]) -> str:
-    return "of terms " + " ".join(map(str, terms)) if terms else "empty"
+    return "with terms " + " ".join(map(str, terms)) if terms else "empty"
 
 
 def _ticks(until: float, member: Member) -> str:
-    return "ever" if until == math.inf else f"{until / member.tick_s:.2f} ticks"
+    return "unlimited time" if until == math.inf else f"{until / member.tick_s:.2f} ticks"

@@ -44,7 +44,7 @@ def test_a_planted_bug_is_found_and_told(name):
         search, found = find(bug, 3 * STATES_MAX)
         assert found.broken is not None
         lines = list(tell(search.cluster, found))
-    assert lines[-1] == f"Broken: {found.broken}."
+    assert lines[-1] == f"Violation: {found.broken}."
     assert sum(line[0].isdigit() for line in lines) == len(found.way)
 
 

@@ -44,7 +44,7 @@ def main() -> int:
                     show_smallest(run, variation)
             tally.progress()
     except KeyboardInterrupt:
-        CONSOLE.print("interrupted; until then:")
+        CONSOLE.print("interrupted; results so far:")
     tally.table()
     missing = tally.missing()
     for what in missing:
@@ -61,40 +61,44 @@ def parse() -> argparse.Namespace:
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("--seeds", help="how many, or A..B with both ends included (100)")
-    parser.add_argument("--seed", type=int, help="one seed")
-    parser.add_argument("--minutes", type=float, help="run new seeds for so long")
+    parser.add_argument("--seeds", help="number of seeds, or an inclusive range A..B (default: 100)")
+    parser.add_argument("--seed", type=int, help="run only this seed")
+    parser.add_argument("--minutes", type=float, help="keep running new seeds for this many minutes")
     parser.add_argument(
         "--level",
         choices=[*LEVELS, "both"],
-        help="cores alone, whole members, or both in turns (both; with --seed: core)",
+        help="simulate Raft cores, the full stack, or both alternately (default: both, or core with --seed)",
     )
-    parser.add_argument("--jobs", type=int, default=1, help="processes (1)")
-    parser.add_argument("--shrink", action="store_true", help="make each failing run smaller")
-    parser.add_argument("--json", type=Path, metavar="FILE", help="write the sums there")
-    parser.add_argument("--planted", action="store_true", help="look for planted bugs, to test the checkers")
-    parser.add_argument("--trace", action="store_true", help="print all that happens in one seed")
-    parser.add_argument("--from", dest="since", type=float, default=0.0, help="trace from this second on")
-    parser.add_argument("--seconds", type=float, help="of storm in each run")
-    parser.add_argument("--without", default="", help="strokes that never come, with commas between")
-    parser.add_argument("--calm", default="", help=f"of {', '.join(CALM)}: what is well")
+    parser.add_argument("--jobs", type=int, default=1, help="number of worker processes (default: 1)")
+    parser.add_argument("--shrink", action="store_true", help="reduce each failing run to a smaller one")
+    parser.add_argument("--json", type=Path, metavar="FILE", help="write the totals to this file")
+    parser.add_argument("--planted", action="store_true", help="test the checkers by planting known bugs")
+    parser.add_argument("--trace", action="store_true", help="print every event of one seed")
+    parser.add_argument(
+        "--from", dest="since", type=float, default=0.0, help="start the trace at this simulated second"
+    )
+    parser.add_argument("--seconds", type=float, help="length of the fault phase of each run")
+    parser.add_argument("--without", default="", help="comma-separated fault kinds to disable")
+    parser.add_argument(
+        "--calm", default="", help=f"comma-separated background faults to disable, from: {', '.join(CALM)}"
+    )
     parser.add_argument(
         "--calm-hours",
         metavar="N",
-        help="another thing: hours in which nothing fails but datagrams; --calm-hours 1 --help says more",
+        help="count spurious host migrations instead; see --calm-hours 1 --help",
     )
-    parser.add_argument("--members", type=int, help="how many there are at first, at most")
+    parser.add_argument("--members", type=int, help="maximum number of initial members")
     arguments = parser.parse_args()
     if arguments.level is None:
         arguments.level = "both" if arguments.seed is None else "core"
     if arguments.trace and arguments.seed is None:
-        parser.error("--trace shows one seed: give --seed too")
+        parser.error("--trace requires --seed")
     if arguments.trace and arguments.level == "both":
-        parser.error("--trace shows one level: give --level core or --level stack")
+        parser.error("--trace requires --level core or --level stack")
     known = {stroke for level in LEVELS.values() for stroke in level.strokes}
     for given, allowed in ((arguments.without, known), (arguments.calm, set(CALM))):
         if unknown := names(given) - allowed:
-            parser.error(f"no such thing: {', '.join(sorted(unknown))}; there are {', '.join(sorted(allowed))}")
+            parser.error(f"unknown fault: {', '.join(sorted(unknown))}; choose from {', '.join(sorted(allowed))}")
     return arguments
 
 
@@ -109,7 +113,7 @@ def chosen_seeds(arguments: argparse.Namespace) -> tuple[range | None, int]:
         return range(arguments.seed, arguments.seed + 1), 0
     if arguments.seeds is None and arguments.minutes is not None:
         first = random.SystemRandom().randrange(SEED_MAX // 1000) * 1000
-        CONSOLE.print(f"new seeds, from {first} on")
+        CONSOLE.print(f"running new seeds, starting at {first}")
         return None, first
     first_seed, dots, last_seed = (arguments.seeds or "100").partition("..")
     return (range(int(first_seed), int(last_seed) + 1) if dots else range(int(first_seed))), 0
@@ -136,7 +140,7 @@ def show_smallest(run: Run, variation: Variation) -> None:
     assert run.failure is not None
     smallest = shrink(run.level, run.seed, run.failure, start=variation, say=CONSOLE.print)
     again = run_seed(run.level, run.seed, smallest)
-    CONSOLE.print("the smallest:")
+    CONSOLE.print("smallest failing run:")
     show_failure(again, smallest, last_lines(run.level, run.seed, smallest))
 
 

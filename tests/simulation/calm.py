@@ -146,9 +146,9 @@ def report(calm: Calm, arguments: argparse.Namespace) -> int:
         if outcome.events:
             options = f"--calm-hours {hours / len(seeds):g} {calm.options()} --seed {outcome.seed}"
             print(f"  replay: python -m tests.simulation {options} --trace", flush=True)
-    summary = f"{calm.options()}: {changes} false host changes in {60 * hours:g} minutes, {requests} requests"
+    summary = f"{calm.options()}: {changes} spurious migrations in {60 * hours:g} minutes, {requests} requests"
     if failovers_s:
-        summary += f"; silent host replaced in {', '.join(f'{1000 * took_s:.0f}' for took_s in failovers_s)} ms"
+        summary += f"; failover took {', '.join(f'{1000 * took_s:.0f}' for took_s in failovers_s)} ms"
     print(summary, flush=True)
     return changes
 
@@ -180,15 +180,23 @@ def parse(words: list[str]) -> argparse.Namespace:
     )
     add = parser.add_argument
     add("--calm-hours", type=float, required=True, help="simulated hours for each profile")
-    add("--profile", type=str.lower, choices=[*PROFILES, "all"], help="each member's link (none)")
-    add("--members", type=int, default=4, help="(4)")
-    add("--settings", type=str.lower, choices=PRESETS, default="default", help="(default)")
-    add("--delay", type=float, default=0.0, metavar="MS", help="extra round-trip time (0)")
-    add("--jitter", type=float, default=0.0, metavar="MS", help="extra random delay each way, at most (0)")
-    add("--loss", type=float, default=0.0, metavar="PERCENT", help="extra loss each way (0)")
-    add("--silent-hosts", type=int, default=0, metavar="N", help="finally cut off the host N times, timing each")
-    add("--seed", type=int, default=0, help="the first seed; each further hour uses the next (0)")
-    add("--jobs", type=int, default=1, help="processes (1)")
+    add(
+        "--profile", type=str.lower, choices=[*PROFILES, "all"], help="link profile of each member (default: none)"
+    )
+    add("--members", type=int, default=4, help="cluster size (default: 4)")
+    add("--settings", type=str.lower, choices=PRESETS, default="default", help="settings preset")
+    add("--delay", type=float, default=0.0, metavar="MS", help="extra round-trip time (default: 0)")
+    add("--jitter", type=float, default=0.0, metavar="MS", help="maximum extra delay each way (default: 0)")
+    add("--loss", type=float, default=0.0, metavar="PERCENT", help="extra packet loss each way (default: 0)")
+    add(
+        "--silent-hosts",
+        type=int,
+        default=0,
+        metavar="N",
+        help="after the run, cut off the host N times and time each failover",
+    )
+    add("--seed", type=int, default=0, help="first seed; each further hour uses the next (default: 0)")
+    add("--jobs", type=int, default=1, help="number of worker processes (default: 1)")
     add("--trace", action="store_true", help="print every event of one seed")
     arguments = parser.parse_args(words)
     if arguments.members < 2:

@@ -474,7 +474,7 @@ def look_for(bug: Bug, seeds_max: int = SEEDS_MAX, *, by_effect: bool = False, f
             except NoProgress:
                 continue
             except (Violation, AssertionError) as found:
-                how = str(found).partition("\n")[0] or f"an assert of the core: {_where(found)}"
+                how = str(found).partition("\n")[0] or f"assertion failed in the core: {_where(found)}"
                 return Found(number + 1, time.monotonic() - began, how)
     return Found(seeds_max, time.monotonic() - began, None)
 

@@ -52,7 +52,7 @@ def shrink(
         goes_on = False
         for candidate in smaller(level, seed, best):
             if time.monotonic() > ends:
-                say("no more time for shrinking")
+                say("shrinking stopped at its time limit")
                 return best
             run = run_seed(level, seed, candidate)
             if failure.is_like(run.failure):

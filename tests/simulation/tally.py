@@ -81,16 +81,18 @@ class Tally:
     def table(self) -> None:
         """Print the event counts of each level, followed by the totals."""
         for name, number in self.runs.items():
-            table = Table("what happened", "how often", "per run", title=f"{number} runs, {name}")
+            table = Table("event", "count", "per run", title=f"{number} runs, {name}")
             for what, times in sorted(self.happened[name].items()):
                 table.add_row(what, str(times), f"{times / number:.2f}")
             CONSOLE.print(table)
             if elected := sorted(self.elected_s[name]):
                 middle, late = elected[len(elected) // 2], elected[len(elected) * 99 // 100]
-                CONSOLE.print(f"elected: p50 {middle:.3f} s, p99 {late:.3f} s, longest {elected[-1]:.3f} s")
+                CONSOLE.print(
+                    f"time to elect a host: p50 {middle:.3f} s, p99 {late:.3f} s, longest {elected[-1]:.3f} s"
+                )
         CONSOLE.print(
             f"{self.seeds} seeds in {self.wall_s:.0f} s, {self.simulated_s / 3600:.2f} simulated hours, "
-            f"{self.simulated_s / self.wall_s:.0f} simulated s per s, {self.tenures} tenures, "
+            f"{self.simulated_s / self.wall_s:.0f} simulated s per s, {self.tenures} host sessions, "
             f"{self.committed} committed, {len(self.failures)} failed"
         )
 
@@ -133,7 +135,7 @@ def show_failure(run: Run, variation: Variation, lines: list[str]) -> None:
 
 def show_planted() -> bool:
     """Search for every planted bug, print a table of the results, and return True if all were detected."""
-    table = Table("planted bug", "kind of run", "seeds", "s", "what a checker said")
+    table = Table("planted bug", "kind of run", "seeds", "seconds", "checker message")
     found: list[Found] = []
     bugs = [*BUGS, *bugs_of_whole_members()]
     for bug in bugs:
