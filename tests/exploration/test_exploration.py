@@ -31,14 +31,14 @@ NEAR = (
 
 @pytest.mark.parametrize("model", MODELS, ids=lambda model: model.name)
 @pytest.mark.parametrize("states", [2_000, *long(STATES_MAX)])
-def test_nothing_is_broken_near_the_beginning(model, states):
+def test_no_guarantee_is_violated_in_the_first_states(model, states):
     search, found = explore(model, states)
     assert found.broken is None, "\n".join(tell(search.cluster, found))
     assert found.is_complete or found.states >= states
 
 
 @pytest.mark.parametrize("name", NEAR)
-def test_a_planted_bug_is_found_and_told(name):
+def test_a_planted_bug_is_found_and_its_trace_is_printed(name):
     bug = next(bug for bug in PLANTED if bug.name == name)
     with bug.plant():
         search, found = find(bug, 3 * STATES_MAX)
@@ -48,7 +48,7 @@ def test_a_planted_bug_is_found_and_told(name):
     assert sum(line[0].isdigit() for line in lines) == len(found.way)
 
 
-def test_a_way_that_is_found_is_a_shortest_one():
+def test_a_counterexample_is_as_short_as_possible():
     _, found = explore(BY_NAME["growing"], STATES_MAX)
     bug = next(bug for bug in PLANTED if bug.name == "restart_forgets_promises")
     _, first = find(bug, 1_000)
@@ -56,6 +56,6 @@ def test_a_way_that_is_found_is_a_shortest_one():
     assert found.broken is None
 
 
-def test_a_search_gives_the_same_each_time():
+def test_the_search_is_deterministic():
     runs = [explore(BY_NAME["release"], 3_000)[1] for _ in range(2)]
     assert runs[0].levels == runs[1].levels
