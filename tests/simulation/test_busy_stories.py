@@ -1,4 +1,4 @@
-"""Stories of members whose game keeps their own thread busy: nobody left, so nothing changes."""
+"""Scenarios in which the game blocks a member's thread. A short block must not cause a host migration."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_a_request_is_answered_as_soon_as_the_host_is_free_again():
 
 
 def test_busy_members_store_and_accept():
-    """What the host proposes needs one of them; both apply it later."""
+    """A commit needs one of the two busy followers. Both apply the entry after they become free."""
     with SimulatedCluster("stores", quiet()) as world:
         computers = play(world, 3)
         host = host_of(world)

@@ -1,4 +1,4 @@
-"""No member crashes or leaves, so the host must not change (`python -m tests.simulation --calm-hours 1`)."""
+"""Without crashes or departures, the host must not change (see `python -m tests.simulation --calm-hours 1`)."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def test_the_host_is_kept_although_a_tenth_of_all_round_trips_fails():
 
 
 def test_commits_take_little_more_than_a_round_trip_though_datagrams_are_lost():
-    """Four members 40 ms apart, 2 % lost each way, 80 commits a second: p50 under 1.3 round trips, p99 under 3."""
+    """With a 40 ms RTT, 2 % loss each way and 80 commits/s, p50 is under 1.3 round trips and p99 is under 3."""
     round_trip_s = 0.040
     took_s: list[float] = []
 

@@ -1,4 +1,4 @@
-"""The command `python -m tests.simulation`: what it prints, writes and returns."""
+"""The output, JSON file and exit status of `python -m tests.simulation`."""
 
 from __future__ import annotations
 

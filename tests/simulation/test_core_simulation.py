@@ -1,4 +1,4 @@
-"""The core under seeded faults. More seeds by hand: `python -m tests.simulation --seeds 0..9999`."""
+"""The Raft core under seeded random faults. To run more seeds: `python -m tests.simulation --seeds 0..9999`."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ ROOT = Path(__file__).parents[2]
 SEEDS = range(24)
 PER_TEST = 8
 RARE_SEEDS = (113, 221)
-"""In one run of a hundred a host is deposed by a higher term; these are two such."""
+"""Seeds in which a higher term deposes a host, which happens in only about one run in a hundred."""
 
 EXERCISED = (
     "proposed",
@@ -63,7 +63,7 @@ EXERCISED = (
 )
 
 outcomes: dict[int, TrialResult] = {}
-pytestmark = pytest.mark.xdist_group("core")  # one process, for the outcomes
+pytestmark = pytest.mark.xdist_group("core")  # run in one process to share the cached outcomes
 
 
 def run(seed: int) -> TrialResult:
@@ -101,7 +101,7 @@ def test_elections_take_as_long_as_promises_not_longer():
 
 @pytest.mark.parametrize("voters", [2, 3, 5])
 def test_members_that_are_far_apart_elect_a_host_that_stays_whatever_their_settings(voters):
-    """With the settings for a LAN and round trips of 400 ms, rounds were over before the answers came."""
+    """With LAN timings and round trips of up to 400 ms, a round can time out before its responses arrive."""
     far = CoreSimulation(1, voters, timing=Timing(), faults=Faults(delay_s=(0.15, 0.2)))
     far.run(30)
     host = far.host()
@@ -111,7 +111,7 @@ def test_members_that_are_far_apart_elect_a_host_that_stays_whatever_their_setti
 
 
 def test_slow_disks_everywhere_do_not_drive_the_host_around():
-    """Each leader's disk looks bad to itself, and the next one's is no better."""
+    """Each leader sees that its own disk is slow, but a successor's disk would be no faster."""
     committed = 0
     for seed in range(4):
         slow = CoreSimulation(seed, 3, timing=Timing(), faults=Faults(disk_s=(0.1, 0.3)))
@@ -125,7 +125,7 @@ def test_slow_disks_everywhere_do_not_drive_the_host_around():
 
 
 def test_the_same_seed_gives_the_same_run_in_another_process():
-    """Another PYTHONHASHSEED orders sets of ids otherwise; a run must not notice."""
+    """A different PYTHONHASHSEED changes the iteration order of sets of IDs, which must not affect the run."""
     script = (
         "from tests.core_simulation.trial import Trial; print([Trial(seed).run().digest for seed in (1, 4, 10)])"
     )

@@ -1,4 +1,4 @@
-"""The ways in which a host leaves, with whole members and the default settings."""
+"""Scenarios in which a member quits, sleeps, crashes or loses power, with the default settings."""
 
 from __future__ import annotations
 

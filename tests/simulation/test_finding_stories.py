@@ -1,4 +1,4 @@
-"""Whole members in virtual time that all moved while they were apart, and how they find each other again."""
+"""Scenarios in which members change addresses while disconnected, and find each other through mDNS or DNS."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def world_with_lan(seed: int) -> SimulatedCluster:
 
 
 def all_move(world: SimulatedCluster, computers: list[Computer]) -> None:
-    """Everybody packs up, and comes back somewhere else."""
+    """Close every member, then restart each one at a new address."""
     for computer in computers:
         computer.process.close()
     world.run(3.0)
@@ -73,7 +73,7 @@ def test_a_member_that_comes_back_elsewhere_while_the_others_play_on_is_found():
         mover, others = computers[2], computers[:2]
         mover.process.close()
         world.run(2.0)
-        for other in others:  # they move as well, one after the other, and he knows neither
+        for other in others:  # the others move too, one at a time, to addresses that the mover does not know
             other.process.close()
             world.run(0.5)
             other.address = world.network.new_address()
@@ -93,7 +93,7 @@ def heard_by(computer: Computer) -> list[MemberId]:
 
 
 def test_lists_of_addresses_hammer_no_victim():
-    """A holder of a leaked ticket claims, four times a second, that the missing member is at a victim's."""
+    """An attacker with a leaked ticket announces a victim's address for the missing member four times a second."""
     with world_with_lan(3) as world:
         computers = play(world, 2)
         one, other = computers
@@ -125,11 +125,11 @@ def test_lists_of_addresses_hammer_no_victim():
         world.run_until(lambda: len(heard_by(one)) == 1, 20.0)
 
 
-# Addresses that people give, and names of machines.
+# Configured addresses and DNS names.
 
 
 def put_up(world: SimulatedCluster, players: int, given: list[str]) -> list[Computer]:
-    """As `play`, but the first computer's owner gave addresses for it."""
+    """Start a cluster like `play`, with `given` as the first computer's advertised addresses."""
     computers = [world.add_computer() for _ in range(players)]
     computers[0].advertised_addresses = tuple(given)
     world.create_cluster()
@@ -201,7 +201,7 @@ def test_a_ticket_of_nothing_but_unknown_names_gets_one_clear_line():
 
 
 def test_names_of_one_member_cost_the_name_server_little():
-    """Address lists used to hammer a victim: here the victim would be a name server."""
+    """A member must not be able to flood a DNS server by advertising many names."""
     with SimulatedCluster(8, quiet()) as world:
         computers = put_up(world, 2, [])
         book = computers[0].process.node.directory.names

@@ -1,4 +1,4 @@
-"""Policy may affect availability, but never safety: with random advice, no safety checker may object."""
+"""Policy may affect availability but never safety: even with a random policy, no safety checker may fail."""
 
 import random
 

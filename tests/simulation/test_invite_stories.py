@@ -1,4 +1,4 @@
-"""Stories of newcomers: who gets in with a ticket, once and no more, whatever happens to the hosts meanwhile."""
+"""Scenarios for joining: ticket limits, expiry and manual approval must hold even across host migrations."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ from tests.simulation.test_secrets_stories import directory_of, epochs, newcomer
 
 
 def ticket_of(world: SimulatedCluster, computer: Computer, **options: Any) -> str:
-    """It invites."""
+    """Create an invite on the computer and return its ticket."""
     tickets = ask(computer, lambda member: member.invite(**options))
     world.run_until(lambda: tickets, 5.0)
     return tickets[0]
 
 
 def knocks(world: SimulatedCluster, ticket: str) -> Computer:
-    """Somebody begins to join with it."""
+    """Start a new computer that tries to join with the ticket."""
     newcomer = world.add_computer()
     newcomer.ticket = ticket
     newcomer.start()
@@ -32,13 +32,13 @@ def knocks(world: SimulatedCluster, ticket: str) -> Computer:
 
 
 def came_in(world: SimulatedCluster, newcomer: Computer, limit_s: float = 40.0) -> bool:
-    """How it ends."""
+    """Wait until the join attempt ends, and return True if it succeeded."""
     world.run_until(lambda: newcomer.is_open or newcomer.process is None, limit_s)
     return newcomer.is_open
 
 
 def through(ticket: str, computer: Computer) -> str:
-    """The same ticket with this contact alone."""
+    """Return a copy of the ticket with this computer as its only contact."""
     return replace(Ticket.parse(ticket), contacts=(Contact(computer.member, (computer.address,)),)).text()
 
 
@@ -85,7 +85,7 @@ def test_who_holds_the_ticket_of_a_closed_invite_gets_no_answer(how):
             world.run_until(lambda: closed, 2.0)
         else:
             remove(world, ada, cid)
-        world.run(0.2)  # the others hear it with the next heartbeat
+        world.run(0.2)  # the other members learn of the commit with the next heartbeat
         late = knocks(world, ticket)
         heard = []
         late.process.socket.receive_nowait = lambda real=late.process.socket.receive_nowait: (
@@ -115,7 +115,7 @@ def test_a_ticket_whose_gate_was_changed_since_is_good_for_four_epochs():
 
 
 def test_a_removed_member_does_not_come_back_under_a_new_name_with_an_invite_that_it_knew():
-    """It writes itself a ticket of what it had, for itself as it is and for a fresh identity."""
+    """The removed member builds a ticket from an invite in its own copy of the state."""
     with SimulatedCluster("knew an invite", quiet()) as world:
         ada, ben, dan = play(world, 3)
         ticket_of(world, ada, uses=8, expires_s=0)
@@ -133,20 +133,20 @@ def test_a_removed_member_does_not_come_back_under_a_new_name_with_an_invite_tha
 
 
 def asks_of(world: SimulatedCluster, computer: Computer) -> list[JoinRequested]:
-    """What its application was asked up to now."""
+    """Return all `JoinRequested` events that the computer's application has received so far."""
     found = computer.__dict__.setdefault("asked", [])
     found += [event for event in computer.process.member.poll() if isinstance(event, JoinRequested)]
     return found
 
 
 def confirms(**options: Any) -> Any:
-    """The guest list, whose hosts ask about joiners."""
+    """Return an idle program that requires the host to approve each joiner."""
     program = quiet()
     return replace(program, settings=replace(program.settings, confirm_identity=True, **options))
 
 
 def let_in(computer: Computer, joiner: JoinRequested) -> None:
-    """Its player clicks yes."""
+    """Approve the joiner on this computer."""
 
     async def admit(member: Any) -> None:
         member.admit(joiner.member)
@@ -155,7 +155,7 @@ def let_in(computer: Computer, joiner: JoinRequested) -> None:
 
 
 def played_with_confirmation(world: SimulatedCluster, players: int) -> list[Computer]:
-    """As `play`, by a founder who says yes to all."""
+    """Start a cluster like `play`, with the first member approving every joiner."""
     computers = [world.add_computer() for _ in range(players)]
     world.create_cluster()
     tickets = ask(computers[0], lambda member: member.invite(uses=64))

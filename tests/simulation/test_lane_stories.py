@@ -1,4 +1,4 @@
-"""Stories of whole members with the unreliable lane: positions are of one host after the other, never of both."""
+"""Scenarios for unreliable messages: a member must never receive an old host's messages after a new host's."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ TICK_S = 1 / 60
 
 
 def program(heard):
-    """The host tells all where everybody is; everybody notes what it hears."""
+    """Return a program in which the host and all members broadcast every tick. `heard` collects what arrives."""
 
     async def serve(host):
         async with trio.open_nursery() as nursery:
@@ -42,7 +42,7 @@ def program(heard):
 
 
 def check(heard):
-    """Epochs only rise, and in each of them one member spoke as host."""
+    """Check that received epochs never decrease, and that each epoch has only one sender acting as host."""
     hosts = defaultdict(set)
     for items in heard.values():
         terms = [item.epoch.term for item in items]
@@ -57,7 +57,7 @@ def check(heard):
 
 @pytest.mark.parametrize("migrations", [3, *long(12)])
 def test_positions_of_a_deposed_host_never_overwrite_those_of_the_new_one(migrations):
-    """What it sent is on its way for up to two seconds, and it goes on sending when it is back."""
+    """The old host's messages are delayed by up to two seconds, and it keeps sending after it reconnects."""
     heard = defaultdict(list)
     link = Link(delay_s=(0.0005, 0.01), late=0.05, late_s=2.0, loss=0.02, double=0.05)
     with SimulatedCluster("positions", program(heard), link=link, clock_rates=(0.9, 1.1)) as world:

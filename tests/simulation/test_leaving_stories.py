@@ -1,4 +1,4 @@
-"""Stories of members that leave, or are removed, while something goes wrong at that very moment."""
+"""Scenarios in which a fault occurs just as a member leaves or is removed."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.simulation.stories import ask, cut_off, host_of, log_of, play, quiet
 
 
 def leaving_of_two(world: SimulatedCluster) -> tuple[Computer, Computer]:
-    """Two play, and the one that does not host leaves."""
+    """Start a two-member cluster, and make the member that is not the host start leaving."""
     ada, ben = (world.add_computer(disk_s=(0.01, 0.02)) for _ in range(2))
     world.create_cluster()
     world.join_computers([ben])
@@ -29,7 +29,9 @@ def leaving_of_two(world: SimulatedCluster) -> tuple[Computer, Computer]:
 
 
 def test_who_leaves_is_there_until_the_others_need_it_no_more_though_the_host_crashes_at_that_moment():
-    """Seed 547552181: both have the entry that ends its vote, and nobody's disk the one after it."""
+    """From seed 547552181: both members have the entry that demotes the leaver, but the next is on neither
+    disk.
+    """
     with SimulatedCluster("crash at a farewell", quiet()) as world:
         ada, ben = leaving_of_two(world)
         world.run_until(lambda: log_of(ada).membership.voters == {ada.member}, 5.0)
@@ -74,7 +76,7 @@ def test_who_was_out_of_reach_at_its_removal_hears_of_it_when_it_is_back(moment)
 
 
 def test_of_two_who_leave_at_once_one_leaves_and_the_other_hears_that_it_is_the_last():
-    """They handed the host to and fro, thousands of times, and nobody left."""
+    """The two members must not keep transferring leadership back and forth without either of them leaving."""
     with SimulatedCluster("both leave", quiet()) as world:
         players = play(world, 2)
         tenures = world.observer.one_host_session.tenures
@@ -89,7 +91,9 @@ def test_of_two_who_leave_at_once_one_leaves_and_the_other_hears_that_it_is_the_
 
 @pytest.mark.parametrize("who", ["host", "other"])
 def test_somebody_leaves_three_of_whom_one_is_away(who):
-    """Without the two of them no majority of the old voters is left: the vote goes first, then the member."""
+    """The one remaining voter is not a majority of the old voters, so the leaver is demoted before it is
+    removed.
+    """
     with SimulatedCluster(f"{who} leaves, one away", quiet()) as world:
         players = play(world, 3)
         away, other = (player for player in players if player is not host_of(world))
@@ -104,7 +108,9 @@ def test_somebody_leaves_three_of_whom_one_is_away(who):
 
 
 def test_nobody_is_told_that_it_left_by_one_that_lags_behind():
-    """Ben was away while cid and dan came, and goes through a log in which dan is not a member yet. Dan asks."""
+    """Ben was offline when Cid and Dan joined. Dan queries Ben while Ben's log does not yet list Dan as a
+    member.
+    """
     with SimulatedCluster("lags behind", quiet()) as world:
         ada, ben, cid, dan = (world.add_computer() for _ in range(4))
         world.create_cluster()
@@ -131,7 +137,7 @@ def test_nobody_is_told_that_it_left_by_one_that_lags_behind():
 
 
 def speaks_as_leader(process: Process, to: list[Computer], log: Log, term: Term) -> None:
-    """A removed member whose program does not go says that it leads, and appends a membership of its own."""
+    """Make a removed member that is still running claim leadership and append its own membership."""
     mine = Membership(frozenset({process.node.context.me}), outgoing=log.membership.voters)
     entry = Entry(LogIndex(log.last_index + 1), term, b"", mine)
     append = AppendEntries(term, log.last_index, log.last_term, (entry,), LogIndex(log.last_index))
@@ -180,8 +186,10 @@ def test_who_came_and_went_long_ago_is_not_looked_for_after_a_restart():
 
 
 def test_who_was_removed_does_not_come_back_under_the_same_identity():
-    """Admitted, it died before its note was written, and was removed. Were it admitted again, those who lag behind
-    would take it for removed, and tell it so."""
+    """The joiner is admitted, crashes before it stores the admission, and is removed.
+
+    If it were admitted again, lagging members would still consider it removed and send it a removal notice.
+    """
     with SimulatedCluster("back again", quiet()) as world:
         ada, ben = play(world, 2)
         tickets = ask(ada, lambda member: member.invite(uses=4))
@@ -196,7 +204,7 @@ def test_who_was_removed_does_not_come_back_under_the_same_identity():
         removed = ask(ada, lambda member: member.remove(admitted))
         world.run_until(lambda: removed, 5.0)
         eve.is_gone = False
-        newer = ask(ada, lambda member: member.invite())  # its removal closed all that were open
+        newer = ask(ada, lambda member: member.invite())  # the removal closed all open invites
         world.run_until(lambda: newer, 5.0)
         eve.ticket = newer[0]
         eve.start()
@@ -243,7 +251,7 @@ def test_a_second_click_on_leave_outlives_the_first():
 
 
 def test_the_note_of_an_address_is_newer_than_the_directory_of_a_snapshot():
-    """Ben moved and everybody knows; both crash, and ada comes back elsewhere: it must look where ben is now."""
+    """Ben moves, both members crash, and Ada restarts at a new address. Ada must contact Ben's new address."""
     with SimulatedCluster("noted", quiet(snapshot_entries=30, kept_entries=0)) as world:
         ada, ben = play(world, 2)
         while log_of(ada).snapshot_index == 0:

@@ -1,4 +1,4 @@
-"""The ready machines on simulated computers, while all goes wrong that can."""
+"""The built-in dictionary and queue state machines in a simulated cluster under random faults."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ from tests.tiers import long
 SETTINGS = failover.Settings(timing=failover.Timing(snapshot_entries=40, kept_entries=5))
 SECONDS = [10, *long(25)]
 SEED = 0
-"""It runs twice, as the first of every simulation: notes are sets, in which the second run is no news."""
+"""`simulate` runs its first seed twice. The workloads record results in sets, so the repeat adds nothing."""
 
 
 class Bank:
-    """Members pay each other, and number what they do; nobody may lose money, or get a number twice."""
+    """A workload of numbered transfers between accounts. Money must be conserved, and numbers must be unique."""
 
     def __init__(self) -> None:
         self.known: set[tuple[int, bytes]] = set()
@@ -72,13 +72,13 @@ def test_no_payment_is_lost_doubled_or_half_done(seconds):
 
 
 class Office:
-    """Members put jobs and do them; each is done once at most, and is done or still there in the end."""
+    """A workload of queued jobs. Each job must be completed at most once, or still be queued at the end."""
 
     def __init__(self) -> None:
         self.put: set[int] = set()
         self.given: set[tuple[int, bytes]] = set()
         self.asked: set[int] = set()
-        """Somebody began to say that it is done."""
+        """Jobs for which a worker called `done()`, whatever the outcome."""
         self.done: set[tuple[int, bytes]] = set()
 
     async def play(self, member: failover.Member, dice: random.Random) -> None:

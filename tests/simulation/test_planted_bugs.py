@@ -1,4 +1,4 @@
-"""The checkers are tested too: they find each planted bug. As a table: `python -m tests.simulation --planted`."""
+"""The checkers must detect every planted bug. `python -m tests.simulation --planted` prints a table."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.simulation.planted import BUGS, SEEDS_MAX, look_for
 from tests.tiers import long
 
 LUCKY_SEEDS = {"early_appends_outlive_their_term": 40}
-"""Where to start for bugs that few seeds expose. A stale entry makes the search longer, but cannot fail it."""
+"""First seed to try for bugs that few seeds expose. A stale entry slows the search, but cannot make it fail."""
 
 
 @pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.name)
@@ -36,7 +36,7 @@ BY_EFFECT = (
 @pytest.mark.long
 @pytest.mark.parametrize("name", BY_EFFECT)
 def test_runs_that_look_for_a_bug_show_what_comes_of_it(name):
-    """Two hosts, two leaders of a term, a committed entry lost: where nobody watches the rule that was broken."""
+    """The bug must lead to two hosts, two leaders in one term, or a lost committed entry."""
     (bug,) = (bug for bug in BUGS if bug.name == name)
     found = look_for(bug, by_effect=True)
     assert found.how is not None, f"not within {SEEDS_MAX} seeds"
@@ -48,7 +48,7 @@ def test_there_are_bugs_of_every_kind_of_run():
 
 
 def test_a_bug_is_gone_after_it_was_looked_for():
-    """Else all that follows would run with it."""
+    """Otherwise, all later tests would run with the bug."""
     before = {name: getattr(Core, name) for name in dir(Core)}
     for bug in BUGS:
         look_for(bug, seeds_max=0)

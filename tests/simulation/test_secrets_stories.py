@@ -1,4 +1,4 @@
-"""Stories of the secrets that members share: who goes takes them along, and they are good for nothing any more."""
+"""Scenarios for rotating the cluster's secrets, which makes a departed member's copy useless."""
 
 from __future__ import annotations
 
@@ -20,17 +20,17 @@ from tests.simulation.stories import ask, cut_off, host_of, log_of, play, quiet
 
 
 def directory_of(computer: Computer) -> ClusterInfo:
-    """What it knows of the cluster."""
+    """Return the cluster information in the member's replicated state."""
     return computer.process.node.replica.cluster_info
 
 
 def epochs(computer: Computer) -> list[int]:
-    """Those whose secrets it uses, newest first."""
+    """Return the versions of the secrets that the member uses, newest first."""
     return [each.version for each in computer.process.node.engine._peers._context.secrets]
 
 
 def epochs_in_log(process: Process) -> list[int]:
-    """Those whose secrets ever came to its log."""
+    """Return the versions of all `NewSecrets` actions in the process's log."""
     log = process.node.engine._core.log
     records = [
         RECORDS.decode_untrusted(e.command) for e in log.between(log.base_index, log.last_index) if e.command
@@ -40,7 +40,7 @@ def epochs_in_log(process: Process) -> list[int]:
 
 
 def remove(world: SimulatedCluster, by: Computer, gone: Computer) -> None:
-    """Have it done, and the secrets changed."""
+    """Remove a member and wait until the secrets have been rotated."""
     before = directory_of(by).secrets[0].version
     results = ask(by, lambda member: member.remove(gone.member))
     world.run_until(lambda: results, 10.0)
@@ -49,13 +49,13 @@ def remove(world: SimulatedCluster, by: Computer, gone: Computer) -> None:
 
 
 def forget_channels(one: Computer, others: list[Computer]) -> None:
-    """As time does: only a new handshake helps."""
+    """Close the encrypted channels between `one` and `others`, as if they had expired, to force new handshakes."""
     for here, there in [(one, other) for other in others] + [(other, one) for other in others]:
         here.process.node.engine._peers._members[there.member].channels.close()
 
 
 def newcomers(world: SimulatedCluster, count: int) -> list[Computer]:
-    """So many more members."""
+    """Add `count` members to the cluster."""
     found = [world.add_computer() for _ in range(count)]
     world.join_computers(found)
     return found
@@ -135,7 +135,7 @@ def test_the_epoch_that_is_due_begins_though_the_host_crashes_at_that_moment(mom
 
 
 def test_who_slept_through_too_many_departures_gets_back_with_a_new_ticket(caplog):
-    """Nobody answers what it knows, and it says so; with a ticket of today it is the member that it was."""
+    """The member logs that its stale secrets get no response. With a current ticket, it keeps its identity."""
     caplog.set_level(logging.INFO, "failover")
     with SimulatedCluster("slept too long", quiet()) as world:
         ada, ben, cid = play(world, 3)
@@ -145,7 +145,7 @@ def test_who_slept_through_too_many_departures_gets_back_with_a_new_ticket(caplo
         world.run(3.0)
         for other in others:
             remove(world, ada, other)
-        world.run(0.5)  # for a moment ben is behind, and would still answer
+        world.run(0.5)  # Ben lags briefly, and would still accept the old secrets
         cid.ticket = None
         cid.start()
         world.run(11.0)
@@ -181,7 +181,7 @@ def test_a_ticket_of_old_times_keeps_no_member_from_coming_back():
 
 
 def test_who_was_removed_is_no_member_to_one_that_restarts_with_an_old_snapshot():
-    """Its directory is that of the snapshot, with the one that was removed and an invite; its log knows better."""
+    """The snapshot still contains the removed member and an open invite, but the log has the later removal."""
     with SimulatedCluster("old snapshot", quiet(snapshot_entries=60, kept_entries=0)) as world:
         ada, ben, dan = play(world, 3)
         tickets = ask(ada, lambda member: member.invite(uses=8))
@@ -189,9 +189,9 @@ def test_who_was_removed_is_no_member_to_one_that_restarts_with_an_old_snapshot(
         while log_of(ben).snapshot_index == 0:
             ask(ada, lambda member: member.request(b"x"))
             world.run(0.05)
-        dan.process.node.engine.listener._on_removed = lambda index: None  # its program does not go
+        dan.process.node.engine.listener._on_removed = lambda index: None  # the removed member keeps running
         remove(world, ada, dan)
-        (eve,) = newcomers(world, 1)  # so that no doubt is left about the change before
+        (eve,) = newcomers(world, 1)  # a later change proves that the removal was committed
         world.run(1.0)
         for computer in (ada, ben, eve):
             computer.crash()

@@ -1,4 +1,4 @@
-"""`failover.testing.simulate`, as a game's author uses it: the example of the docs, and the demo game."""
+"""`failover.testing.simulate` from a game developer's perspective, including the docs example and Hexhold."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def test_the_example_of_the_docs_runs_as_it_stands(capsys):
 
 
 class Sum:
-    """A number to which commands add."""
+    """A state machine that sums the lengths of its commands."""
 
     def __init__(self):
         self.number = 0
@@ -60,14 +60,14 @@ async def add(member, dice):
 
 
 class Forgetful(Sum):
-    """Its snapshots hold nothing."""
+    """A state machine that loses its state when it restores a snapshot."""
 
     def restore(self, chunks):
         self.number = 0
 
 
 class Moody(Sum):
-    """Not deterministic."""
+    """A nondeterministic state machine."""
 
     def apply(self, command, context):
         self.number += random.choice((1, 2))
@@ -134,7 +134,7 @@ SEATS, TURN_S = 3, 10
 
 
 class Evening:
-    """Players of Hexhold, who note what they ask and hear."""
+    """A Hexhold workload that records which orders were accepted, and the log indexes that applied them."""
 
     def __init__(self) -> None:
         self.accepted: Counter[bytes] = Counter()
@@ -165,8 +165,8 @@ class Evening:
             command = next_request(table, player)
             options = table.options
             if table.phase is Phase.LOBBY and table.seats and (options.turn_s, options.players) != (TURN_S, SEATS):
-                # Who sits first says how they play. The others wait: were all of them to sit down, it would be
-                # too late for so few seats.
+                # The player in the first seat sets the options. The others wait, because the number of seats could
+                # not be reduced once all of them had joined.
                 is_first = table.seat_of(member.id, 0) >= 0
                 turn, seats = SetOption(Option.TURN, TURN_S), SetOption(Option.PLAYERS, SEATS)
                 command = (turn if options.turn_s != TURN_S else seats) if is_first else None

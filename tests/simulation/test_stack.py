@@ -1,4 +1,4 @@
-"""Whole members under seeded faults: real drivers, encryption and storage code in virtual time."""
+"""Complete members under seeded random faults: the real runtime, encryption and storage code in virtual time."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ from tests.tiers import long
 
 ROOT = Path(__file__).parents[2]
 SEEDS = (*range(11), 15, 17)
-"""Enough for all of `EXERCISED`. New ones: `python -m tests.simulation`."""
+"""Seeds that together cover all of `EXERCISED`. Use `python -m tests.simulation` to find new ones."""
 PER_TEST = 2
 SHORT_S = 8.0
-"""A storm long enough for crashes, elections and joins; these trials are made twice."""
+"""A fault phase long enough for crashes, elections and joins. It is short because these trials run twice."""
 
 EXERCISED = (
     *(stroke.value for stroke in FaultKind),
@@ -54,7 +54,7 @@ EXERCISED = (
 )
 
 outcomes: dict[int, TrialResult] = {}
-pytestmark = pytest.mark.xdist_group("whole members")  # one process, for the outcomes
+pytestmark = pytest.mark.xdist_group("whole members")  # run in one process to share the cached outcomes
 
 
 def run(seed: int) -> TrialResult:
@@ -82,7 +82,7 @@ def test_the_runs_exercised_their_faults():
 
 @pytest.mark.parametrize("seed", [3, 5, *long(11, 20)])  # different sizes, with and without storage files
 def test_the_same_seed_gives_the_same_run_in_another_process(seed):
-    """Another PYTHONHASHSEED orders sets of ids differently; a run must not notice."""
+    """A different PYTHONHASHSEED changes the iteration order of sets of IDs, which must not affect the run."""
     script = f"""
 from failover.testing.simulation.trial import ClusterTrial
 print(ClusterTrial({seed}, stormy_s={SHORT_S}).run().digest)

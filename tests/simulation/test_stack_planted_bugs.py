@@ -1,4 +1,4 @@
-"""The checkers for whole members are tested too: each of these bugs of the upper layers must be found."""
+"""Mutation tests for the full-stack simulator: its checkers must detect each of these planted bugs."""
 
 from __future__ import annotations
 
@@ -134,13 +134,13 @@ PAUSES = Faults(
     ),
 )
 ALL_CRASH = Faults(every_s=0.5, strokes=frozenset({FaultKind.CRASH_ALL}))
-"""All computers at once, and each is back within a second."""
+"""Crashes all computers at once; each restarts within a second."""
 KIND_OF_RUN: dict[Plant, dict[str, Any]] = {
     votes_while_promised: {"members": 3, "faults": PAUSES},
     restart_forgets_promises: {"members": 3, "faults": ALL_CRASH},
     witness_hosts: {"members": 2, "witness": True},
 }
-"""For a bug that would show in any run, but rarely."""
+"""`ClusterTrial` options for bugs that the default runs rarely expose."""
 
 
 def is_found(**options: Any) -> bool:
@@ -159,13 +159,13 @@ def test_a_planted_bug_is_found(plant: Plant, monkeypatch: pytest.MonkeyPatch) -
 
 
 def test_a_host_that_looks_at_no_lease_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    """One that was paused looks at its state before it is told that it is host no more."""
+    """After a pause, the host reads its state before it learns that it is no longer host."""
     monkeypatch.setattr(HostSession, "check", lambda self: None)
     assert is_found(members=3, faults=PAUSES)
 
 
 def ask_once_and_be_answered_by_a_host_that_has_it_from_a_snapshot() -> list[object]:
-    """A member that hears nothing asks; the others carry it out, take snapshots, and start again from them."""
+    """Send a request whose response is lost, and retry it after the other members restart from snapshots."""
     timing = replace(Timing(), snapshot_entries=10, kept_entries=0)
     program = Program(machine=ItemList, serve=None, play=None, settings=Settings(timing=timing))
     answers: list[object] = []
@@ -200,7 +200,7 @@ def test_a_snapshot_that_forgets_it_is_found(monkeypatch: pytest.MonkeyPatch) ->
 
 
 def ask_with_a_key_and_again_when_all_have_started_from_snapshots() -> list[object]:
-    """All members crash, and start from snapshots alone; the requester asks again with its key."""
+    """Send a request with an idempotency key, restart all members from snapshots, and repeat the request."""
     timing = replace(Timing(), snapshot_entries=10, kept_entries=0)
     program = Program(machine=ItemList, serve=None, play=None, settings=Settings(timing=timing))
     answers: list[object] = []

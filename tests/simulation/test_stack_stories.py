@@ -1,4 +1,4 @@
-"""Stories of whole members that seeds have told once, each in its shortest form."""
+"""Regression scenarios: minimal reproductions of problems that the full-stack simulator found."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def test_a_newcomer_that_is_removed_before_its_state_has_come_hears_that_it_is_n
         eve.ticket = tickets[0]
         eve.start()
         world.run_until(lambda: eve.member is not None, 5.0)
-        world.run(0.01)  # enough for a channel, not for the state
+        world.run(0.01)  # long enough to open a channel, but not to receive the state
         ada.process.run_task(lambda member: member.remove(eve.member), lambda _: None)
         world.run_until(lambda: eve.process is None, 40.0)
         assert not eve.has_opened
@@ -34,7 +34,7 @@ def test_a_newcomer_that_is_removed_before_its_state_has_come_hears_that_it_is_n
 
 
 def test_play_goes_on_without_a_change_of_host_while_channels_grow_old_and_are_renewed():
-    """Keys are renewed every two minutes, and no channel lives for more than three."""
+    """Channel keys are renewed every two minutes, and no channel lasts longer than three."""
     game = ExampleGame(Workload(every_s=2.0))
     program = Program(machine=ItemList, serve=game.serve, play=game.play, settings=Settings.internet())
     link = Link(delay_s=(0.005, 0.02), loss=0.02, double=0.01)
@@ -53,7 +53,7 @@ def test_play_goes_on_without_a_change_of_host_while_channels_grow_old_and_are_r
 
 
 def test_a_process_may_die_in_what_waited_for_the_end_of_its_pause():
-    """Seed 143434048: the answers to what was written meanwhile leave it, and the first datagram is its last."""
+    """From seed 143434048: the process resumes, and crashes while sending its first deferred datagram."""
     with SimulatedCluster("dies on waking", quiet()) as world:
         ada, ben = (world.add_computer() for _ in range(2))
         world.create_cluster()
@@ -72,7 +72,7 @@ def test_a_process_may_die_in_what_waited_for_the_end_of_its_pause():
 
 
 def test_a_process_that_closes_may_die_in_the_write_that_it_waits_for():
-    """Seed 61755027: nothing else would ever have happened to it."""
+    """From seed 61755027: the pending write is the last step in which the process can crash."""
     with SimulatedCluster("dies in its last write", quiet()) as world:
         ada = world.add_computer()
         world.create_cluster()
@@ -90,7 +90,9 @@ def test_a_process_that_closes_may_die_in_the_write_that_it_waits_for():
 
 
 def test_while_votes_are_being_given_a_member_says_that_no_failure_is_survived_yet():
-    """Three are there and have votes, but until the end of the change is committed both old voters are needed."""
+    """All three members are voters, but both old voters are needed until the end of joint consensus is
+    committed.
+    """
     with SimulatedCluster("joint", quiet()) as world:
         ada, *others = (world.add_computer(disk_s=(0.02, 0.03)) for _ in range(3))
         world.create_cluster()

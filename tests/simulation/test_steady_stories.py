@@ -1,4 +1,4 @@
-"""`Settings.steady()`: what docs/how-to/choose-settings.md says of it."""
+"""Verifies what docs/how-to/choose-settings.md claims about `Settings.steady()`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Stories of whole members whose links lose datagrams: commits in time, though some must be repeated."""
+"""Commit latency on lossy links, where some datagrams must be retransmitted."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ PACE_PER_S = 60
 
 
 class Metronome:
-    """A server function that commits sixty times a second and notes how long each commit took."""
+    """A server function that commits 60 times a second and records the latency of each commit."""
 
     def __init__(self) -> None:
         self.took: list[float] = []

@@ -1,4 +1,4 @@
-"""Stories of members that were paused: what they make of the time that they did not live through."""
+"""Scenarios in which a paused member resumes, and must not mistake its own pause for a host failure."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.simulation.stories import ask, host_of, play, quiet
 
 @pytest.mark.parametrize("paused_s", [0.85, 1.2, 3.0])
 def test_who_wakes_late_hears_what_waited_before_it_calls_anybody_silent(paused_s, monkeypatch):
-    """The order of design on waking: the end of a lease, the socket, and only then elections."""
+    """On resuming, a member must check its lease, then drain its socket, and only then consider an election."""
     with SimulatedCluster("late riser", quiet()) as world:
         computers = play(world, 3)
         monkeypatch.setattr(Election, "send_requests", lambda *_: pytest.fail("a member started an election"))

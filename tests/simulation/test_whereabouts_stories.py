@@ -1,4 +1,4 @@
-"""Where members are changes in the middle of a game, and everybody gets to know it."""
+"""Scenarios in which a running member's address changes, and the cluster learns the new address."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from tests.simulation.stories import ask, play, quiet
 
 
 def said(of, by):
-    """The addresses that one's directory has of another."""
+    """Return the addresses that the member `by` has recorded for the member `of`."""
     return by.process.node.replica.cluster_info.members[of.member].addresses
 
 
 def moves(by, after):
-    """How many announcements one's log has behind that index."""
+    """Count the `UpdateAddresses` actions after index `after` in the log of the member `by`."""
     core = by.process.node.engine._core
     commands = (each.command for each in core.log.between(after, core.log.last_index))
     records = (RECORDS.decode_untrusted(command) for command in commands if command)
@@ -41,7 +41,7 @@ def test_a_member_behind_a_router_says_how_it_is_seen_from_outside():
         tickets = ask(ben, lambda member: member.invite())
         world.run_until(lambda: tickets, 5.0)
         assert outside in Ticket.parse(tickets[0]).contacts[0].addresses
-        world.network.move(ben.process.socket, ben.address)  # at home again
+        world.network.move(ben.process.socket, ben.address)  # no longer behind NAT
         world.run_until(lambda: said(ben, ada) == (own,), 60.0)
 
 

@@ -1,4 +1,4 @@
-"""Stories of two players and a witness, in virtual time: who crashes when, and what becomes of it."""
+"""Crash and recovery scenarios for a cluster of two players and a witness, in virtual time."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.simulation.stories import CALM_S, ask, cut_off, host_of, log_of, quie
 
 
 def play(world: SimulatedCluster) -> tuple[Computer, Computer, Computer]:
-    """Ada, who founded the cluster, Ben, and the witness; all of them vote."""
+    """Start a cluster of three voters, and return Ada (its creator), Ben and the witness."""
     ada, ben = world.add_computer(), world.add_computer()
     witness = world.add_computer(is_witness=True)
     world.create_cluster()
@@ -24,7 +24,7 @@ def play(world: SimulatedCluster) -> tuple[Computer, Computer, Computer]:
 
 
 def put(world: SimulatedCluster, through: Computer, count: int) -> None:
-    """So many items, each accepted."""
+    """Send `count` requests through the computer, and check that all of them succeed."""
     results = [ask(through, lambda member: member.request(b"x" * 100)) for _ in range(count)]
     world.run_until(lambda: all(results), 10.0)
     assert all(isinstance(result[0], bytes) for result in results)
@@ -96,7 +96,7 @@ def test_the_host_and_the_witness_crash_and_the_one_that_is_left_waits_for_eithe
 
 @pytest.mark.parametrize("compacted", [False, True])
 def test_the_witness_alone_holds_what_was_accepted_and_brings_it_to_the_first_that_returns(compacted):
-    """Ben sleeps while the others accept much; then Ada crashes for good."""
+    """Ben is offline while Ada and the witness commit many entries; then Ada crashes permanently."""
     timing = {"snapshot_entries": 20, "kept_entries": 5} if compacted else {}
     with SimulatedCluster(f"witness 4 {compacted}", quiet(**timing)) as world:
         ada, ben, witness = play(world)
@@ -202,7 +202,7 @@ def test_of_two_witnesses_that_join_at_once_one_is_admitted():
 
 
 def test_a_ticket_is_good_for_a_player_or_a_witness_and_settings_may_differ():
-    """A witness does not know the game's settings; what the players send tells it their timings."""
+    """A witness does not know the game's settings, so it learns the timings from the players' messages."""
     with SimulatedCluster(
         "witness 11", quiet(heartbeat_s=0.1, promise_s=0.5, margin_s=0.03, stagger_s=0.06)
     ) as world:
