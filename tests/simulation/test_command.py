@@ -61,7 +61,7 @@ def test_a_failure_is_printed_with_what_came_before_and_the_command_that_repeats
     assert f"replay: {replay} --trace" in printed
     assert f"core seed {seed}: Violation" in printed
     assert " became host in term " in printed and " committed entries applied" in printed
-    assert " messages_now=((" in printed, "the last rounds"
+    assert " messages_now=((" in printed, "the last trace lines must be printed"
     sums = json.loads(path.read_text())
     assert sums["violations"] == 1
     assert sums["failures"][0]["command"] == replay

@@ -51,12 +51,12 @@ def has_host(world: SimulatedCluster) -> bool:
 def test_members_that_all_moved_find_each_other_on_the_lan(players):
     with world_with_lan(1) as world:
         computers = play(world, players)
-        assert world.lan.posted == 0, "while everybody is heard, nothing is said on the LAN"
+        assert world.lan.posted == 0, "nothing is announced on the LAN while all members are connected"
         all_move(world, computers)
         took_s = world.run_until(lambda: has_host(world), 20.0)
         assert took_s < MISSING_S + 4.0
         world.run(LEAVES_AFTER_S + 8.0)
-        assert not world.lan.boards, "they have left the board, since nobody is missing"
+        assert not world.lan.boards, "mDNS must stop once no member is missing"
         assert all(computer.is_open for computer in computers)
 
 
@@ -116,7 +116,7 @@ def test_lists_of_addresses_hammer_no_victim():
             eve.post({"f": announcement(entry_key, missing, [victim], number.to_bytes(16, "big"))})
             world.run(0.25)
         assert 0 < sum(hits.values()) <= 80, (
-            "in 40 s, of 160 claims: less than two datagrams a second, whatever is said"
+            "160 announcements in 40 s must cause at most two datagrams per second"
         )
         assert max(hits.values()) <= 3
         assert one.process.node.lan_search.dropped.get("announcement: too many", 0) == 0
@@ -162,7 +162,9 @@ def test_members_find_who_moved_by_a_name_that_points_elsewhere_now():
     with SimulatedCluster(5, quiet()) as world:
         world.names["game.example.org"] = ["10.0.0.1"]
         computers = put_up(world, 2, ["game.example.org:50000"])
-        assert world.dns_lookups["game.example.org"] == 1, "by the newcomer; while all are heard, nobody asks"
+        assert world.dns_lookups["game.example.org"] == 1, (
+            "only the joiner resolves the name while all are connected"
+        )
         all_move(world, computers)
         world.names["game.example.org"] = ["10.77.0.9", computers[0].address.ip]
         took_s = world.run_until(lambda: len(heard_by(computers[1])) == 1, 60.0)
@@ -180,7 +182,7 @@ def test_a_name_that_nobody_knows_costs_one_line_and_the_others_go_on(caplog):
         world.run(3.5 * REFRESH_INTERVAL_S)
         assert 4 <= world.dns_lookups["nowhere.example.org"] <= 6
         lines = [record.getMessage() for record in caplog.records if "nowhere.example.org" in record.getMessage()]
-        assert len(lines) == 2, "one by the newcomer as it joined, one by the member"
+        assert len(lines) == 2, "expected one warning while joining and one as a member"
 
 
 def test_a_ticket_of_nothing_but_unknown_names_gets_one_clear_line():

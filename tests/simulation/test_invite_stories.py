@@ -178,8 +178,10 @@ def test_a_question_that_is_open_survives_a_change_of_host():
         before = {player: len(asks_of(world, player)) for player in players}
         joiner = knocks(world, ticket)
         world.run(35.0)
-        assert joiner.process is not None and not joiner.is_open, "it waits longer than for a host"
-        assert len(asks_of(world, host)) == before[host] + 1, "asked once"
+        assert joiner.process is not None and not joiner.is_open, (
+            "waiting for approval must outlast the admission timeout"
+        )
+        assert len(asks_of(world, host)) == before[host] + 1, "the host must be asked exactly once"
         host.crash()
         world.run_until(lambda: world.observer.host() is not None and world.observer.host() is not host, 10.0)
         next_host = host_of(world)

@@ -93,5 +93,5 @@ def test_after_a_crash_of_the_host_positions_go_on_and_those_between_players_nev
             told_by = {item.sender for item in new if item.is_from_host and item.sender != old.member}
             assert told_by == {host_of(world).member}
             between = [item for item in new if not item.is_from_host and item.sender in {c.member for c in others}]
-            assert len(between) > 20, "of thirty"
+            assert len(between) > 20, "too few of the 30 messages arrived"
         check(heard)

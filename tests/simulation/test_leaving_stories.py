@@ -52,7 +52,7 @@ def test_who_leaves_hears_it_though_the_farewell_is_lost():
         world.network.cut.add((ada.number, ben.number))
         world.run_until(lambda: log_of(ada).membership.members == {ada.member}, 5.0)
         world.run(1.0)
-        assert ben.process is not None, "nobody told it yet"
+        assert ben.process is not None, "the member cannot know of its removal yet"
         world.network.cut.clear()
         world.run_until(lambda: ben.process is None, 2.0)
         assert ben.is_gone
@@ -86,7 +86,9 @@ def test_of_two_who_leave_at_once_one_leaves_and_the_other_hears_that_it_is_the_
         (refused,) = (result for (result,) in results if isinstance(result, Refused))
         assert "only voter" in str(refused)
         assert world.observer.one_host_session.tenures <= tenures + 1
-        assert not host_of(world).process.node.engine._core._state.is_leaving, "it stays, and hosts as before"
+        assert not host_of(world).process.node.engine._core._state.is_leaving, (
+            "the remaining member must stop leaving"
+        )
 
 
 @pytest.mark.parametrize("who", ["host", "other"])
@@ -133,7 +135,7 @@ def test_nobody_is_told_that_it_left_by_one_that_lags_behind():
         ben.start()
         cut_off(world, dan, [cid])
         world.run(12.0)
-        assert dan.is_open, "it is a voter"
+        assert dan.is_open, "a current voter must not be told that it was removed"
 
 
 def speaks_as_leader(process: Process, to: list[Computer], log: Log, term: Term) -> None:
@@ -182,7 +184,9 @@ def test_who_came_and_went_long_ago_is_not_looked_for_after_a_restart():
         ada.crash()
         ada.start()
         host_of(world)
-        assert len(ada.process.node.engine._peers._members) <= 1, "the last may not have heard it"
+        assert len(ada.process.node.engine._peers._members) <= 1, (
+            "only the last leaver may still need a removal notice"
+        )
 
 
 def test_who_was_removed_does_not_come_back_under_the_same_identity():

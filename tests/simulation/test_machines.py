@@ -44,7 +44,7 @@ class Bank:
             except (failover.OutcomeUnknown, failover.NotHost):
                 continue
             self.known.add((number, token))
-            assert board[f"payment {number}"] == token, "who writes and then reads sees it"
+            assert board[f"payment {number}"] == token, "a member must read its own writes"
 
     def check(self, machine: DictionaryMachine) -> None:
         board = machine.view()
@@ -112,9 +112,9 @@ class Office:
         state = machine._state
         left = {item.number for tree in (state.ready, state.held) for _, item in tree.items()}
         dones = Counter(number for number, _ in self.done)
-        assert set(dones.values()) <= {1}, "done twice"
-        assert not left & set(dones), "done, and still there"
-        assert self.put <= left | self.asked, "lost"
+        assert set(dones.values()) <= {1}, "a job was completed twice"
+        assert not left & set(dones), "a completed job is still in the queue"
+        assert self.put <= left | self.asked, "a job was lost"
 
 
 @pytest.mark.parametrize("seconds", SECONDS)

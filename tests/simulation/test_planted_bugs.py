@@ -17,7 +17,7 @@ LUCKY_SEEDS = {"early_appends_outlive_their_term": 40}
 @pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.name)
 def test_a_planted_bug_is_found(bug):
     found = look_for(bug, first_seed=LUCKY_SEEDS.get(bug.name, 0))
-    assert found.how is not None, f"not within {SEEDS_MAX} seeds"
+    assert found.how is not None, f"the bug was not detected within {SEEDS_MAX} seeds"
 
 
 BY_EFFECT = (
@@ -39,7 +39,7 @@ def test_runs_that_look_for_a_bug_show_what_comes_of_it(name):
     """The bug must lead to two hosts, two leaders in one term, or a lost committed entry."""
     (bug,) = (bug for bug in BUGS if bug.name == name)
     found = look_for(bug, by_effect=True)
-    assert found.how is not None, f"not within {SEEDS_MAX} seeds"
+    assert found.how is not None, f"the bug was not detected within {SEEDS_MAX} seeds"
 
 
 def test_there_are_bugs_of_every_kind_of_run():

@@ -99,7 +99,7 @@ def test_the_new_secrets_never_reach_the_one_that_goes_though_it_votes_on_its_ow
         remove(world, ben, dan)
         world.run(20.0)
         assert epochs_in_log(ada.process) == epochs_in_log(ben.process) == [2]
-        assert log_of(dan).membership.is_joint, "it has seen its own removal"
+        assert log_of(dan).membership.is_joint, "the member must have seen its own removal"
         assert epochs_in_log(process) == []
 
 
@@ -131,7 +131,7 @@ def test_the_epoch_that_is_due_begins_though_the_host_crashes_at_that_moment(mom
         world.run_until(lambda: host.is_open and epochs(host)[0] == 2, 10.0)
         world.run(1.0)
         secrets = {directory_of(computer).secrets for computer in (host, *others)}
-        assert len(secrets) == 1, "whoever drew them, all have the same"
+        assert len(secrets) == 1, "all members must have the same secrets"
 
 
 def test_who_slept_through_too_many_departures_gets_back_with_a_new_ticket(caplog):
@@ -161,7 +161,7 @@ def test_who_slept_through_too_many_departures_gets_back_with_a_new_ticket(caplo
             world.run_until(lambda: cid.is_open, 2.0)
             world.run_until(lambda: epochs(cid) == epochs(ada), 2.0)
         assert len(directory_of(ada).members) == 3
-        assert ada.process.member.invites()[0].uses == 1, "it was a member, and used nothing up"
+        assert ada.process.member.invites()[0].uses == 1, "a returning member must not consume a use"
 
 
 def test_a_ticket_of_old_times_keeps_no_member_from_coming_back():
@@ -198,7 +198,7 @@ def test_who_was_removed_is_no_member_to_one_that_restarts_with_an_old_snapshot(
         ben.start()
         world.run_until(lambda: ben.is_open, 2.0)
         world.run(0.2)
-        assert dan.member in directory_of(ben).members, "of the snapshot"
+        assert dan.member in directory_of(ben).members, "the snapshot must still list the removed member"
 
         async def knock(member: Member) -> None:
             member._parts.engine._peers.connect(ben.member, member._parts.loop.clock())
@@ -214,7 +214,7 @@ def test_who_was_removed_is_no_member_to_one_that_restarts_with_an_old_snapshot(
         world.run_until(lambda: fresh, 5.0)
         world.run(0.5)
         later = peers._responder.invites.keys()
-        assert later == directory_of(ada).invites.keys() and later, "and later, those that are open"
+        assert later == directory_of(ada).invites.keys() and later, "later invites must be accepted"
 
 
 @pytest.mark.parametrize("contact", ["a stranger", "a stranger among members"])

@@ -91,7 +91,7 @@ def test_a_state_machine_whose_snapshots_forget_is_found_and_the_line_that_repla
 
 
 def test_a_state_machine_that_is_not_deterministic_is_found():
-    with pytest.raises(Violation, match="the state of .* differs from that of the other members"):
+    with pytest.raises(Violation, match=r"the state of .* differs from that of the other members"):
         failover.testing.simulate(Moody, play=add, seconds=10)
 
 
@@ -196,7 +196,7 @@ def test_no_accepted_move_of_hexhold_is_lost_or_doubled(seconds, seeds):
     )
     assert report.happened["crash host"] + report.happened["cut host"] > 0
     assert report.tenures > 2 * seeds
-    assert evening.furthest > 3, "a game was played"
+    assert evening.furthest > 3, "the game must have progressed"
     assert len(evening.accepted) > 1.66 * seconds * seeds
     for order in evening.accepted:
         assert len(evening.carried_out.get(order, ())) == 1

@@ -82,7 +82,7 @@ def test_a_process_that_closes_may_die_in_the_write_that_it_waits_for():
         world.run(0.01)
         process.close()
         world.run(3.0)
-        assert process.is_alive, "it waits for its disk"
+        assert process.is_alive, "the process must wait for its disk"
         process.crash_countdown = 0
         world.run(4.0)
         assert not process.is_alive

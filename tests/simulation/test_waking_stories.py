@@ -36,4 +36,4 @@ def test_who_was_late_for_a_hand_over_does_not_take_it_for_a_crash(paused_s):
         world.run(1.0)
         change = other.process.node.host_changes.timeline[-1].event
         assert (change.host, change.reason) == (target.member, "handed over")
-        assert change.silence_ms > 400.0, "by the silence alone one could not tell"
+        assert change.silence_ms > 400.0, "the gap must be long enough to look like a failure"

@@ -122,7 +122,7 @@ def test_both_players_crash_and_the_witness_waits_without_end():
         crash(ada, ben)
         term = witness.process.node.engine._core.term
         world.run(300.0)
-        assert witness.process.node.engine._core.term == term, "it asks, and nobody pays for it"
+        assert witness.process.node.engine._core.term == term, "failed pre-votes must not raise the term"
         ben.start()
         world.run_until(lambda: world.observer.host() is not None, 40.0)
         assert host_of(world) is ben and items(ben) == 10
