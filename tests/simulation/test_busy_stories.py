@@ -14,7 +14,7 @@ def request(computer, body):
 
 @pytest.mark.parametrize("busy_s", [0.3, 1.0, 2.0])
 @pytest.mark.parametrize("who", ["host", "followers", "all"])
-def test_a_busy_game_keeps_its_host(busy_s, who):
+def test_a_busy_game_thread_does_not_cause_a_host_migration(busy_s, who):
     with SimulatedCluster("busy", quiet()) as world:
         computers = play(world, 3)
         host = host_of(world)
@@ -26,7 +26,7 @@ def test_a_busy_game_keeps_its_host(busy_s, who):
         assert (host_of(world), host.process.node.engine._core.term) == (host, term)
 
 
-def test_a_request_is_answered_as_soon_as_the_host_is_free_again():
+def test_a_request_is_answered_as_soon_as_the_host_is_no_longer_busy():
     with SimulatedCluster("asks", quiet()) as world:
         computers = play(world, 3)
         host = host_of(world)
@@ -38,7 +38,7 @@ def test_a_request_is_answered_as_soon_as_the_host_is_free_again():
         assert answers == [b"1"]
 
 
-def test_busy_members_store_and_accept():
+def test_busy_followers_still_store_and_acknowledge_entries():
     """A commit needs one of the two busy followers. Both apply the entry after they become free."""
     with SimulatedCluster("stores", quiet()) as world:
         computers = play(world, 3)
@@ -53,7 +53,7 @@ def test_busy_members_store_and_accept():
         assert [follower.process.machine._items for follower in followers] == [[b"+x"]] * 2
 
 
-def test_a_game_that_hangs_gives_the_role_away():
+def test_a_host_whose_game_hangs_is_replaced():
     with SimulatedCluster("hangs", quiet()) as world:
         play(world, 3)
         host = host_of(world)

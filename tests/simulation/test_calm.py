@@ -37,19 +37,19 @@ def test_the_wired_settings_lose_the_host_on_office_wifi_where_the_defaults_keep
 
 
 @pytest.mark.parametrize(("profile", "limit_s"), [("office", 1.0), ("hotspot", 1.2)])
-def test_a_silent_host_is_replaced_in_about_a_second(profile, limit_s):
+def test_an_unresponsive_host_is_replaced_in_about_a_second(profile, limit_s):
     failovers_s = run_calm(Calm(profile=profile, silent_hosts=2), 0, 10.0).failovers_s
     assert len(failovers_s) == 2
     assert all(0.5 < took_s < limit_s for took_s in failovers_s), failovers_s
 
 
-def test_the_host_is_kept_although_a_tenth_of_all_round_trips_fails():
+def test_the_host_is_kept_when_a_tenth_of_all_round_trips_fail():
     outcome = run_calm(Calm(delay_s=0.02, jitter_s=0.02, loss=0.05), 0, 60.0)
     assert outcome.events == []
     assert outcome.happened["lost"] > 200
 
 
-def test_commits_take_little_more_than_a_round_trip_though_datagrams_are_lost():
+def test_commits_take_little_more_than_a_round_trip_despite_packet_loss():
     """With a 40 ms RTT, 2 % loss each way and 80 commits/s, p50 is under 1.3 round trips and p99 is under 3."""
     round_trip_s = 0.040
     took_s: list[float] = []
@@ -79,7 +79,7 @@ def test_commits_take_little_more_than_a_round_trip_though_datagrams_are_lost():
     assert took_s[len(took_s) * 99 // 100] < 3 * round_trip_s
 
 
-def test_a_false_host_change_is_printed_with_the_command_that_replays_it(monkeypatch, capsys):
+def test_a_spurious_migration_is_printed_with_the_command_that_replays_it(monkeypatch, capsys):
     options = "--calm-hours 0.002 --profile mac --settings wired --members 2"
     monkeypatch.setattr(sys, "argv", ["simulation", *options.split()])
     assert main() == 1

@@ -35,7 +35,7 @@ def failing_seed(variation):
     )
 
 
-def test_runs_that_go_well_are_summed_up(command, tmp_path, capsys):
+def test_passing_runs_are_summarized(command, tmp_path, capsys):
     assert (
         command("--seeds", "3..5", "--level", "core", "--seconds", "2", "--json", str(tmp_path / "sums.json")) == 0
     )
@@ -48,9 +48,7 @@ def test_runs_that_go_well_are_summed_up(command, tmp_path, capsys):
     assert "3 seeds in" in printed
 
 
-def test_a_failure_is_printed_with_what_came_before_and_the_command_that_repeats_it(
-    command, tmp_path, capsys, monkeypatch
-):
+def test_a_failure_is_printed_with_its_last_events_and_replay_command(command, tmp_path, capsys, monkeypatch):
     hosts_before_own_no_op(monkeypatch)
     path = tmp_path / "sums.json"
     options = ("--without", "pause,slow disk")
@@ -80,7 +78,7 @@ def test_two_hosts_are_counted(command, tmp_path, monkeypatch):
 
 
 @pytest.mark.long
-def test_a_failing_run_is_made_smaller_while_it_fails_in_the_same_way(monkeypatch):
+def test_shrinking_reduces_a_failing_run_and_preserves_its_failure(monkeypatch):
     hosts_before_own_no_op(monkeypatch)
     seed = failing_seed(Variation())
     usual = run_seed("core", seed, Variation())
@@ -93,7 +91,7 @@ def test_a_failing_run_is_made_smaller_while_it_fails_in_the_same_way(monkeypatc
     assert said[-1] == f"still fails with{smallest.options()}"
 
 
-def test_other_numbers_are_the_same_way_of_failing_and_other_words_are_not():
+def test_failures_are_compared_by_type_and_wording_but_not_by_numbers():
     one = Failure("Violation", "b'a' became host in term 4 with only 0 of 51 committed entries applied")
     assert one.is_like(
         Failure("Violation", "b'c' became host in term 9 with only 2 of 10 committed entries applied")
@@ -103,7 +101,7 @@ def test_other_numbers_are_the_same_way_of_failing_and_other_words_are_not():
     assert not one.is_like(None)
 
 
-def test_levels_share_the_time_and_not_the_seeds():
+def test_levels_get_equal_time_rather_than_equal_numbers_of_seeds():
     mixture = Mixture(list(LEVELS.values()), range(100), 0)
     given = []
     for level, seed in mixture:
@@ -114,12 +112,12 @@ def test_levels_share_the_time_and_not_the_seeds():
     assert [seed for level, seed in given if level == "stack"] == list(range(names["stack"]))
 
 
-def test_seeds_without_end_go_on():
+def test_without_a_range_seeds_count_up_from_the_first():
     mixture = Mixture([LEVELS["core"]], None, 7000)
     assert [seed for _, (_, seed) in zip(range(3), mixture, strict=False)] == [7000, 7001, 7002]
 
 
-def test_what_never_occurred_in_many_runs_is_named():
+def test_expected_faults_that_never_occurred_are_reported():
     tally = Tally(Variation(without=frozenset({"burst"})))
     all_but_one = Counter(LEVELS["core"].must_occur) - Counter(["crashed"])
     for seed in range(200):
@@ -128,13 +126,13 @@ def test_what_never_occurred_in_many_runs_is_named():
     assert tally.missing() == ["core: crashed"]
 
 
-def test_processes_share_the_work(command, tmp_path):
+def test_seeds_can_run_in_several_processes(command, tmp_path):
     path = tmp_path / "sums.json"
     assert command("--seeds", "4", "--jobs", "2", "--seconds", "1", "--json", str(path)) == 0
     assert json.loads(path.read_text())["seeds"] == 4
 
 
-def test_whole_members_run_too(command, tmp_path):
+def test_the_stack_level_can_be_selected(command, tmp_path):
     path = tmp_path / "sums.json"
     assert command("--seeds", "2", "--level", "stack", "--seconds", "3", "--json", str(path)) == 0
     assert json.loads(path.read_text())["seeds_by_level"] == {"stack": 2}
@@ -144,14 +142,14 @@ def test_whole_members_run_too(command, tmp_path):
     "wrong",
     [["--trace"], ["--without", "luck"], ["--calm", "waves"], ["--seed", "1", "--trace", "--level", "both"]],
 )
-def test_a_wrong_option_is_refused(command, wrong, capsys):
+def test_invalid_options_are_rejected(command, wrong, capsys):
     with pytest.raises(SystemExit):
         command(*wrong)
     assert "error:" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(("given", "levels"), [(["--seeds", "2"], ["core", "stack"]), (["--seed", "2"], ["core"])])
-def test_both_levels_take_turns_unless_one_seed_is_asked_for(command, capsys, given, levels):
+def test_both_levels_run_by_default_unless_a_single_seed_is_given(command, capsys, given, levels):
     assert command(*given, "--seconds", "1") == 0
     printed = capsys.readouterr().out
     assert [level for level in LEVELS if f"1 runs, {level}" in printed] == levels

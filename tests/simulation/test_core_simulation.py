@@ -76,31 +76,31 @@ def run(seed: int) -> TrialResult:
 
 
 @pytest.mark.parametrize("first", SEEDS[::PER_TEST])
-def test_nothing_breaks_in_a_storm_and_a_healthy_quorum_works_after_it(first):
+def test_invariants_hold_under_faults_and_a_healthy_quorum_recovers_afterward(first):
     for seed in range(first, first + PER_TEST):
         run(seed)
 
 
-def test_the_runs_exercised_their_faults():
+def test_the_seeds_cover_all_expected_faults_and_events():
     happened = sum((run(seed).happened for seed in (*SEEDS, *RARE_SEEDS)), Counter[str]())
     assert [what for what in EXERCISED if not happened[what]] == []
     assert sum(run(seed).tenures for seed in SEEDS) > 3 * len(SEEDS)
     assert happened["quorum moved away"] < len(SEEDS) / 20
 
 
-def test_the_clocks_ran_at_the_extremes():
+def test_the_seeds_cover_the_slowest_and_fastest_clock_rates():
     rates = {member.rate for seed in range(10) for member in Trial(seed).simulation.members.values()}
     assert {0.91, 1.09} <= rates
 
 
-def test_elections_take_as_long_as_promises_not_longer():
+def test_the_median_election_takes_under_a_second_and_none_takes_fifteen():
     elected = sorted(run(seed).elected_s for seed in SEEDS)
     assert elected[len(elected) // 2] < 1.0
     assert elected[-1] < 15.0
 
 
 @pytest.mark.parametrize("voters", [2, 3, 5])
-def test_members_that_are_far_apart_elect_a_host_that_stays_whatever_their_settings(voters):
+def test_distant_members_elect_a_stable_host_even_with_lan_timings(voters):
     """With LAN timings and round trips of up to 400 ms, a round can time out before its responses arrive."""
     far = CoreSimulation(1, voters, timing=Timing(), faults=Faults(delay_s=(0.15, 0.2)))
     far.run(30)
@@ -110,7 +110,7 @@ def test_members_that_are_far_apart_elect_a_host_that_stays_whatever_their_setti
     assert far.host() is host
 
 
-def test_slow_disks_everywhere_do_not_drive_the_host_around():
+def test_uniformly_slow_disks_do_not_cause_repeated_host_migrations():
     """Each leader sees that its own disk is slow, but a successor's disk would be no faster."""
     committed = 0
     for seed in range(4):

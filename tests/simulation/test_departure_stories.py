@@ -56,7 +56,7 @@ def test_every_member_learns_how_the_host_left(name):
             assert change.silence_ms + change.election_ms < 1_000 * within_s
 
 
-def test_without_the_exit_notice_a_crash_takes_the_timeout():
+def test_without_an_exit_notice_a_crash_is_detected_by_timeout():
     program = quiet()
     program = replace(program, settings=replace(program.settings, exit_notice=False))
     with SimulatedCluster("no notice", program) as world:
@@ -67,7 +67,7 @@ def test_without_the_exit_notice_a_crash_takes_the_timeout():
         assert last_change(other).cause == "silent"
 
 
-def test_a_notice_from_a_host_that_just_took_over_works_too():
+def test_the_exit_notice_of_a_newly_elected_host_also_speeds_up_failover():
     with SimulatedCluster("twice", quiet()) as world:
         play(world, 5)
         for _ in range(2):
@@ -77,7 +77,7 @@ def test_a_notice_from_a_host_that_just_took_over_works_too():
 
 
 @pytest.mark.parametrize("who", [0, 1], ids=["host", "guest"])
-def test_one_of_two_players_plays_on_while_the_other_sleeps(who):
+def test_one_of_two_members_keeps_committing_while_the_other_sleeps(who):
     with SimulatedCluster("lid", quiet()) as world:
         computers = play(world, 2)
         sleeper, awake = computers[who], computers[1 - who]
@@ -110,7 +110,7 @@ def test_a_member_votes_again_if_the_announced_sleep_never_comes():
 
 
 @pytest.mark.parametrize("round_trip_s", [0.06, 0.4])
-def test_distant_players_get_votes_and_play_on_as_they_leave_one_by_one(round_trip_s):
+def test_distant_members_become_voters_and_keep_a_quorum_as_they_close_one_by_one(round_trip_s):
     with SimulatedCluster("far", quiet(), link=link(round_trip_s)) as world:
         computers = play(world, 3)
         world.run_until(lambda: all(voters(computer) == 3 for computer in computers), 10.0)
@@ -125,7 +125,7 @@ def test_distant_players_get_votes_and_play_on_as_they_leave_one_by_one(round_tr
 
 
 @pytest.mark.parametrize("round_trip_s", [0.03, 0.4])
-def test_a_guest_that_closes_at_any_moment_leaves_the_host_its_quorum(round_trip_s):
+def test_the_host_keeps_its_quorum_whenever_a_new_member_closes(round_trip_s):
     for stay in range(12):
         with SimulatedCluster("wrong table", quiet(), link=link(round_trip_s)) as world:
             host, guest = world.add_computer(), world.add_computer()

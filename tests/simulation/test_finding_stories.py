@@ -60,14 +60,14 @@ def test_members_that_all_moved_find_each_other_on_the_lan(players):
         assert all(computer.is_open for computer in computers)
 
 
-def test_without_a_lan_they_do_not():
+def test_members_that_all_moved_cannot_reconnect_without_lan_discovery():
     with SimulatedCluster(1, quiet()) as world:
         all_move(world, play(world, 2))
         world.run(40.0)
         assert not has_host(world)
 
 
-def test_a_member_that_comes_back_elsewhere_while_the_others_play_on_is_found():
+def test_a_member_that_restarts_at_a_new_address_finds_others_that_also_moved():
     with world_with_lan(2) as world:
         computers = play(world, 3)
         mover, others = computers[2], computers[:2]
@@ -92,7 +92,7 @@ def heard_by(computer: Computer) -> list[MemberId]:
     )
 
 
-def test_lists_of_addresses_hammer_no_victim():
+def test_forged_announcements_cannot_make_a_member_flood_a_victim():
     """An attacker with a leaked ticket announces a victim's address for the missing member four times a second."""
     with world_with_lan(3) as world:
         computers = play(world, 2)
@@ -138,7 +138,7 @@ def put_up(world: SimulatedCluster, players: int, given: list[str]) -> list[Comp
     return computers
 
 
-def test_a_ticket_with_a_name_outlives_the_address():
+def test_a_ticket_with_a_dns_name_still_works_after_the_address_changes():
     with SimulatedCluster(4, quiet()) as world:
         first = world.add_computer()
         first.advertised_addresses = (f"game.example.org:{first.address.port}",)
@@ -158,7 +158,7 @@ def test_a_ticket_with_a_name_outlives_the_address():
         world.run_until(lambda: newcomer.is_open, 10.0)
 
 
-def test_members_find_who_moved_by_a_name_that_points_elsewhere_now():
+def test_a_member_that_moved_is_found_through_its_updated_dns_name():
     with SimulatedCluster(5, quiet()) as world:
         world.names["game.example.org"] = ["10.0.0.1"]
         computers = put_up(world, 2, ["game.example.org:50000"])
@@ -174,7 +174,7 @@ def test_members_find_who_moved_by_a_name_that_points_elsewhere_now():
         assert world.dns_lookups["game.example.org"] == asked
 
 
-def test_a_name_that_nobody_knows_costs_one_line_and_the_others_go_on(caplog):
+def test_an_unresolvable_name_is_logged_once_and_other_addresses_still_work(caplog):
     with SimulatedCluster(6, quiet()) as world:
         computers = put_up(world, 2, ["nowhere.example.org:7777", "10.0.0.1:50000"])
         assert has_host(world) and len(heard_by(computers[1])) == 1
@@ -185,7 +185,7 @@ def test_a_name_that_nobody_knows_costs_one_line_and_the_others_go_on(caplog):
         assert len(lines) == 2, "expected one warning while joining and one as a member"
 
 
-def test_a_ticket_of_nothing_but_unknown_names_gets_one_clear_line():
+def test_a_ticket_with_only_unresolvable_names_raises_unreachable_with_the_name():
     with SimulatedCluster(7, quiet()) as world:
         computers = [world.add_computer()]
         world.create_cluster()
@@ -202,7 +202,7 @@ def test_a_ticket_of_nothing_but_unknown_names_gets_one_clear_line():
         assert isinstance(newcomer.last_error, Unreachable) and "nowhere.example.org" in str(newcomer.last_error)
 
 
-def test_names_of_one_member_cost_the_name_server_little():
+def test_dns_lookups_for_one_member_are_limited():
     """A member must not be able to flood a DNS server by advertising many names."""
     with SimulatedCluster(8, quiet()) as world:
         computers = put_up(world, 2, [])

@@ -34,7 +34,7 @@ def give_random_advice(patch, rng):
 
 
 @pytest.mark.parametrize("first_seed", [0, *long(10, 20, 30, 40)])
-def test_random_advice_breaks_no_guarantee(first_seed, monkeypatch):
+def test_a_random_policy_violates_no_safety_guarantee(first_seed, monkeypatch):
     hosts = commits = 0
     for seed in range(first_seed, first_seed + 10):
         give_random_advice(monkeypatch, random.Random(seed))

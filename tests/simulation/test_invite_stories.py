@@ -44,7 +44,7 @@ def through(ticket: str, computer: Computer) -> str:
 
 @pytest.mark.parametrize("uses", [1, 2])
 @pytest.mark.parametrize("crash_after_s", [None, 0.003, 0.006, 0.01, 0.02])
-def test_of_two_joiners_with_one_ticket_through_two_members_as_many_get_in_as_it_says(uses, crash_after_s):
+def test_concurrent_joiners_through_different_members_cannot_exceed_a_tickets_uses(uses, crash_after_s):
     with SimulatedCluster(f"two joiners {uses} {crash_after_s}", quiet()) as world:
         players = play(world, 5)
         host = host_of(world)
@@ -63,7 +63,7 @@ def test_of_two_joiners_with_one_ticket_through_two_members_as_many_get_in_as_it
         assert len(log_of(host_of(world)).membership.members) == 5 + uses
 
 
-def test_an_expired_ticket_is_refused_in_one_clear_line():
+def test_an_expired_ticket_is_refused_with_a_clear_message():
     with SimulatedCluster("expired", quiet()) as world:
         ada, _ = play(world, 2)
         ticket = ticket_of(world, ada, expires_s=5)
@@ -75,7 +75,7 @@ def test_an_expired_ticket_is_refused_in_one_clear_line():
 
 
 @pytest.mark.parametrize("how", ["closed", "a removal"])
-def test_who_holds_the_ticket_of_a_closed_invite_gets_no_answer(how):
+def test_a_joiner_with_a_closed_invite_gets_no_response(how):
     with SimulatedCluster(f"closed by {how}", quiet()) as world:
         ada, ben, cid = play(world, 3)
         ticket = ticket_of(world, ada, uses=8)
@@ -97,7 +97,7 @@ def test_who_holds_the_ticket_of_a_closed_invite_gets_no_answer(how):
         assert heard == []
 
 
-def test_a_ticket_whose_gate_was_changed_since_is_good_for_four_epochs():
+def test_a_ticket_survives_three_rotations_of_the_secrets_but_not_four():
     with SimulatedCluster("old gates", quiet()) as world:
         ada, _ = play(world, 2)
         leavers = newcomers(world, 4)
@@ -114,7 +114,7 @@ def test_a_ticket_whose_gate_was_changed_since_is_good_for_four_epochs():
                 assert isinstance(late.last_error, Unreachable)
 
 
-def test_a_removed_member_does_not_come_back_under_a_new_name_with_an_invite_that_it_knew():
+def test_a_removed_member_cannot_rejoin_under_a_new_identity_with_an_old_invite():
     """The removed member builds a ticket from an invite in its own copy of the state."""
     with SimulatedCluster("knew an invite", quiet()) as world:
         ada, ben, dan = play(world, 3)
@@ -170,7 +170,7 @@ def played_with_confirmation(world: SimulatedCluster, players: int) -> list[Comp
     return computers
 
 
-def test_a_question_that_is_open_survives_a_change_of_host():
+def test_a_pending_join_approval_survives_a_host_migration():
     with SimulatedCluster("question and change", confirms()) as world:
         players = played_with_confirmation(world, 3)
         host = host_of(world)
@@ -191,7 +191,7 @@ def test_a_question_that_is_open_survives_a_change_of_host():
         assert came_in(world, joiner, 5.0)
 
 
-def test_a_question_that_nobody_answers_ends_as_a_refusal():
+def test_a_join_request_that_is_not_approved_in_time_is_refused():
     with SimulatedCluster("no answer", confirms(confirm_within_s=10.0)) as world:
         ada = world.add_computer()
         world.create_cluster()
@@ -203,7 +203,7 @@ def test_a_question_that_nobody_answers_ends_as_a_refusal():
         assert "the request was not approved within 10 s" in str(joiner.last_error)
 
 
-def test_a_crowd_that_waits_for_a_yes_does_not_keep_anybody_from_being_removed():
+def test_many_pending_join_approvals_do_not_block_a_removal():
     with SimulatedCluster("a crowd", confirms()) as world:
         ada, ben = played_with_confirmation(world, 2)
         ticket = ticket_of(world, ada, uses=64)

@@ -56,7 +56,7 @@ def check(heard):
 
 
 @pytest.mark.parametrize("migrations", [3, *long(12)])
-def test_positions_of_a_deposed_host_never_overwrite_those_of_the_new_one(migrations):
+def test_messages_of_a_deposed_host_never_arrive_after_those_of_the_new_host(migrations):
     """The old host's messages are delayed by up to two seconds, and it keeps sending after it reconnects."""
     heard = defaultdict(list)
     link = Link(delay_s=(0.0005, 0.01), late=0.05, late_s=2.0, loss=0.02, double=0.05)
@@ -78,7 +78,7 @@ def test_positions_of_a_deposed_host_never_overwrite_those_of_the_new_one(migrat
     assert dropped > 8 * migrations
 
 
-def test_after_a_crash_of_the_host_positions_go_on_and_those_between_players_never_stopped_for_long():
+def test_unreliable_messages_keep_flowing_after_the_host_crashes():
     heard = defaultdict(list)
     with SimulatedCluster("positions after a crash", program(heard)) as world:
         computers = play(world, 3)

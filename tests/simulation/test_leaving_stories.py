@@ -28,7 +28,7 @@ def leaving_of_two(world: SimulatedCluster) -> tuple[Computer, Computer]:
     return ada, ben
 
 
-def test_who_leaves_is_there_until_the_others_need_it_no_more_though_the_host_crashes_at_that_moment():
+def test_a_leaving_member_keeps_running_if_the_host_crashes_before_the_removal_is_durable():
     """From seed 547552181: both members have the entry that demotes the leaver, but the next is on neither
     disk.
     """
@@ -45,7 +45,7 @@ def test_who_leaves_is_there_until_the_others_need_it_no_more_though_the_host_cr
         assert ben.is_gone
 
 
-def test_who_leaves_hears_it_though_the_farewell_is_lost():
+def test_a_leaving_member_stops_even_if_its_removal_notice_is_lost():
     with SimulatedCluster("lost farewell", quiet()) as world:
         ada, ben = leaving_of_two(world)
         world.run_until(lambda: log_of(ada).membership.voters == {ada.member}, 5.0)
@@ -59,7 +59,7 @@ def test_who_leaves_hears_it_though_the_farewell_is_lost():
 
 
 @pytest.mark.parametrize("moment", ["before", "while its vote goes"])
-def test_who_was_out_of_reach_at_its_removal_hears_of_it_when_it_is_back(moment):
+def test_a_member_removed_while_unreachable_learns_of_it_when_it_reconnects(moment):
     with SimulatedCluster(f"removed {moment}", quiet()) as world:
         ada, ben, dan = play(world, 3)
         if moment == "before":
@@ -75,7 +75,7 @@ def test_who_was_out_of_reach_at_its_removal_hears_of_it_when_it_is_back(moment)
         assert dan.is_gone
 
 
-def test_of_two_who_leave_at_once_one_leaves_and_the_other_hears_that_it_is_the_last():
+def test_if_both_of_two_members_leave_at_once_one_is_refused_as_the_only_voter():
     """The two members must not keep transferring leadership back and forth without either of them leaving."""
     with SimulatedCluster("both leave", quiet()) as world:
         players = play(world, 2)
@@ -92,7 +92,7 @@ def test_of_two_who_leave_at_once_one_leaves_and_the_other_hears_that_it_is_the_
 
 
 @pytest.mark.parametrize("who", ["host", "other"])
-def test_somebody_leaves_three_of_whom_one_is_away(who):
+def test_one_of_three_members_can_leave_while_another_is_down(who):
     """The one remaining voter is not a majority of the old voters, so the leaver is demoted before it is
     removed.
     """
@@ -109,7 +109,7 @@ def test_somebody_leaves_three_of_whom_one_is_away(who):
         assert log_of(host_of(world)).membership.members == {p.member for p in players if p is not leaver}
 
 
-def test_nobody_is_told_that_it_left_by_one_that_lags_behind():
+def test_a_lagging_member_does_not_send_a_removal_notice_to_a_newer_member():
     """Ben was offline when Cid and Dan joined. Dan queries Ben while Ben's log does not yet list Dan as a
     member.
     """
@@ -150,7 +150,7 @@ def speaks_as_leader(process: Process, to: list[Computer], log: Log, term: Term)
 
 
 @pytest.mark.parametrize("restarted", [False, True])
-def test_from_who_was_removed_nothing_is_taken(restarted):
+def test_messages_from_a_removed_member_are_ignored(restarted):
     with SimulatedCluster(f"removed {restarted}", quiet()) as world:
         ada, ben, dan = play(world, 3)
         dan.process.node.engine.listener._on_removed = lambda index: None
@@ -172,7 +172,7 @@ def test_from_who_was_removed_nothing_is_taken(restarted):
         assert restarted or min(counted) >= 2
 
 
-def test_who_came_and_went_long_ago_is_not_looked_for_after_a_restart():
+def test_members_that_left_long_ago_are_not_contacted_after_a_restart():
     with SimulatedCluster("came and went", quiet()) as world:
         ada = world.add_computer()
         world.create_cluster()
@@ -189,7 +189,7 @@ def test_who_came_and_went_long_ago_is_not_looked_for_after_a_restart():
         )
 
 
-def test_who_was_removed_does_not_come_back_under_the_same_identity():
+def test_a_removed_member_cannot_rejoin_with_the_same_identity():
     """The joiner is admitted, crashes before it stores the admission, and is removed.
 
     If it were admitted again, lagging members would still consider it removed and send it a removal notice.
@@ -218,7 +218,7 @@ def test_who_was_removed_does_not_come_back_under_the_same_identity():
         assert admitted not in replica.cluster_info.members
 
 
-def test_closing_gives_up_the_vote_though_a_wish_to_leave_ends_in_the_middle():
+def test_closing_gives_up_the_vote_even_if_a_concurrent_leave_is_canceled():
     with SimulatedCluster("leaves and closes", quiet(), link=Link(delay_s=(0.05, 0.051))) as world:
         ada, ben = play(world, 2)
         ben.process.node.requests._send = lambda *_: None  # the request is lost
@@ -236,7 +236,7 @@ def test_closing_gives_up_the_vote_though_a_wish_to_leave_ends_in_the_middle():
         assert log_of(ada).membership.voters == {ada.member}
 
 
-def test_a_second_click_on_leave_outlives_the_first():
+def test_a_second_leave_call_completes_after_the_first_is_canceled():
     with SimulatedCluster("two clicks", quiet()) as world:
         players = play(world, 2)
         tenures = world.observer.one_host_session.tenures
@@ -254,7 +254,7 @@ def test_a_second_click_on_leave_outlives_the_first():
         assert len(log_of(host_of(world)).membership.members) == 1
 
 
-def test_the_note_of_an_address_is_newer_than_the_directory_of_a_snapshot():
+def test_a_stored_address_takes_precedence_over_an_older_one_in_the_snapshot():
     """Ben moves, both members crash, and Ada restarts at a new address. Ada must contact Ben's new address."""
     with SimulatedCluster("noted", quiet(snapshot_entries=30, kept_entries=0)) as world:
         ada, ben = play(world, 2)

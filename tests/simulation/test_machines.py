@@ -55,7 +55,7 @@ class Bank:
 
 
 @pytest.mark.parametrize("seconds", SECONDS)
-def test_no_payment_is_lost_doubled_or_half_done(seconds):
+def test_no_payment_is_lost_duplicated_or_partially_applied(seconds):
     bank = Bank()
     report = failover.testing.simulate(
         DictionaryMachine,

@@ -35,19 +35,19 @@ BY_EFFECT = (
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", BY_EFFECT)
-def test_runs_that_look_for_a_bug_show_what_comes_of_it(name):
+def test_a_planted_bug_causes_a_real_violation_when_the_rule_checkers_are_off(name):
     """The bug must lead to two hosts, two leaders in one term, or a lost committed entry."""
     (bug,) = (bug for bug in BUGS if bug.name == name)
     found = look_for(bug, by_effect=True)
     assert found.how is not None, f"the bug was not detected within {SEEDS_MAX} seeds"
 
 
-def test_there_are_bugs_of_every_kind_of_run():
+def test_every_kind_of_run_has_a_planted_bug():
     assert len(BUGS) > 25
     assert {bug.kind for bug in BUGS} == {"ordinary", *(kind for kind, _ in KINDS)}
 
 
-def test_a_bug_is_gone_after_it_was_looked_for():
+def test_a_planted_bug_is_removed_after_the_search():
     """Otherwise, all later tests would run with the bug."""
     before = {name: getattr(Core, name) for name in dir(Core)}
     for bug in BUGS:
@@ -57,5 +57,5 @@ def test_a_bug_is_gone_after_it_was_looked_for():
 
 @pytest.mark.parametrize("kind", ["ordinary", *(kind for kind, _ in KINDS)])
 @pytest.mark.parametrize("seed", [0, *long(1, 2)])
-def test_without_a_bug_nothing_is_found(kind, seed):
+def test_runs_without_a_planted_bug_pass(kind, seed):
     Trial(seed, plan=Plan.draw(seed, kind)).run()

@@ -63,7 +63,7 @@ def newcomers(world: SimulatedCluster, count: int) -> list[Computer]:
 
 @pytest.mark.parametrize("removals", [1, 3])
 @pytest.mark.parametrize("how", ["crashed", "cut off"])
-def test_who_slept_through_removals_gets_back(removals, how):
+def test_a_member_that_missed_removals_can_reconnect(removals, how):
     with SimulatedCluster(f"slept {removals} {how}", quiet()) as world:
         ada, ben, cid = play(world, 3)
         others = newcomers(world, removals)
@@ -90,7 +90,7 @@ def test_who_slept_through_removals_gets_back(removals, how):
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_the_new_secrets_never_reach_the_one_that_goes_though_it_votes_on_its_own_removal(seed):
+def test_a_removed_member_never_receives_the_new_secrets_even_if_it_votes_on_its_removal(seed):
     with SimulatedCluster(f"never reach {seed}", quiet()) as world:
         ada, ben, dan = play(world, 3)
         dan.process.node.engine.listener._on_removed = lambda index: None
@@ -103,7 +103,7 @@ def test_the_new_secrets_never_reach_the_one_that_goes_though_it_votes_on_its_ow
         assert epochs_in_log(process) == []
 
 
-def test_two_removals_in_one_go_begin_one_epoch():
+def test_two_concurrent_removals_rotate_the_secrets_once():
     with SimulatedCluster("two in one go", quiet()) as world:
         ada, ben, cid, dan = play(world, 4)
         results = [ask(ada, lambda member, gone=gone: member.remove(gone.member)) for gone in (cid, dan)]
@@ -115,7 +115,7 @@ def test_two_removals_in_one_go_begin_one_epoch():
 
 
 @pytest.mark.parametrize("moment", ["removed", "drawn"])
-def test_the_epoch_that_is_due_begins_though_the_host_crashes_at_that_moment(moment):
+def test_secrets_are_rotated_even_if_the_host_crashes_during_the_rotation(moment):
     with SimulatedCluster(f"crash when {moment}", quiet()) as world:
         players = play(world, 5)
         host = host_of(world)
@@ -134,7 +134,7 @@ def test_the_epoch_that_is_due_begins_though_the_host_crashes_at_that_moment(mom
         assert len(secrets) == 1, "all members must have the same secrets"
 
 
-def test_who_slept_through_too_many_departures_gets_back_with_a_new_ticket(caplog):
+def test_a_member_that_missed_too_many_departures_reconnects_with_a_new_ticket(caplog):
     """The member logs that its stale secrets get no response. With a current ticket, it keeps its identity."""
     caplog.set_level(logging.INFO, "failover")
     with SimulatedCluster("slept too long", quiet()) as world:
@@ -164,7 +164,7 @@ def test_who_slept_through_too_many_departures_gets_back_with_a_new_ticket(caplo
         assert ada.process.member.invites()[0].uses == 1, "a returning member must not consume a use"
 
 
-def test_a_ticket_of_old_times_keeps_no_member_from_coming_back():
+def test_an_outdated_ticket_does_not_prevent_a_member_from_reconnecting():
     with SimulatedCluster("old ticket", quiet()) as world:
         ada, _, cid = play(world, 3)
         others = newcomers(world, 4)
@@ -180,7 +180,7 @@ def test_a_ticket_of_old_times_keeps_no_member_from_coming_back():
         world.run_until(lambda: cid.is_open and log_of(cid).last_index == log_of(ada).last_index, 7.0)
 
 
-def test_who_was_removed_is_no_member_to_one_that_restarts_with_an_old_snapshot():
+def test_a_member_restarted_from_an_old_snapshot_still_rejects_a_removed_member():
     """The snapshot still contains the removed member and an open invite, but the log has the later removal."""
     with SimulatedCluster("old snapshot", quiet(snapshot_entries=60, kept_entries=0)) as world:
         ada, ben, dan = play(world, 3)
@@ -218,7 +218,7 @@ def test_who_was_removed_is_no_member_to_one_that_restarts_with_an_old_snapshot(
 
 
 @pytest.mark.parametrize("contact", ["a stranger", "a stranger among members"])
-def test_a_ticket_that_a_stranger_wrote_moves_no_member_to_him(contact):
+def test_a_forged_ticket_does_not_redirect_a_member_to_a_stranger(contact):
     with SimulatedCluster(f"ticket of {contact}", quiet()) as world:
         ada, _, cid = play(world, 3)
         tickets = ask(ada, lambda member: member.invite())

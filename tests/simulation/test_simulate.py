@@ -23,7 +23,7 @@ from failover.testing import FaultKind, Faults, Violation
 HOW_TO = Path(__file__).parents[2] / "docs" / "how-to" / "test-your-failover.md"
 
 
-def test_the_example_of_the_docs_runs_as_it_stands(capsys):
+def test_the_example_in_the_docs_runs_unmodified(capsys):
     example, *_ = re.findall(r"```python\n(.*?)```", HOW_TO.read_text(encoding="utf-8"), re.DOTALL)
     exec(example, {})
     assert capsys.readouterr().out.startswith("5 runs passed, ")
@@ -74,7 +74,7 @@ class Moody(Sum):
         return b""
 
 
-def test_a_state_machine_whose_snapshots_forget_is_found_and_the_line_that_replays_it_is_given():
+def test_a_broken_restore_is_detected_and_reported_with_a_replay_line():
     timing = failover.Timing(snapshot_entries=20, kept_entries=0)
     faults = Faults(every_s=0.5).without(FaultKind.LEAVE, FaultKind.REMOVE)
     with pytest.raises(Violation) as raised:
@@ -104,7 +104,7 @@ def test_two_runs_that_differ_are_a_violation():
         failover.testing.simulate(Sum, play=play, faults=Faults.none(), seconds=2, seeds=[0])
 
 
-def test_what_the_players_code_raises_is_a_violation():
+def test_an_exception_in_the_play_function_is_a_violation():
     async def play(member, dice):
         await member.request(b"")
 
@@ -112,7 +112,7 @@ def test_what_the_players_code_raises_is_a_violation():
         failover.testing.simulate(Sum, play=play, faults=Faults.none(), seconds=2, seeds=[0])
 
 
-def test_the_check_sees_the_machines_of_the_end():
+def test_the_check_function_receives_the_final_state_machines():
     def fails(machine):
         assert machine.number > 10_000, "too little was added"
 
@@ -120,7 +120,7 @@ def test_the_check_sees_the_machines_of_the_end():
         failover.testing.simulate(Sum, play=add, check=fails, faults=Faults.none(), seconds=2, seeds=[0])
 
 
-def test_without_faults_nothing_changes_hands():
+def test_without_faults_the_host_never_changes():
     report = failover.testing.simulate(Sum, play=add, members=5, faults=Faults.none(), seconds=5, seeds=range(2))
     assert (report.runs, report.tenures) == (2, 2)
     assert report.committed > 2 * 5 * 5
@@ -183,7 +183,7 @@ class Evening:
 
 
 @pytest.mark.parametrize(("seconds", "seeds"), [(15, 1), pytest.param(30, 2, marks=pytest.mark.long)])
-def test_no_accepted_move_of_hexhold_is_lost_or_doubled(seconds, seeds):
+def test_no_accepted_hexhold_move_is_lost_or_duplicated(seconds, seeds):
     evening = Evening()
     report = failover.testing.simulate(
         evening.machine,

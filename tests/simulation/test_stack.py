@@ -68,12 +68,12 @@ def run(seed: int) -> TrialResult:
 
 
 @pytest.mark.parametrize("first", SEEDS[::PER_TEST])
-def test_whole_members_keep_their_word_in_a_storm_and_a_healthy_quorum_works_after_it(first):
+def test_invariants_hold_under_faults_and_a_healthy_quorum_recovers_afterward(first):
     for seed in SEEDS[SEEDS.index(first) :][:PER_TEST]:
         run(seed)
 
 
-def test_the_runs_exercised_their_faults():
+def test_the_seeds_cover_all_expected_faults_and_events():
     happened = sum((run(seed).happened for seed in SEEDS), Counter[str]())
     assert [what for what in EXERCISED if not happened[what]] == []
     assert sum(run(seed).tenures for seed in SEEDS) > 3 * len(SEEDS)

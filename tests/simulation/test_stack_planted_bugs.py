@@ -158,7 +158,7 @@ def test_a_planted_bug_is_found(plant: Plant, monkeypatch: pytest.MonkeyPatch) -
     assert is_found(**KIND_OF_RUN.get(plant, {}))
 
 
-def test_a_host_that_looks_at_no_lease_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_host_that_does_not_check_its_lease_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     """After a pause, the host reads its state before it learns that it is no longer host."""
     monkeypatch.setattr(HostSession, "check", lambda self: None)
     assert is_found(members=3, faults=PAUSES)
@@ -189,11 +189,11 @@ def ask_once_and_be_answered_by_a_host_that_has_it_from_a_snapshot() -> list[obj
     return answers
 
 
-def test_a_snapshot_remembers_what_was_carried_out() -> None:
+def test_request_deduplication_survives_a_snapshot() -> None:
     assert ask_once_and_be_answered_by_a_host_that_has_it_from_a_snapshot() == [b"1"]
 
 
-def test_a_snapshot_that_forgets_it_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_snapshot_that_omits_client_sessions_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ClientSessions, "dump", lambda self: [])
     with pytest.raises(Violation, match="was applied twice, at indexes"):
         ask_once_and_be_answered_by_a_host_that_has_it_from_a_snapshot()
@@ -222,13 +222,13 @@ def ask_with_a_key_and_again_when_all_have_started_from_snapshots() -> list[obje
     return answers
 
 
-def test_a_snapshot_remembers_keys() -> None:
+def test_idempotency_keys_survive_a_snapshot() -> None:
     first, again = ask_with_a_key_and_again_when_all_have_started_from_snapshots()
     assert isinstance(first, bytes)
     assert again == first
 
 
-def test_a_snapshot_that_forgets_keys_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_snapshot_that_omits_idempotency_keys_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(IdempotencyTable, "dump", lambda self: [])
     with pytest.raises(Violation, match="order 1' was applied twice, at indexes"):
         ask_with_a_key_and_again_when_all_have_started_from_snapshots()

@@ -12,7 +12,7 @@ from failover.testing.simulation.world import Program
 from tests.simulation.stories import quiet
 
 
-def test_a_newcomer_that_is_removed_before_its_state_has_come_hears_that_it_is_not_admitted():
+def test_a_joiner_removed_before_it_receives_the_state_is_not_admitted():
     with SimulatedCluster("removed at once", quiet(snapshot_entries=20, kept_entries=0)) as world:
         ada, ben, eve = (world.add_computer() for _ in range(3))
         world.create_cluster()
@@ -33,7 +33,7 @@ def test_a_newcomer_that_is_removed_before_its_state_has_come_hears_that_it_is_n
         assert "removed before it received the state" in str(eve.last_error)
 
 
-def test_play_goes_on_without_a_change_of_host_while_channels_grow_old_and_are_renewed():
+def test_rekeying_channels_does_not_cause_a_host_migration():
     """Channel keys are renewed every two minutes, and no channel lasts longer than three."""
     game = ExampleGame(Workload(every_s=2.0))
     program = Program(machine=ItemList, serve=game.serve, play=game.play, settings=Settings.internet())
@@ -52,7 +52,7 @@ def test_play_goes_on_without_a_change_of_host_while_channels_grow_old_and_are_r
     assert all(each.is_certain for each in game.history if each.answered_s < 220.0)
 
 
-def test_a_process_may_die_in_what_waited_for_the_end_of_its_pause():
+def test_a_process_can_crash_in_a_callback_that_was_deferred_by_a_pause():
     """From seed 143434048: the process resumes, and crashes while sending its first deferred datagram."""
     with SimulatedCluster("dies on waking", quiet()) as world:
         ada, ben = (world.add_computer() for _ in range(2))
@@ -71,7 +71,7 @@ def test_a_process_may_die_in_what_waited_for_the_end_of_its_pause():
         assert "never" not in traced
 
 
-def test_a_process_that_closes_may_die_in_the_write_that_it_waits_for():
+def test_a_closing_process_can_crash_in_the_write_that_it_is_waiting_for():
     """From seed 61755027: the pending write is the last step in which the process can crash."""
     with SimulatedCluster("dies in its last write", quiet()) as world:
         ada = world.add_computer()
@@ -89,7 +89,7 @@ def test_a_process_that_closes_may_die_in_the_write_that_it_waits_for():
         assert world.happened["crashed in a step"] == 1
 
 
-def test_while_votes_are_being_given_a_member_says_that_no_failure_is_survived_yet():
+def test_failures_survived_is_zero_until_the_promotion_of_voters_is_committed():
     """All three members are voters, but both old voters are needed until the end of joint consensus is
     committed.
     """

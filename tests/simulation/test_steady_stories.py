@@ -14,7 +14,7 @@ PROGRAM = Program(machine=ItemList, serve=None, play=None, settings=Settings.ste
 
 
 @pytest.mark.parametrize("players", [3, 5])
-def test_no_stall_below_a_second_moves_the_host(players):
+def test_stalls_shorter_than_a_second_do_not_cause_a_host_migration(players):
     with SimulatedCluster("stalls", PROGRAM) as world:
         computers = play(world, players)
         host = host_of(world)

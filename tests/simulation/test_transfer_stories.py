@@ -38,7 +38,7 @@ class Metronome:
 
 
 @pytest.mark.parametrize("name", ["lossy 1", "lossy 2"])
-def test_a_commit_takes_little_more_than_a_round_trip_where_one_datagram_in_fifty_is_lost(name):
+def test_a_commit_takes_little_more_than_a_round_trip_with_two_percent_loss(name):
     metronome = Metronome()
     program = Program(machine=ItemList, serve=metronome.serve, play=None, settings=Settings.internet())
     link = Link(delay_s=(ROUND_TRIP_S / 2, ROUND_TRIP_S / 2))

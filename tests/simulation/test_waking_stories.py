@@ -10,7 +10,7 @@ from tests.simulation.stories import ask, host_of, play, quiet
 
 
 @pytest.mark.parametrize("paused_s", [0.85, 1.2, 3.0])
-def test_who_wakes_late_hears_what_waited_before_it_calls_anybody_silent(paused_s, monkeypatch):
+def test_a_resumed_follower_reads_queued_datagrams_before_it_starts_an_election(paused_s, monkeypatch):
     """On resuming, a member must check its lease, then drain its socket, and only then consider an election."""
     with SimulatedCluster("late riser", quiet()) as world:
         computers = play(world, 3)
@@ -25,7 +25,7 @@ def test_who_wakes_late_hears_what_waited_before_it_calls_anybody_silent(paused_
 
 
 @pytest.mark.parametrize("paused_s", [0.55, 0.65])
-def test_who_was_late_for_a_hand_over_does_not_take_it_for_a_crash(paused_s):
+def test_a_member_paused_during_a_hand_over_does_not_report_a_crash(paused_s):
     with SimulatedCluster("late for a hand-over", quiet()) as world:
         computers = play(world, 3)
         host = host_of(world)

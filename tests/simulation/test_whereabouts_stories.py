@@ -22,7 +22,7 @@ def moves(by, after):
     return sum(isinstance(each, UpdateAddresses) for each in actions)
 
 
-def test_a_member_whose_machine_has_other_addresses_now_tells_the_cluster():
+def test_a_member_publishes_its_new_address_to_the_cluster():
     with SimulatedCluster("another network", quiet()) as world:
         ada, ben = play(world, 2)
         socket = ben.process.socket
@@ -32,7 +32,7 @@ def test_a_member_whose_machine_has_other_addresses_now_tells_the_cluster():
         assert ada.process.node.engine._peers.is_connected(ben.member)
 
 
-def test_a_member_behind_a_router_says_how_it_is_seen_from_outside():
+def test_a_member_behind_nat_publishes_its_public_address():
     with SimulatedCluster("a router", quiet()) as world:
         ada, ben = play(world, 2)
         own, outside = str(ben.address), world.network.new_address()
@@ -45,7 +45,7 @@ def test_a_member_behind_a_router_says_how_it_is_seen_from_outside():
         world.run_until(lambda: said(ben, ada) == (own,), 60.0)
 
 
-def test_an_address_that_changes_all_the_time_does_not_fill_the_log():
+def test_a_constantly_changing_address_does_not_flood_the_log():
     with SimulatedCluster("a fickle line", quiet()) as world:
         ada, ben = play(world, 2)
         socket = ben.process.socket

@@ -39,7 +39,7 @@ def crash(*computers: Computer) -> None:
         computer.crash()
 
 
-def test_the_host_crashes():
+def test_the_other_player_takes_over_when_the_host_crashes():
     with SimulatedCluster("witness 1", quiet()) as world:
         ada, ben, _ = play(world)
         put(world, ben, 10)
@@ -50,7 +50,7 @@ def test_the_host_crashes():
 
 
 @pytest.mark.parametrize("gone", ["ben", "witness"])
-def test_one_of_the_others_crashes_and_the_host_goes_on(gone):
+def test_the_host_continues_when_the_other_player_or_the_witness_crashes(gone):
     with SimulatedCluster(f"witness 2 {gone}", quiet()) as world:
         ada, ben, witness = play(world)
         tenures = world.observer.one_host_session.tenures
@@ -62,7 +62,7 @@ def test_one_of_the_others_crashes_and_the_host_goes_on(gone):
 
 
 @pytest.mark.parametrize("how", ["sleeps", "closes"])
-def test_a_witness_that_sleeps_or_closes_does_no_harm_and_counts_again_when_it_is_back(how):
+def test_a_witness_can_sleep_or_close_without_disruption_and_votes_again_afterward(how):
     with SimulatedCluster(f"witness {how}", quiet()) as world:
         ada, ben, witness = play(world)
         tenures = world.observer.one_host_session.tenures
@@ -81,7 +81,7 @@ def test_a_witness_that_sleeps_or_closes_does_no_harm_and_counts_again_when_it_i
 
 
 @pytest.mark.parametrize("back", ["ada", "witness"])
-def test_the_host_and_the_witness_crash_and_the_one_that_is_left_waits_for_either(back):
+def test_a_lone_survivor_waits_until_the_host_or_the_witness_returns(back):
     with SimulatedCluster(f"witness 3 {back}", quiet()) as world:
         ada, ben, witness = play(world)
         put(world, ben, 10)
@@ -95,7 +95,7 @@ def test_the_host_and_the_witness_crash_and_the_one_that_is_left_waits_for_eithe
 
 
 @pytest.mark.parametrize("compacted", [False, True])
-def test_the_witness_alone_holds_what_was_accepted_and_brings_it_to_the_first_that_returns(compacted):
+def test_the_witness_passes_committed_entries_to_the_first_player_that_returns(compacted):
     """Ben is offline while Ada and the witness commit many entries; then Ada crashes permanently."""
     timing = {"snapshot_entries": 20, "kept_entries": 5} if compacted else {}
     with SimulatedCluster(f"witness 4 {compacted}", quiet(**timing)) as world:
@@ -115,7 +115,7 @@ def test_the_witness_alone_holds_what_was_accepted_and_brings_it_to_the_first_th
         assert world.happened["witness led"]
 
 
-def test_both_players_crash_and_the_witness_waits_without_end():
+def test_the_witness_waits_indefinitely_when_both_players_crash():
     with SimulatedCluster("witness 5", quiet()) as world:
         ada, ben, witness = play(world)
         put(world, ben, 10)
@@ -129,7 +129,7 @@ def test_both_players_crash_and_the_witness_waits_without_end():
 
 
 @pytest.mark.parametrize("back", [(0, 1), (0, 2), (1, 2)])
-def test_everybody_crashes_and_any_two_go_on_with_all_that_was_accepted(back):
+def test_after_all_three_crash_any_two_recover_every_committed_entry(back):
     with SimulatedCluster(f"witness 6 {back}", quiet()) as world:
         players = play(world)
         put(world, players[1], 10)
@@ -140,7 +140,7 @@ def test_everybody_crashes_and_any_two_go_on_with_all_that_was_accepted(back):
         assert items(host_of(world)) == 10
 
 
-def test_a_witness_that_was_away_for_long_takes_the_snapshot_and_counts_again():
+def test_a_witness_that_fell_far_behind_catches_up_from_a_snapshot():
     with SimulatedCluster("witness 7", quiet(snapshot_entries=20, kept_entries=5)) as world:
         ada, ben, witness = play(world)
         witness.crash()
@@ -154,7 +154,7 @@ def test_a_witness_that_was_away_for_long_takes_the_snapshot_and_counts_again():
         assert items(ada) == 110
 
 
-def test_a_witness_that_is_removed_while_it_is_out_of_reach_hears_it_later():
+def test_a_witness_removed_while_unreachable_learns_of_it_when_it_reconnects():
     with SimulatedCluster("witness 8", quiet()) as world:
         ada, ben, witness = play(world)
         cut_off(world, witness, [ada, ben])
@@ -167,7 +167,7 @@ def test_a_witness_that_is_removed_while_it_is_out_of_reach_hears_it_later():
         assert witness.is_gone
 
 
-def test_a_full_disk_of_the_witness_holds_up_nobody():
+def test_a_full_disk_on_the_witness_does_not_block_commits():
     with SimulatedCluster("witness 9", quiet()) as world:
         ada, ben, witness = play(world)
         witness.disk.is_full = True
@@ -201,7 +201,7 @@ def test_of_two_witnesses_that_join_at_once_one_is_admitted():
         assert len(log_of(ada).membership.witnesses) == 1
 
 
-def test_a_ticket_is_good_for_a_player_or_a_witness_and_settings_may_differ():
+def test_a_witness_works_with_different_timings_than_the_players():
     """A witness does not know the game's settings, so it learns the timings from the players' messages."""
     with SimulatedCluster(
         "witness 11", quiet(heartbeat_s=0.1, promise_s=0.5, margin_s=0.03, stagger_s=0.06)
