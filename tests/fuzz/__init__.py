@@ -1,21 +1,21 @@
-"""Fuzzing: bytes that nobody thought of, for everything that reads bytes from outside.
+"""Coverage-guided fuzzing of all code that parses or handles untrusted input.
 
-    python -m tests.fuzz --seconds 60                 # all targets in turn, one process each
+    python -m tests.fuzz --seconds 60                 # run each target in turn, in its own process
     python -m tests.fuzz --target frames --seconds 600 --corpus build/fuzz
-    python -m tests.fuzz --replay FILE...             # run found inputs again; needs no fuzzer
+    python -m tests.fuzz --replay FILE...             # replay saved inputs; does not need atheris
 
-feed.py        how a target makes numbers, pieces and steps out of its bytes, and how a seed is written
-world.py       one member whose peers are only channels; what must hold of it whatever they send
-parsers.py     targets that read one thing: no error but the named one; what was read is written back alike
-datagrams.py   datagrams of strangers, of holders of a ticket, and in handshakes
-channels.py    what comes through a channel: frames of members, guests and contacts, direct and relayed; transfers
-exchanges.py   short codes, announcements, cookies
-members.py     the core of a member, and what its peers tell it
-whole.py       whole members, of which one lies to the others
-outsider.py    somebody on the network of whole members who is none; what must hold of them whatever that one says
-outsiders.py   what the holder of a ticket says to them, and a former member
-snapshots.py   snapshots in which anything may stand, on their way to a newcomer and in a storage
-targets.py     all of them by name, with their seeds
-running.py     one target after the other in a process of its own, under atheris
-data/          what was found: each file is an input that once failed, named by its target
+feed.py        decodes an input into numbers, choices and byte strings, and builds seed inputs
+world.py       a network stack with fake peers, and the invariants that it must keep
+parsers.py     parsers, which must raise only their documented error and round-trip what they accept
+datagrams.py   handshakes and other datagrams from strangers and ticket holders
+channels.py    direct and relayed frames from authenticated peers, including transfers
+exchanges.py   the short code protocol and LAN announcements
+members.py     arbitrary Raft messages delivered to a core
+whole.py       a simulated cluster in which one member sends arbitrary messages
+outsider.py    a non-member on the simulated network, and the invariants that the members must keep
+outsiders.py   arbitrary messages from a ticket holder or a removed member
+snapshots.py   corrupted snapshots, sent to a joiner or loaded from storage
+targets.py     the table of targets and their seed inputs
+running.py     runs a target under atheris in a child process
+data/          regression inputs that once failed, each named after its target
 """

@@ -1,4 +1,4 @@
-"""Runs the fuzzer over all targets in turn, or runs found inputs again. See the package's docstring."""
+"""Fuzz each target in turn, or replay saved inputs. tests/fuzz/__init__.py gives an overview."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ FOUND = Path(__file__).parents[2] / "build" / "fuzz"
 
 
 def main() -> int:
-    """The exit status is the number of targets that found something, or of inputs that still fail."""
+    """Run the command, and return the number of failed targets or inputs, or 2 for a usage error."""
     arguments = parse(sys.argv[1:])
     if arguments.replay:
         return sum(not replay(path) for path in arguments.replay)
@@ -41,7 +41,7 @@ def main() -> int:
             for name in names
         ]
     finally:
-        if os.getpid() == me:  # the fuzzers leave by this way, too
+        if os.getpid() == me:  # forked fuzzers also exit through this block
             shutil.rmtree(fresh)
     bad = [result for result in results if not result.is_good]
     print(f"{sum(result.runs for result in results):,} inputs, {len(bad)} of {len(results)} targets failed")
@@ -49,7 +49,6 @@ def main() -> int:
 
 
 def parse(words: list[str]) -> argparse.Namespace:
-    """The command line."""
     parser = argparse.ArgumentParser(prog="python -m tests.fuzz", description=__doc__)
     parser.add_argument("--seconds", type=float, default=60.0, help="for all targets together")
     parser.add_argument("--target", action="append", metavar="NAME", help="only this one; may be repeated")
@@ -60,7 +59,7 @@ def parse(words: list[str]) -> argparse.Namespace:
 
 
 def replay(path: Path) -> bool:
-    """Whether that input is good now; the target is the first word of the file's name."""
+    """Run a saved input and return True if it passes. The file name up to the first hyphen selects the target."""
     from tests.fuzz.targets import PLANTED, TARGETS  # not instrumented
 
     logging.disable(logging.CRITICAL)

@@ -1,7 +1,7 @@
-"""What comes through a channel: frames as the fuzzer wants them, from a member, a guest, or a newcomer's contact.
+"""Fuzz targets for frames that arrive over an established channel from a member, a joiner or a joiner's contact.
 
-The sender is authenticated, so nothing stops it before the frames are read. It may be a cheater, a version of the
-game that has a bug, or who found a ticket. Carol, who is none of these, must not notice.
+The sender, Alice, is authenticated, so her frames reach the parser. She could be a cheater, a buggy version of the
+game, or a stranger who found a ticket. Nothing that she sends to Bob may affect his connection to Carol.
 """
 
 from __future__ import annotations
@@ -29,12 +29,12 @@ WAITS_S = (0.0, 0.001, 0.006, 0.1, 0.5, 1.1, 3.0, 20.0)
 
 
 def large(size: int) -> AppendEntries:
-    """A message of more than `size` bytes."""
+    """Return a message that is larger than `size` bytes when encoded."""
     return AppendEntries(1, 0, 1, (Entry(1, 1, b"x" * size),), 0)  # type: ignore[arg-type]
 
 
 def note_claims(world: World, content: bytes) -> None:
-    """Remember where the sender says that it may be."""
+    """Record the addresses that the sender advertises in `content`, because Bob is allowed to probe them."""
     try:
         found, _ = frames.parse_untrusted(content)
     except MalformedBytes:
@@ -45,7 +45,9 @@ def note_claims(world: World, content: bytes) -> None:
 
 
 def run(role: PeerRole, data: bytes) -> None:
-    """Steps, each with its bytes, until they are used up."""
+    """Run steps until the input is exhausted, with Alice in the given role, and check the invariants after
+    each.
+    """
     feed, world = Feed(data), World(role)
     for _ in range(STEPS_MAX):
         if feed.is_over:
@@ -63,7 +65,7 @@ def run(role: PeerRole, data: bytes) -> None:
 
 
 def step(world: World, feed: Feed) -> None:
-    """One thing that happens."""
+    """Perform one step chosen by the input."""
     what = feed.byte() % 7
     if what == WAIT:
         world.wait(feed.choice(WAITS_S))
@@ -76,7 +78,7 @@ def step(world: World, feed: Feed) -> None:
 
 
 def receive(world: World, what: int, feed: Feed) -> None:
-    """A datagram of Alice's, or one of Carol's with what Alice wants relayed."""
+    """Deliver fuzzed frames to Bob, either directly from Alice or relayed by Carol."""
     source = feed.choice(ELSEWHERE) if what == ELSEWHERE_FROM else HOME["alice"]
     content = feed.piece(FRAMES_SIZE_MAX if what == RELAYED else CONTENT_MAX)
     if world.role is not PeerRole.GUEST:
@@ -91,7 +93,7 @@ def receive(world: World, what: int, feed: Feed) -> None:
 
 
 def bob_sends(world: World, what: int) -> None:
-    """Something that the sender may disturb."""
+    """Make Bob send a message, a snapshot or new addresses, so that Alice's frames can interfere."""
     alice, now = IDS["alice"], world.now
     if world.role is PeerRole.GUEST:
         world.bob.send_to_guest(alice, ANNOUNCED, now)
@@ -109,34 +111,34 @@ def bob_sends(world: World, what: int) -> None:
 
 
 def member(data: bytes) -> None:
-    """Frames of a member."""
+    """Fuzz frames sent by a member."""
     run(PeerRole.MEMBER, data)
 
 
 def guest(data: bytes) -> None:
-    """Frames of a guest."""
+    """Fuzz frames sent by a joiner."""
     run(PeerRole.GUEST, data)
 
 
 def contact(data: bytes) -> None:
-    """Frames of a newcomer's contact."""
+    """Fuzz frames that a joiner receives from its contact."""
     run(PeerRole.CONTACT, data)
 
 
-# Transfers: the frames are right, and their numbers are chosen.
+# Transfers: well-formed frames with boundary values in their fields.
 
 TRANSFERS = (1, 2, 3, 4, 5, 6, 7, 200, 2**32 - 1)
 NUMBERS = (0, 1, 2, 3, 4, 5, 963, 4095, 4096, 4097, 2**31, 2**32 - 1)
 SIZES = (0, 1, CHUNK_SIZE - 1, CHUNK_SIZE, CHUNK_SIZE + 1, 3 * CHUNK_SIZE, 5_000, 1 << 20,
          (1 << 20) + 1, 256 << 20, (256 << 20) + 1, 2**64 - 1)  # fmt: skip
 GIVEN_UP_S = 20.0
-"""By then no transfer is left that nobody answers."""
+"""Time after which every transfer without a response must have been abandoned."""
 BITMAPS = (0, 1, 2, 0b1011, (1 << 4096) - 1, 1 << 4095)
 DIGESTS = (hashlib.sha256(b"").digest(), bytes(DIGEST_SIZE), hashlib.sha256(bytes(5_000)).digest())
 
 
 def transfer_frame(feed: Feed) -> bytes:
-    """One frame of a transfer, with numbers that matter."""
+    """Build a well-formed transfer frame from boundary values chosen by the input."""
     kind, transfer = feed.byte() % 5, feed.choice(TRANSFERS)
     if kind == 0:
         is_snapshot = bool(feed.byte() & 1)
@@ -154,7 +156,7 @@ def transfer_frame(feed: Feed) -> bytes:
 
 
 def transfers(data: bytes) -> None:
-    """Transfers in both directions, while their frames come in any order and with any number."""
+    """Fuzz transfers in both directions, with frames in any order and with arbitrary field values."""
     feed, world = Feed(data), World(PeerRole.MEMBER)
     for _ in range(200):
         if feed.is_over:
@@ -181,7 +183,7 @@ def transfers(data: bytes) -> None:
 
 
 def seeds() -> list[bytes]:
-    """Each kind of frame alone, then some together, each in each way."""
+    """Return seeds with each kind of frame alone, and with combinations of frames on each route."""
     message = WIRE.encode(large(3))
     each = [
         frames.ping(5), frames.pong(5, HOME["bob"]), frames.pong(5, None), frames.message(message),
@@ -203,7 +205,7 @@ def seeds() -> list[bytes]:
 
 
 def transfer_seeds() -> list[bytes]:
-    """A batch, a snapshot, and what goes against one of Bob's."""
+    """Return seeds for an incoming batch, an incoming snapshot, and responses to Bob's own transfers."""
     batch = Row().choices(3, 0, 0, 0, 5).choices(*(b for n in range(5) for b in (3, 1, 0, n, 3, 7)))
     snapshot = Row().choices(3, 0, 1, 1, 6, 2).choices(*(b for n in range(4) for b in (3, 1, 1, n, 3, 0)))
     snapshot.choices(3, 1, 1, 4, 11, 0)

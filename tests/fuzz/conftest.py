@@ -1,4 +1,4 @@
-"""What all fuzzing tests need."""
+"""Import path and logging setup for the fuzzing tests."""
 
 import logging
 import sys
@@ -13,7 +13,7 @@ sys.path.insert(0, str(Path(__file__).parents[2]))
 
 @pytest.fixture(scope="module", autouse=True)
 def nothing_is_logged() -> Iterator[None]:
-    """Lies are complained of, by the thousand here; the tests after these hear complaints again."""
+    """Disable logging for the module, because malformed input would produce thousands of warnings."""
     logging.disable(logging.CRITICAL)
     yield
     logging.disable(logging.NOTSET)

@@ -1,6 +1,7 @@
-"""Datagrams from outside any channel: of strangers, of who holds a ticket or is in another's place; handshakes.
+"""Fuzz targets for datagrams outside any channel: garbage from strangers, spoofed sources and handshakes.
 
-Strangers get nothing at all. Who holds the gate gets no more bytes than he sent, and nobody else gets any.
+A stranger must get no response. A sender that knows the entry key must get no more bytes than it sent, and must
+not be able to cause traffic to any other address.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from tests.fuzz.world import CLUSTER, HOME, IDS, INVITE, INVITE_SECRET, KEYS, SE
 
 STRANGERS = (Address("203.0.113.66", 666), Address("203.0.113.67", 6666), Address("2001:db8::66", 6666),
              HOME["alice"], HOME["carol"])  # fmt: skip
-"""Two of them write the addresses of members into their datagrams."""
+"""Source addresses for datagrams. The last two are spoofed addresses of members."""
 HEAD = bytes([VERSION, 0, 0])
 MAC1_KEY = handshake.mac1_key(IDS["bob"], SECRETS.entry_key)
 GUEST_KEY = b"\x77" * 32
@@ -26,7 +27,7 @@ INVITES = (handshake.NO_INVITE, INVITE, b"?" * 16)
 
 
 def strangers(data: bytes) -> None:
-    """Datagrams of who knows nothing: they are dropped, and that is all."""
+    """Fuzz datagrams from senders that know no secrets. They must be dropped without any effect."""
     feed, world = Feed(data), World()
     before = len(world.sent)
     while not feed.is_over:
@@ -34,7 +35,7 @@ def strangers(data: bytes) -> None:
         datagram = feed.piece(2_000)
         if 1 <= form <= 4:
             datagram = (bytes([form]) + HEAD + datagram).ljust(world_size(form), b"\0")
-        if form == TYPE_DATA:  # of a channel that there is
+        if form == TYPE_DATA:  # use the index of an existing channel
             datagram = datagram[:4] + IDS["alice"][:4] + datagram[8:]
         world.arrive(datagram, source)
         world.check()
@@ -45,12 +46,12 @@ def strangers(data: bytes) -> None:
 
 
 def world_size(form: int) -> int:
-    """Of a whole datagram of this type, so that it passes the first check."""
+    """Return the size that a datagram of this type needs to pass the length check."""
     return {TYPE_DATA: 0, cookies.TYPE_COOKIE: cookies.COOKIE_DATAGRAM_SIZE}.get(form, handshake.HANDSHAKE_SIZE)
 
 
 def initiation(author: bytes, payload: bytes, index: int, ephemeral: bytes) -> tuple[noise.Initiator, bytes]:
-    """As its author would make it, but for the payload."""
+    """Build a valid handshake initiation from `author` around an arbitrary payload."""
     initiator = noise.Initiator(
         static=author, ephemeral=ephemeral, responder_static=IDS["bob"], prologue=handshake.prologue(CLUSTER),
         payload=payload.ljust(handshake.INITIATION_PAYLOAD_SIZE, b"\0")[: handshake.INITIATION_PAYLOAD_SIZE],
@@ -59,13 +60,13 @@ def initiation(author: bytes, payload: bytes, index: int, ephemeral: bytes) -> t
 
 
 def initiations(data: bytes) -> None:
-    """Initiations with the right mac1: of members, guests, Bob himself, and one who found an old gate."""
+    """Fuzz initiations with a valid mac1, from members, joiners, Bob himself and a stranger with the entry key."""
     feed, world, number = Feed(data), World(), 0
     while not feed.is_over and number < 30:
         number += 1
         source = feed.choice(STRANGERS)
         how = feed.byte() % 4
-        if how == 0:  # garbage behind a mac1 that is right
+        if how == 0:  # garbage with a valid mac1
             body = (bytes([1]) + HEAD + feed.piece()).ljust(handshake.MAC1_OFFSET, b"\0")[: handshake.MAC1_OFFSET]
             mac1 = handshake.mac1(MAC1_KEY, handshake.body_digest(body))
             caused = world.arrive(body + mac1 + feed.piece(16).ljust(16, b"\0"), source)
@@ -83,7 +84,9 @@ def initiations(data: bytes) -> None:
 
 
 def shake(world: World, feed: Feed, source: Address, number: int, *, completes: bool) -> list:
-    """An initiation whose payload is the fuzzer's; perhaps with the DATA that makes a channel of it."""
+    """Send an initiation with a fuzzed payload. If `completes` is set, confirm the channel with a DATA
+    datagram.
+    """
     author, invite = feed.choice(AUTHORS), feed.choice(INVITES)
     is_packed = feed.byte() & 1
     if is_packed:
@@ -108,7 +111,7 @@ def shake(world: World, feed: Feed, source: Address, number: int, *, completes: 
 
 
 def complete(world: World, initiator: noise.Initiator, response: bytes, feed: Feed, source: Address) -> None:
-    """Seal frames on the channel that the response made."""
+    """Finish the handshake, and send fuzzed frames over the new channel."""
     content = feed.piece(1_100)
     sender, _, message = handshake.split_response(response)
     for psk in (SECRETS.psk, INVITE_SECRET):
@@ -128,7 +131,7 @@ def complete(world: World, initiator: noise.Initiator, response: bytes, feed: Fe
 
 
 def responses(data: bytes) -> None:
-    """Bob is the initiator, a newcomer or a member; what comes back is the fuzzer's, authentic or not."""
+    """Make Bob initiate a handshake, and answer it with fuzzed responses that may or may not be authentic."""
     feed, world = Feed(data), World(PeerRole.MEMBER)
     alice = world.peer("alice")
     alice.channels.close()
@@ -148,7 +151,7 @@ def responses(data: bytes) -> None:
 
 
 def answer(world: World, feed: Feed, asked: bytes) -> None:
-    """A RESPONSE or a COOKIE to that initiation."""
+    """Answer the initiation `asked` with a RESPONSE or a COOKIE datagram."""
     index, message = handshake.split_initiation(asked)
     key = handshake.mac1_key(IDS["bob"], SECRETS.entry_key)
     form, source = feed.byte() % 4, feed.choice(STRANGERS)
@@ -178,12 +181,12 @@ def answer(world: World, feed: Feed, asked: bytes) -> None:
 
 
 def stranger_seeds() -> list[bytes]:
-    """One of each type."""
+    """Return one seed for each datagram type."""
     return [Row().choices(form, 0).piece(bytes(range(200))).done() for form in range(6)]
 
 
 def initiation_seeds() -> list[bytes]:
-    """Accepted ones first."""
+    """Return seeds with well-formed initiations, followed by malformed ones."""
     rows = []
     for author, invite in ((0, 0), (1, 0), (2, 1), (3, 0), (4, 2), (0, 1)):
         for how in (2, 3):
@@ -197,7 +200,7 @@ def initiation_seeds() -> list[bytes]:
 
 
 def response_seeds() -> list[bytes]:
-    """One that is right, one that is not, a cookie of each kind."""
+    """Return seeds with an authentic and a forged response, and an authentic and a forged cookie."""
     packed = handshake.ResponsePayload(30, 10, 1, HOME["bob"]).pack()
     rows = [Row().choices(0, 3).piece(packed).choices(1), Row().choices(1, 3).piece(packed).choices(1)]
     rows += [Row().choices(form, 3).piece(b"k" * 40).choices(1) for form in (2, 3)]

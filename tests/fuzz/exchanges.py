@@ -1,4 +1,4 @@
-"""The exchange behind a short code, both sides of it; which games are listed; and what is heard on the LAN."""
+"""Fuzz targets for both sides of the short code protocol, for the game list, and for LAN announcements."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ ENTRY_KEY = b"g" * 32
 
 
 class OpenedTransport:
-    """What was sent, and how much to whom."""
+    """Records sent datagrams, and counts the bytes sent to and received from each address."""
 
     def __init__(self) -> None:
         self.sent: list[tuple[bytes, Address]] = []
@@ -49,22 +49,22 @@ class OpenedTransport:
         self.came: Counter[Address] = Counter()
 
     def transmit(self, data: bytes, target: Address) -> None:
-        """Keep it; all that leaves is of the protocol."""
+        """Record a sent datagram, and check that it is well-formed."""
         assert datagram(*split_untrusted(data)) == data
         self.sent.append((data, target))
         self.out[target] += len(data)
 
 
 def formed(kind: int, nonce: bytes, body: bytes) -> bytes:
-    """A datagram of this kind whatever the body is."""
+    """Build a datagram with a valid header and size around an arbitrary body."""
     size = SIZES[kind]
     return (short_code_exchange.MAGIC + bytes([kind, 0, 0, 0]) + nonce + body).ljust(size, b"\0")[:size]
 
 
 def giver(data: bytes) -> None:
-    """Datagrams for who gave the code away: no answer is longer than its question, and the ticket stays here.
+    """Fuzz the short code server. It must never reveal the ticket, or send more bytes than it received.
 
-    Every other input meets one that is listed; of the others no byte of the code leaves.
+    Inputs of odd length run against a listed game. An unlisted game must not reveal its code either.
     """
     feed, line, now = Feed(data), OpenedTransport(), NOW
     dice = random.Random(1)
@@ -96,7 +96,7 @@ def _for_giver(feed: Feed, side: CodeServer, source: Address, now: float, *, is_
 
 
 def check_giver(side: CodeServer, line: OpenedTransport) -> None:
-    """Bounds, and who got how much."""
+    """Check the server's table sizes, its secrecy and its amplification limit."""
     assert len(side._exchanges) <= short_code_server.EXCHANGES_MAX + 2
     assert len(side._failures) <= short_code_server.SOURCES_MAX
     assert len(side.counters) <= COUNTERS_MAX
@@ -108,7 +108,7 @@ def check_giver(side: CodeServer, line: OpenedTransport) -> None:
 
 
 def seeker(data: bytes) -> None:
-    """Datagrams for who looks for a code: it asks 8 at most, and takes no ticket but the one for its code."""
+    """Fuzz the short code client. It must try at most 8 servers, and accept no ticket without the right code."""
     feed, line, now, calls = Feed(data), OpenedTransport(), NOW, []
     dice = random.Random(2)
     side = CodeClient(code=CODE, entropy=dice.randbytes, transmit=line.transmit, call=calls.append, now=now)
@@ -140,7 +140,7 @@ def seeker(data: bytes) -> None:
 
 
 def lister(data: bytes) -> None:
-    """Datagrams for who asks which games are open: few games come of it, and nothing that harms a screen."""
+    """Fuzz the game lister. The list must stay bounded, and its titles must be safe to display."""
     feed, now, calls = Feed(data), NOW, []
     side = CodeLister(within_s=1.0, entropy=random.Random(4).randbytes, call=calls.append, now=now)
     for _ in range(64):
@@ -164,7 +164,7 @@ def lister(data: bytes) -> None:
 
 
 def announcements(data: bytes) -> None:
-    """What is heard on the LAN, with macs that are right and that are not."""
+    """Fuzz LAN announcements, with both valid and invalid MACs."""
     feed, members = Feed(data), [IDS["alice"], IDS["carol"]]
     recogniser = discovery.AnnouncementListener(
         IDS["bob"], lambda: (ENTRY_KEY, b"o" * 32), lambda: members, allow_loopback=bool(feed.byte() & 1)
@@ -200,7 +200,7 @@ def _check_split(raw: bytes) -> None:
 
 
 def giver_seeds() -> list[bytes]:
-    """A seeker that guesses wrong, three times, from two places."""
+    """Return seeds that include a client guessing wrong three times from two addresses."""
     row = Row()
     for nonce in range(3):
         row.choices(2, nonce % 2, 0, nonce).piece(b"")
@@ -211,13 +211,13 @@ def giver_seeds() -> list[bytes]:
 
 
 def _asked() -> list[bytes]:
-    """Who is listed is asked, and who is not."""
+    """Return list queries of odd and even length, to reach both a listed and an unlisted server."""
     rows = [Row().choices(2, 0, 3, 1).piece(b"").choices(*more) for more in ((), (0,))]
     return [row.done() for row in rows]
 
 
 def seeker_seeds() -> list[bytes]:
-    """Givers with other codes, and none."""
+    """Return seeds with servers that have other codes, and with garbage."""
     element = bytes.fromhex("5866666666666666666666666666666666666666666666666666666666666666")
     row = Row().choices(0, 0, 1)
     for place in range(3):
@@ -227,7 +227,7 @@ def seeker_seeds() -> list[bytes]:
 
 
 def lister_seeds() -> list[bytes]:
-    """Games of many machines, and titles that nobody should see as they are."""
+    """Return seeds with many games, and with titles that are unsafe to display."""
     row = Row().choices(0, 0, 1)
     for place, title in enumerate(("Ada", "\u202eAda", "\x1b[2J", "", "B" * TITLE_SIZE_MAX)):
         row.choices(2, place).piece(listing(f"0000-000{place}", title)).choices(0, 0, 1)
@@ -239,7 +239,7 @@ def lister_seeds() -> list[bytes]:
 
 
 def announcement_seeds() -> list[bytes]:
-    """Of each member, with addresses of each family."""
+    """Return a seed with announcements of IPv4 and IPv6 addresses for each member."""
     packed = addresses.pack_list((Address("192.168.1.7", 7777), Address("fe80::7", 7777)))
     far = addresses.pack_list((Address("8.8.8.8", 7777),))
     row = Row().choices(0)

@@ -1,7 +1,7 @@
-"""A row of bytes as a target's source of decisions. Whatever the bytes are, they mean something.
+"""Decodes a fuzzer input into a target's decisions, in such a way that every byte string is a valid input.
 
-Numbers come first and short, and a piece of bytes has its size before it, so that a fuzzer that copies, cuts and
-joins rows makes rows that still mean something. `Row` writes what `Feed` reads: seeds are made with it.
+Numbers are short and byte strings are length-prefixed, so inputs stay meaningful when the fuzzer copies, truncates
+or splices them. `Row` is the inverse of `Feed`, and is used to build seed inputs.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ _T = TypeVar("_T")
 
 
 class Feed:
-    """Reads; at its end all numbers are 0 and all pieces empty."""
+    """Reads values from an input. Once the input is exhausted, numbers are 0 and byte strings are empty."""
 
     def __init__(self, data: bytes) -> None:
         self._data = data
@@ -21,27 +21,27 @@ class Feed:
 
     @property
     def is_over(self) -> bool:
-        """Whether all of it was read."""
+        """True if the whole input has been consumed."""
         return self._at >= len(self._data)
 
     def number(self, size: int) -> int:
-        """Of `size` bytes, little-endian."""
+        """Read a little-endian unsigned integer of `size` bytes."""
         return int.from_bytes(self._take(size), "little")
 
     def byte(self) -> int:
-        """0 to 255."""
+        """Read an integer from 0 to 255."""
         return self.number(1)
 
     def choice(self, options: Sequence[_T]) -> _T:
-        """One of them, by a byte."""
+        """Read one byte and use it to select an option."""
         return options[self.byte() % len(options)]
 
     def piece(self, size_max: int = 65_535) -> bytes:
-        """Its size (u16), then so many bytes, as far as there are."""
+        """Read a byte string with a 16-bit length prefix. The result is shorter if the input runs out."""
         return self._take(self.number(2) % (size_max + 1))
 
     def rest(self) -> bytes:
-        """All that is left."""
+        """Read the rest of the input."""
         return self._take(len(self._data))
 
     def _take(self, size: int) -> bytes:
@@ -51,30 +51,30 @@ class Feed:
 
 
 class Row:
-    """Writes what `Feed` reads."""
+    """Builds an input that a `Feed` decodes to the given values."""
 
     def __init__(self) -> None:
         self._pieces: list[bytes] = []
 
     def number(self, value: int, size: int) -> Row:
-        """See `Feed.number`."""
+        """Append a value for `Feed.number`."""
         self._pieces.append(value.to_bytes(size, "little"))
         return self
 
     def choices(self, *values: int) -> Row:
-        """See `Feed.byte` and `Feed.choice`: the place of the option."""
+        """Append values for `Feed.byte`, or option indexes for `Feed.choice`."""
         self._pieces.append(bytes(values))
         return self
 
     def piece(self, data: bytes) -> Row:
-        """See `Feed.piece`."""
+        """Append a byte string for `Feed.piece`."""
         return self.number(len(data), 2).rest(data)
 
     def rest(self, data: bytes) -> Row:
-        """See `Feed.rest`."""
+        """Append raw bytes for `Feed.rest`."""
         self._pieces.append(data)
         return self
 
     def done(self) -> bytes:
-        """The input."""
+        """Return the finished input."""
         return b"".join(self._pieces)

@@ -1,7 +1,7 @@
-"""What a member tells the core of another: any message of the core, with numbers that matter, from any peer.
+"""Fuzz target for the Raft core: any Raft message, with boundary values in its fields, from any peer.
 
-Members trust each other, so a cheater may win an election or spoil a log. But what it says must not end another
-member's process: nothing raises, and the invariants that the core asserts hold.
+Members trust each other, so a malicious one can win an election or corrupt a log. However, its messages must not
+crash another member: the core must raise nothing except the assertions in `CONTRADICTIONS`.
 """
 
 from __future__ import annotations
@@ -31,24 +31,25 @@ KINDS = tuple(CORE_KINDS.values())
 
 
 CONTRADICTIONS = ("two leaders in one term", "a committed entry would be replaced", "an entry is out of place")
-"""What the core says when it stops rather than believe a peer: then one of them breaks Raft's rules, and a member
-that went on could lose what was accepted."""
+"""Assertions with which the core deliberately stops when a peer violates Raft's rules. Continuing could lose
+committed entries.
+"""
 
 
 @dataclass
 class Known:
-    """What a liar can make messages of."""
+    """The pools of values from which fuzzed messages are built."""
 
     members: Sequence[MemberId]
     memberships: Sequence[Membership]
     numbers: Sequence[int] = NUMBERS
     bodies: Sequence[bytes] = (b"", b"c", b"command")
     keys: Sequence[bytes] = (b"n" * 16, b"o" * 16, b"n" * 32, b"o" * 32)
-    """For fields of a fixed size."""
+    """Values for fixed-size fields, such as keys and generations."""
 
 
 def value(feed: Feed, known: Known, hint: Any) -> Any:
-    """A value for a field with this hint, small or extreme."""
+    """Choose a small or extreme value for a field with this type hint."""
     if typing.get_origin(hint) is typing.Annotated:
         return value(feed, known, typing.get_args(hint)[0])
     if hint is MemberId:
@@ -71,7 +72,7 @@ def value(feed: Feed, known: Known, hint: Any) -> Any:
 
 
 def message_of(feed: Feed, known: Known, cls: type) -> Any:
-    """One message of that class."""
+    """Build a message of class `cls` from values chosen by the input."""
     hints = typing.get_type_hints(cls, include_extras=True)
     return cls(*(value(feed, known, hints[name]) for name in fields_of(cls)))
 
@@ -89,7 +90,7 @@ BENCH = Known(
 
 
 def read_message(feed: Feed) -> Any | None:
-    """A message as the codec lets it through; None if its class refuses it, as the codec then does."""
+    """Build a Raft message, or return None if its class rejects the values, as it would when decoding."""
     try:
         return message_of(feed, BENCH, feed.choice(KINDS))
     except (AssertionError, ValueError):
@@ -97,7 +98,7 @@ def read_message(feed: Feed) -> Any | None:
 
 
 def core(data: bytes) -> None:
-    """Messages of two peers and of a stranger, with time between them, for a member that may lead."""
+    """Deliver fuzzed messages from two peers and a non-member to one core, between timer ticks and proposals."""
     feed = Feed(data)
     bench = Bench(log=log_of(*(1, 1, 1, 2)[: feed.byte() % 5] or (1,)), disk_is_slow=bool(feed.byte() & 1))
     for _ in range(80):
@@ -120,7 +121,7 @@ def core(data: bytes) -> None:
 
 
 def is_believed(bench: Bench, sender: MemberId, message: Any) -> bool:
-    """False if the core stops because of it, as it must."""
+    """Deliver a message, and return False if the core deliberately stops because of a contradiction."""
     try:
         bench.get(sender, message)
     except AssertionError as error:
@@ -131,7 +132,7 @@ def is_believed(bench: Bench, sender: MemberId, message: Any) -> bool:
 
 
 def check(bench: Bench) -> None:
-    """What the core holds of itself, and what it says can be encoded."""
+    """Check that the core's indexes are consistent, and that the messages that it sent can be encoded."""
     log, now = bench.core.log, bench.core
     assert log.snapshot_index <= now.commit_index <= log.last_index
     for _, message in bench.sent[-20:]:
@@ -139,7 +140,7 @@ def check(bench: Bench) -> None:
 
 
 def seeds() -> list[bytes]:
-    """A tour through all kinds, twice: as a follower, and after an election."""
+    """Return seeds that deliver every kind of message, both to a follower and after an election."""
     tour = b"".join(bytes([3, kind, *([1, 1, 1, 1] * 3), 0]) for kind in range(len(KINDS)))
     grants = bytes([0, 5, 3, 1, 2, 2, 1, 0, 0, 0, 3, 3, 2, 2, 1, 0, 0])
     return [bytes([1, 0]) + tour, bytes([3, 0]) + grants + tour, bytes([4, 1]) + tour + bytes([1, 2, 0, 4]) + tour]

@@ -1,7 +1,7 @@
-"""Somebody on the simulated network who is no member: the encryption is real, and what it says is the fuzzer's.
+"""A non-member on the simulated network that sends fuzzed messages over real encrypted channels.
 
-It holds what such a person may hold, a ticket or the key and the secrets of a membership that has ended; and it
-listens only as far as channels need it.
+It holds what an attacker could plausibly hold: a ticket, or the private key and secrets of a removed member. It
+processes incoming datagrams only as far as needed to keep its channels open.
 """
 
 from __future__ import annotations
@@ -21,25 +21,25 @@ from failover.testing.simulation.computer import Computer
 from tests.simulation.stories import ask, host_of
 
 NUMBER = 99
-"""Of its computer: none of the members'."""
+"""The outsider's computer number, which no member uses."""
 ANSWERED_FACTOR = 3
-"""Bytes that come back, by those that were sent."""
+"""Maximum ratio of the bytes that the outsider receives to the bytes that it sends."""
 TRIED_BYTES, TRIED_BYTES_PER_S = 20_000, 6_000
-"""Of each member, which looks for whoever says that it is there."""
+"""Additional traffic that each member may send while it probes the addresses that the outsider advertises."""
 GOES_ON_WITHIN_S = 20.0
 CARRIED_MAX, CARRIED_PER_S_MAX = 2_000, 400
-"""Datagrams between all of them. Two machines that only answer each other come to thousands."""
+"""Limit on the total number of datagrams. Two peers that endlessly answer each other would send thousands."""
 
 
 class Outsider:
-    """See the module's docstring.
+    """A network stack without a member behind it, controlled by the fuzzer.
 
     Args:
-        world: in which it is.
-        private_key: its own, or that of the member that it was.
-        cluster: to which it turns.
-        secrets: what it knows of them.
-        runs: the numbers of its storage's run before, and of this one.
+        world: The simulated cluster whose network it joins.
+        private_key: A new key, or the key of the removed member that it impersonates.
+        cluster: The ID of the cluster that it contacts.
+        secrets: The cluster secrets that it knows.
+        runs: The previous and current incarnation numbers of its storage.
     """
 
     def __init__(
@@ -62,10 +62,10 @@ class Outsider:
             addresses=(self._socket.address,), guest_kinds=JOINER_KINDS,
         )  # fmt: skip
         self.heard: list[object] = []
-        """All messages that came back."""
+        """All messages that the outsider has received."""
 
     def does(self, action: Callable[[float], None]) -> None:
-        """Have it do something at this moment, and after that whatever its channels need."""
+        """Call `action` with the current time, then schedule the network stack's next timer."""
         action(self._time.now)
         if self.peers.deadline < self._due:
             self._due = self.peers.deadline
@@ -88,18 +88,18 @@ class Outsider:
         self._socket.send(data, target)
 
     def check_traffic(self, members: int) -> None:
-        """Nobody is sent much more than it asked for."""
+        """Check that the members have not sent the outsider much more than it sent them."""
         tried = members * (TRIED_BYTES + TRIED_BYTES_PER_S * (self._time.now - self._began))
         assert self._bytes_in <= ANSWERED_FACTOR * self._bytes_out + tried, "so many bytes for so few"
 
 
 def check_network(world: SimulatedCluster) -> None:
-    """Nobody is busy with nothing."""
+    """Check that the total traffic is low enough to rule out a message loop."""
     assert world.network.carried <= CARRIED_MAX + CARRIED_PER_S_MAX * world.time.now, "the network never rests"
 
 
 def check_members(players: list[Computer], generation: bytes) -> None:
-    """They run, their tables are bounded, and they are where they were."""
+    """Check that every member is running, is still in the same generation, and has bounded tables."""
     for player in players:
         node = parts_of(player)
         assert node.lifecycle.error is None and not node.lifecycle.was_removed
@@ -108,13 +108,13 @@ def check_members(players: list[Computer], generation: bytes) -> None:
 
 
 def parts_of(player: Computer) -> Components:
-    """What its member consists of."""
+    """Return the components of the member that runs on the computer."""
     assert player.process is not None and player.process.node is not None, player.describe()
     return player.process.node
 
 
 def go_on(world: SimulatedCluster, players: list[Computer], generation: bytes) -> None:
-    """All of it still works: a request of each, and their storages, from which the same game goes on."""
+    """Check that every member can still complete a request, both before and after all of them restart."""
     check_network(world)
     for _ in range(2):
         host_of(world)

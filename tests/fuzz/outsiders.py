@@ -1,7 +1,7 @@
-"""What those say who are no members, and have a channel all the same: the holder of a ticket, and a former member.
+"""Fuzz targets for non-members that can still open a channel: a ticket holder and a removed member.
 
-Nothing of it reaches the log but what an invite allows. So all checkers of the simulator look on, and after it the
-members do what they did before.
+Their messages must not reach the log, apart from what an invite permits. All of the simulator's checkers therefore
+stay active, and the cluster must work normally afterward.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ WAITS_S = (0.0, 0.0, 0.001, 0.05, 0.3, 2.0)
 KEY = b"\x77" * 32
 GUEST_WORDS = sorted(JOINER_KINDS, key=lambda kind: kind.__name__)
 NEXT_TERM = 6
-"""Its place among the numbers that they know."""
+"""The index of `term + 1` among the numbers that `known_to` returns."""
 ANSWERS = (JoinAccepted, JoinPending, JoinRefused)
 UNUSABLE = MemberId(bytes(32))
-"""An id that is no key: nobody can shake hands with it."""
+"""A member ID that is not a usable public key, so no handshake with it can succeed."""
 
 
 def met(world: SimulatedCluster, players: int) -> list[Computer]:
-    """So many members that all vote, without the seconds in which nothing would happen."""
+    """Start a cluster, and return as soon as it has its voters. This is faster than waiting a fixed time."""
     computers = [world.add_computer() for _ in range(players)]
     world.create_cluster()
     world.join_computers(computers[1:])
@@ -49,7 +49,7 @@ def met(world: SimulatedCluster, players: int) -> list[Computer]:
 
 
 def known_to(players: list[Computer], me: MemberId, bodies: Sequence[bytes]) -> Known:
-    """What somebody can make messages of who knows the members."""
+    """Return pools of field values for an attacker that knows the members, the term and the last log index."""
     ids = [player.member for player in players if player.member is not None]
     core = parts_of(players[0]).engine._core
     last, term = core.log.last_index, core.term
@@ -64,14 +64,14 @@ def known_to(players: list[Computer], me: MemberId, bodies: Sequence[bytes]) -> 
 
 
 def guests(data: bytes) -> None:
-    """Messages of all kinds that guests may send, to members with a host, and to one that has none."""
+    """Fuzz every message that a joiner may send, against a cluster either with or without a host."""
     feed = Feed(data)
     has_host = feed.byte() % 2 == 0
     with SimulatedCluster("a guest", quiet()) as world:
         players = met(world, 2)
         tickets = ask(players[0], lambda member: member.invite(uses=2))
         world.run_until(lambda: bool(tickets), 5.0)
-        world.run(0.1)  # everybody knows the invite
+        world.run(0.1)  # let every member learn of the invite
         generation, ticket = parts_of(players[0]).engine._peers.generation, Ticket.parse(tickets[0])
         here = players if has_host else players[1:]
         if not has_host:
@@ -91,7 +91,7 @@ def guests(data: bytes) -> None:
 def talk_as_guest(
     world: SimulatedCluster, feed: Feed, guest: Outsider, members: list[Computer], ticket: Ticket
 ) -> int:
-    """One message after another; returns how many arrived that no member takes from anybody."""
+    """Send fuzzed messages as a joiner, and return how many were of a kind that members must drop."""
     known = known_to(members, guest.peers.member, (ticket.invite_id, ticket.invite_id, b"", b"i" * 16))
     invite = ticket.invite_id, ticket.invite_secret
     for each in members:
@@ -106,7 +106,7 @@ def talk_as_guest(
             message = message_of(feed, known, kind)
             WIRE.decode_untrusted(WIRE.encode(message))
             guest.does(lambda now, to=to, message=message: guest.peers.send_as_guest(to.member, message, now))
-        except (AssertionError, ValueError, MalformedBytes):  # its class, the codec or the size of a datagram
+        except (AssertionError, ValueError, MalformedBytes):  # rejected by the class, codec or size limit
             continue
         untaken += kind in ANSWERS and guest.peers.is_connected(to.member)
         world.run(feed.choice(WAITS_S))
@@ -115,32 +115,32 @@ def talk_as_guest(
 
 
 def dropped(members: list[Computer], reason: str) -> int:
-    """How often, by all of them."""
+    """Return the total number of messages that the members dropped for this reason."""
     return sum(parts_of(each).dropped().get(reason, 0) for each in members)
 
 
 def guest_seeds() -> list[bytes]:
-    """One message of each kind to each, with small numbers and with the ticket's invite."""
+    """Return seeds that send each kind of message to each member, with small numbers and the ticket's invite."""
     tour = b"".join(
         bytes([to, kind]) + bytes([0, 1, 1, 1, 0, 0, 0, 0]) for to in range(2) for kind in range(len(GUEST_WORDS))
     )
     return [bytes([quorum]) + tour for quorum in range(2)]
 
 
-# A former member.
+# A removed member.
 
 MESSAGE_KINDS = [WIRE.kinds[kind] for kind in sorted(WIRE.kinds)]
 RESTARTS_MAX = 2
 
 
 def removed(data: bytes) -> None:
-    """All that a former member can say, to members that know that it is none, and to one that slept meanwhile."""
+    """Fuzz messages from a removed member. In one variant, a member was suspended and missed the removal."""
     feed = Feed(data)
     has_sleeper = feed.byte() % 2 == 1
     with SimulatedCluster("a former member", quiet()) as world:
         players = met(world, 4)
         voters = log_of(players[0]).membership.voters
-        # Those that stay are a quorum without it, and without the one that sleeps.
+        # The remaining members must form a quorum without the removed member and the suspended one.
         goes = next(each for each in players[1:] if (each.member in voters) != has_sleeper)
         players.remove(goes)
         former = impersonate(world, goes, players)
@@ -159,12 +159,12 @@ def removed(data: bytes) -> None:
         sleeper.suspend(1e6)
         dismiss(world, players, goes)
         sleeper.wake()
-        with only_what_ends_a_process():  # to the sleeper it is a member, until the log comes
+        with only_what_ends_a_process():  # the suspended member trusts the sender until it catches up
             talk_as_former(world, feed, former, players[::-1])
 
 
 def impersonate(world: SimulatedCluster, goes: Computer, others: list[Computer]) -> Outsider:
-    """A member's program gives way to one that says anything, with the same key, and channels to the others."""
+    """Replace a member's process with an `Outsider` that has the same key, and connect it to the others."""
     peers = parts_of(goes).engine._peers
     secrets, generation = peers.secrets, peers.generation
     goes.crash()
@@ -182,14 +182,14 @@ def impersonate(world: SimulatedCluster, goes: Computer, others: list[Computer])
 
 
 def connect(world: SimulatedCluster, former: Outsider, members: list[Computer]) -> None:
-    """Have channels to all who still answer."""
+    """Open channels to all members that still respond."""
     for each in members:
         former.does(lambda now, each=each: former.peers.connect(each.member, now))
     world.run(0.05)
 
 
 def dismiss(world: SimulatedCluster, players: list[Computer], goes: Computer) -> None:
-    """Remove it, and wait until all who are awake know."""
+    """Remove a member, and wait until all running members know of the removal."""
     done = ask(host_of(world), lambda member: member.remove(goes.member))
     world.run_until(lambda: bool(done), 10.0)
     assert done == [None], repr(done)
@@ -197,7 +197,10 @@ def dismiss(world: SimulatedCluster, players: list[Computer], goes: Computer) ->
 
 
 def talk_as_former(world: SimulatedCluster, feed: Feed, former: Outsider, members: list[Computer]) -> int:
-    """One thing after another; returns how often a member restarted, which its storage tells who is none."""
+    """Send fuzzed messages as a removed member, and return the number of member restarts.
+
+    Restarts are included because a restarted member must learn of the removal from its storage.
+    """
     known, restarts = known_to(members, former.peers.member, BODIES), 0
     for _ in range(STEPS_MAX):
         if feed.is_over:
@@ -217,7 +220,9 @@ def talk_as_former(world: SimulatedCluster, feed: Feed, former: Outsider, member
 
 
 def say(feed: Feed, former: Outsider, to: MemberId | None, known: Known, what: int) -> None:
-    """A snapshot, an unreliable message, a guest's or a member's; what cannot be encoded is not said."""
+    """Send a snapshot, or an unreliable, joiner or ordinary message. Messages that cannot be encoded are
+    skipped.
+    """
     assert to is not None
     peers = former.peers
     kind = InstallSnapshot if what == 1 else feed.choice(MESSAGE_KINDS)
@@ -238,7 +243,7 @@ def say(feed: Feed, former: Outsider, to: MemberId | None, known: Known, what: i
 
 
 def removed_seeds() -> list[bytes]:
-    """One of each kind, in each way, to those that know and to the sleeper."""
+    """Return seeds with each kind of message and each way of sending, with and without a suspended member."""
     kinds = range(len(MESSAGE_KINDS))
     tour = b"".join(bytes([4, 0, kind]) + bytes([1, 1, 1, 2] * 4) + b"\0" for kind in kinds)
     ways = b"".join(bytes([what, 1]) + bytes([1, 1, 1, 2] * 5) + b"\0" for what in (1, 2, 3, 0, 4))

@@ -1,7 +1,7 @@
-"""Everything that reads bytes or text from outside, called directly.
+"""Fuzz targets that directly call each parser of untrusted bytes or text.
 
-A reader returns a value or raises the one exception that it names. Where there is one form alone for a value, what
-was read is written back to the very same bytes.
+A parser must return a value or raise its one documented exception. If a format has a canonical encoding, encoding
+the parsed value must reproduce the input exactly.
 """
 
 from __future__ import annotations
@@ -69,12 +69,12 @@ WRITERS: dict[type, Callable[[Any], bytes]] = {
 
 
 def write(found: list[frames.Frame]) -> bytes:
-    """The frames as this version writes them."""
+    """Encode a list of parsed frames."""
     return b"".join(WRITERS[type(frame)](frame) for frame in found)
 
 
 def read_frames(data: bytes) -> None:
-    """The frames of a datagram. PADs, and zeros at the end of a bitmap, are not written back."""
+    """Fuzz the frame parser. PAD frames and trailing zeros in bitmaps are not preserved by a round trip."""
     with suppress(MalformedBytes):
         found, unknown = frames.parse_untrusted(data)
         assert unknown is None or unknown not in frames._READERS
@@ -90,7 +90,7 @@ def read_frames(data: bytes) -> None:
 
 
 def read_addresses(data: bytes) -> None:
-    """A packed list, and text."""
+    """Fuzz the parsers for packed address lists and for address strings."""
     with suppress(MalformedBytes):
         found, end = addresses.unpack_list_untrusted(data, 0)
         assert addresses.pack_list(found) == data[:end]
@@ -104,7 +104,7 @@ def read_addresses(data: bytes) -> None:
 
 
 def read_payloads(data: bytes) -> None:
-    """What both sides of a handshake say of themselves."""
+    """Fuzz the parsers for the payloads of handshake initiations and responses."""
     for payload, size in (
         (handshake.InitiationPayload, handshake.INITIATION_PAYLOAD_SIZE),
         (handshake.ResponsePayload, handshake.RESPONSE_PAYLOAD_SIZE),
@@ -123,12 +123,12 @@ def _read_with(which: Codec, data: bytes) -> None:
         assert "undefined" not in repr(value) or b"undefined" in data
         again = which.encode(value)
         assert which.decode_untrusted(again) == value
-        # A longer form of a number, and an integer for seconds, are read too; then there is a shorter one.
+        # The decoder also accepts non-minimal numbers and integers for durations, so the encoded size may differ.
         assert len(again) <= len(data) + 8 * data.count(b"\0") + 8 * len(data)
 
 
 def read_messages(data: bytes) -> None:
-    """Messages, what stands in the log, and bare CBOR."""
+    """Fuzz the decoders for wire messages, log records, system actions and plain CBOR."""
     for which in (WIRE, RECORDS, ACTIONS):
         _read_with(which, data)
     with suppress(MalformedBytes):
@@ -136,7 +136,7 @@ def read_messages(data: bytes) -> None:
 
 
 def check_plain(value: object, depth: int) -> None:
-    """Only what the format allows, and no deeper."""
+    """Check that a decoded value contains only the permitted types, nested at most `depth` levels deep."""
     assert depth >= 0
     plain = (bool, int, float, bytes, str, list)
     assert (
@@ -151,7 +151,7 @@ def check_plain(value: object, depth: int) -> None:
 
 
 def read_tickets(data: bytes) -> None:
-    """A ticket or a short code, as somebody pasted or typed it; and the bytes in a ticket, with their checksum."""
+    """Fuzz tickets and short codes as user input, and a ticket's binary content with a valid checksum."""
     for text in (data.decode("latin-1"), data.decode("utf-8", "replace")):
         with suppress(BadTicket):
             check_ticket(Ticket.parse(text))
@@ -167,20 +167,20 @@ def read_tickets(data: bytes) -> None:
 
 
 def check_ticket(ticket: Ticket) -> None:
-    """What was read can be written, and read again."""
+    """Check that a parsed ticket round-trips, and that its repr does not reveal the invite secret."""
     assert Ticket.parse(ticket.text()) == ticket
     assert ticket.invite_secret.hex() not in repr(ticket)
 
 
 def read_settings(data: bytes) -> None:
-    """Settings in TOML."""
+    """Fuzz the TOML parser for settings."""
     with suppress(BadSettings):
         settings = Settings.from_toml(data.decode("utf-8", "replace"))
         assert Settings.from_toml(settings.to_toml()) == settings
 
 
 def read_key_log(data: bytes) -> None:
-    """A key log, then a datagram that is opened with it."""
+    """Fuzz the key log parser, then decrypt a fuzzed datagram with the parsed keys."""
     text, _, datagram = data.partition(b"\0")
     ring = keylog.KeyRing()
     with suppress(MalformedBytes):
@@ -190,7 +190,7 @@ def read_key_log(data: bytes) -> None:
 
 
 def read_capture(data: bytes) -> None:
-    """A capture: what is read of it is no more than what was there, and can be written again."""
+    """Fuzz the pcap reader. It must return no more data than the file holds, and its records must round-trip."""
     held = 0
     with suppress(MalformedBytes):
         for datagram in islice(pcap.read_untrusted(io.BytesIO(data)), 10_000):
@@ -203,7 +203,7 @@ def read_capture(data: bytes) -> None:
 
 
 def read_for_people(data: bytes) -> None:
-    """What `failover decode` says of a datagram: it fits on lines, and holds nothing that moves a cursor."""
+    """Fuzz `failover decode`. Its output lines must not contain control characters."""
     opened = bytes([TYPE_OPENED, VERSION, 0, 0]) + bytes(12) + data
     for payload in (opened, data):
         said = describe_untrusted(payload, keylog.KeyRing())
@@ -213,13 +213,13 @@ def read_for_people(data: bytes) -> None:
 
 
 def read_note_text(data: bytes) -> None:
-    """What a TXT record of multicast DNS holds."""
+    """Fuzz the parser for mDNS TXT records."""
     pairs = dict(part.partition(b"=")[::2] for part in data.split(b"\0") if part)
     note = read_note({key: value or None for key, value in pairs.items()})
     assert note is None or all(len(key) == 1 for key in note)
 
 
-# The storage.
+# Storage.
 
 UNPACKERS: tuple[tuple[Callable[[bytes], Any], Callable[[Any], bytes]], ...] = (
     (records.unpack_membership_untrusted, records.pack_membership),
@@ -231,7 +231,7 @@ UNPACKERS: tuple[tuple[Callable[[bytes], Any], Callable[[Any], bytes]], ...] = (
 
 
 def read_stored(data: bytes) -> None:
-    """Records of the storage, as they are and behind their checksum."""
+    """Fuzz the parsers for storage records and their checksums."""
     with suppress(MalformedBytes):
         assert records.seal(records.unseal_untrusted(data, "name"), "name") == data
     assert records.unseal_untrusted(records.seal(data, "name"), "name") == data
@@ -244,7 +244,7 @@ def read_stored(data: bytes) -> None:
 
 
 def read_exchange(data: bytes) -> None:
-    """Datagrams of the exchange, as they are and with a right head and size."""
+    """Fuzz the short code datagram parser, with raw input and with a valid header and size."""
     kind = data[0] % 10 if data else 0
     size = short_code_exchange.SIZES.get(kind, 10)
     formed = (short_code_exchange.MAGIC + bytes([kind, 0, 0, 0]) + data[1:]).ljust(size, b"\0")[:size]
@@ -259,7 +259,7 @@ def read_exchange(data: bytes) -> None:
 
 
 def message_seeds() -> list[bytes]:
-    """CBOR of each kind with numbers for all fields, and what attacks on other decoders were made of."""
+    """Return one encoded message of each kind, and CBOR patterns that have been used to attack other decoders."""
     from tests.fuzz.values import one_of_each
 
     attacks = [
@@ -270,7 +270,7 @@ def message_seeds() -> list[bytes]:
 
 
 def text_seeds() -> list[bytes]:
-    """Tickets and codes."""
+    """Return seeds with tickets and short codes."""
     from failover.net import tickets
 
     raw = tickets._from_base32(TICKET.text()[len(tickets.PREFIX) :])[0]
@@ -278,7 +278,7 @@ def text_seeds() -> list[bytes]:
 
 
 def stored_seeds() -> list[bytes]:
-    """One of each record."""
+    """Return one seed for each kind of storage record."""
     from failover.raft.effects import HardState, SnapshotMeta
     from failover.raft.membership import Membership
 

@@ -1,10 +1,10 @@
-"""A bug on purpose, behind four bytes in a row: who varies inputs blindly would need years to meet it."""
+"""A deliberate bug that needs a specific four-byte prefix, which only a coverage-guided fuzzer finds quickly."""
 
 from __future__ import annotations
 
 
 def run(data: bytes) -> None:
-    """Raises for inputs that begin with `boom`. One branch for each byte, as a reader of a format has."""
+    """Raise for inputs that begin with `boom`. Each byte has its own branch, as in a typical parser."""
     if data[:1] == b"b":  # noqa: SIM102  # each has to be seen for itself
         if data[1:2] == b"o":  # noqa: SIM102
             if data[2:3] == b"o":  # noqa: SIM102

@@ -1,7 +1,7 @@
-"""Targets under atheris, each in a process of its own, forked from one that has read all modules.
+"""Runs each target under atheris in its own process, forked from a parent that has imported all modules.
 
-What reads and what keeps state is instrumented, so that an input that reaches a new branch is kept and varied.
-libFuzzer ends the process that it runs in, at the end of its time or with the first input that fails.
+The parsers and the stateful protocol code are instrumented, so that libFuzzer keeps and mutates inputs that reach
+new branches. libFuzzer terminates its process when its time is up or an input fails.
 """
 
 from __future__ import annotations
@@ -22,16 +22,17 @@ INSTRUMENTED = [
     "failover.raft", "failover.cli", "tests.fuzz.parsers", "tests.fuzz.planted",
 ]  # fmt: skip
 INPUT_S_MAX = 100
-"""An input that takes longer is a failure: no datagram may cost so much. What three members live through takes
-3 s, and ten times as long on a machine that is busy with others."""
+"""An input that takes longer than this counts as a failure. A three-member simulation takes 3 s, or ten times as
+long on a heavily loaded computer.
+"""
 MEMORY_MB_MAX = 1_500
 GRACE_S = 60
-"""A process that is not over so long after its time hangs."""
+"""A fuzzer process that overruns its time by this much is considered hung."""
 
 
 @dataclass(frozen=True)
 class Result:
-    """What came of one target."""
+    """The result of fuzzing one target."""
 
     name: str
     runs: int
@@ -39,13 +40,13 @@ class Result:
 
 
 def load() -> dict[str, Any]:
-    """All targets, instrumented; they must not have been imported before."""
-    import atheris  # only where it is wanted: there are no wheels for all systems
+    """Import all targets with instrumentation, and return them by name. They must not have been imported yet."""
+    import atheris  # imported lazily, because some platforms have no wheels
 
     assert "failover.net" not in sys.modules, "what is imported already is not instrumented"
     sys.stderr.flush()
     shown = os.dup(2)
-    with open(os.devnull, "wb") as nothing:  # atheris tells of each module
+    with open(os.devnull, "wb") as nothing:  # atheris prints a line for every module
         os.dup2(nothing.fileno(), 2)
         try:
             with atheris.instrument_imports(include=INSTRUMENTED):
@@ -57,7 +58,7 @@ def load() -> dict[str, Any]:
 
 
 def fuzz(name: str, target: Any, seconds: float, corpus: Path, found: Path) -> Result:
-    """One target for so long; what it found is printed with what runs it again."""
+    """Fuzz one target for `seconds`, and print a replay command for each failing input."""
     folder = corpus / name
     plant(target, folder)
     found.mkdir(parents=True, exist_ok=True)
@@ -78,14 +79,14 @@ def fuzz(name: str, target: Any, seconds: float, corpus: Path, found: Path) -> R
 
 
 def plant(target: Any, folder: Path) -> None:
-    """Write the seeds into the corpus."""
+    """Write the target's seed inputs into the corpus directory."""
     folder.mkdir(parents=True, exist_ok=True)
     for seed in target.seeds():
         (folder / hashlib.sha1(seed, usedforsecurity=False).hexdigest()).write_bytes(seed)
 
 
 def _become_fuzzer(name: str, target: Any, seconds: float, corpus: Path, found: Path, said_in: Path) -> NoReturn:
-    """In the new process: leaves it with SystemExit."""
+    """Run libFuzzer in the forked child, with its output redirected to `said_in`. Exits by raising SystemExit."""
     with open(said_in, "wb") as said:
         os.dup2(said.fileno(), 1)
         os.dup2(said.fileno(), 2)
@@ -99,11 +100,11 @@ def _become_fuzzer(name: str, target: Any, seconds: float, corpus: Path, found: 
     ]  # fmt: skip
     atheris.Setup(["tests.fuzz", *options], target.run)
     atheris.Fuzz()
-    sys.exit(0)  # not `os._exit`: libFuzzer saves what it found as the process ends
+    sys.exit(0)  # not `os._exit`, because libFuzzer saves its findings during shutdown
 
 
 def _wait_for(process: int, seconds: float) -> int:
-    """Its exit status; it is ended where it hangs."""
+    """Return the child's exit status, or kill it and return -1 if it is still running after `seconds`."""
     end = time.monotonic() + seconds
     while time.monotonic() < end:
         done, status = os.waitpid(process, os.WNOHANG)

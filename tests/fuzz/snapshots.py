@@ -1,8 +1,8 @@
-"""Snapshots in which anything may stand: a member that joins gets one, or finds one in its storage.
+"""Fuzz targets for corrupted snapshots, which a joiner receives from the host or a member loads from storage.
 
-It begins as an honest one, of which the fuzzer changes some values. What breaks a rule of the format is not
-stored, and an honest one that comes later is taken. What keeps the rules may be a lie, and then the member
-believes a host as all members do; but it ends with nothing that its program could not tell its player.
+The fuzzer mutates values in a valid snapshot. A malformed snapshot must not be stored, and a valid one that
+arrives later must be accepted. A well-formed snapshot with false contents is accepted, because members trust the
+host. The member may then stop, but only with an error that an application can show to its user.
 """
 
 from __future__ import annotations
@@ -35,13 +35,13 @@ from tests.simulation.stories import ask, host_of, log_of, quiet
 CHANGES_MAX = 12
 REQUESTS = 12
 ODD: tuple[object, ...] = (None, True, -1, 1.5, [], [[]], b"", "", b"k" * 32, INT_MAX + 1, 2**64, [0] * 70)
-"""Values that are of another type, or out of bounds, wherever they stand."""
+"""Values that have the wrong type or are out of range in almost any field."""
 IDS = (bytes(32), b"k" * 32, b"\xff" * 32)
 BY_TYPE: dict[type, tuple[object, ...]] = {int: NUMBERS, str: TEXTS, bool: (False, True)}
 
 
 class Unseen:
-    """A `Watcher` that looks at nothing: what this member believes may be a lie."""
+    """A `Watcher` that checks nothing, for a member whose state may come from a falsified snapshot."""
 
     def begins(self, process: object, node: object) -> None:
         """See `Watcher.begins`."""
@@ -55,7 +55,7 @@ class Unseen:
 
 @contextmanager
 def any_named_error() -> Iterator[None]:
-    """A member may stop with each error that this library raises on purpose; or if it is told contradictions."""
+    """Allow members to stop with any `FailoverError`, or with one of the core's deliberate assertions."""
     with patch.object(computers, "EXPECTED_ERRORS", FailoverError):
         try:
             yield
@@ -66,7 +66,7 @@ def any_named_error() -> Iterator[None]:
 
 
 def changed(feed: Feed, honest: bytes) -> bytes:
-    """The same snapshot with other values in its tables, or another machine's state behind them."""
+    """Return the snapshot with mutated tables, and possibly a different application state or length prefix."""
     end = LENGTH_SIZE + int.from_bytes(honest[:LENGTH_SIZE], "little")
     tables, machine = cbor2.loads(honest[LENGTH_SIZE:end]), honest[end:]
     for _ in range(feed.byte() % CHANGES_MAX):
@@ -79,7 +79,7 @@ def changed(feed: Feed, honest: bytes) -> bytes:
 
 
 def change(feed: Feed, within: list[Any]) -> None:
-    """Go down to one value, and put another in its place, leave it out or double it."""
+    """Descend to one value in the nested lists, and replace, delete or duplicate it."""
     while within:
         at = feed.byte() % len(within)
         if not (isinstance(within[at], list) and within[at] and feed.byte() % 8):
@@ -100,14 +100,14 @@ def change(feed: Feed, within: list[Any]) -> None:
 
 
 def alike(feed: Feed, value: object) -> object:
-    """Another value of this type, and of the same size where it is bytes."""
+    """Choose another value of the same type. A bytes value keeps its length, up to 32 bytes."""
     if isinstance(value, bytes):
         return feed.choice(IDS)[: len(value)]
     return feed.choice(BY_TYPE[type(value)]) if type(value) in BY_TYPE else value
 
 
 def header(feed: Feed, meta: SnapshotMeta, term: int, size: int) -> InstallSnapshot:
-    """What announces it: as it is, or with other numbers and members."""
+    """Build the snapshot's `InstallSnapshot` message, either accurate or with fuzzed indexes and membership."""
     numbers = (meta.last_index, meta.last_index, meta.last_term, term, *NUMBERS)
     if feed.byte() % 2 == 0:
         return InstallSnapshot(term, meta.last_index, meta.last_term, meta.membership, meta.membership_index, size)  # type: ignore[arg-type]
@@ -118,7 +118,7 @@ def header(feed: Feed, meta: SnapshotMeta, term: int, size: int) -> InstallSnaps
 
 
 def table(world: SimulatedCluster) -> Computer:
-    """One member with a snapshot, and without the log before it."""
+    """Start a one-member cluster, and run it until it has taken a snapshot and compacted its log."""
     host = world.add_computer()
     world.create_cluster()
     for _ in range(REQUESTS):
@@ -132,7 +132,7 @@ Told = tuple[SnapshotMeta, bytes]
 
 
 def joined(data: bytes) -> None:
-    """A newcomer gets some snapshots of the fuzzer's; after them the host sends its own."""
+    """Send mutated snapshots to a joiner, followed by the host's real snapshot."""
     feed = Feed(data)
     with SimulatedCluster("a snapshot", quiet(snapshot_entries=8, kept_entries=0)) as world, any_named_error():
         host, newcomer = table(world), world.add_computer()
@@ -143,9 +143,9 @@ def joined(data: bytes) -> None:
         newcomer.ticket, newcomer.is_kept_running = tickets[0], True
         newcomer.start()
         world.run(4.0)
-        feed.rest()  # from here on the host is honest
+        feed.rest()  # exhaust the input, so that the host sends its real snapshot from now on
         check_network(world)
-        if held(newcomer) in lies:  # it believes the host: does its storage open again?
+        if held(newcomer) in lies:  # the joiner accepted a falsified snapshot; check that its storage reopens
             newcomer.crash()
             world.run(1.5)
             return
@@ -156,7 +156,7 @@ def joined(data: bytes) -> None:
 
 
 def held(computer: Computer) -> Told | None:
-    """The snapshot on its disk."""
+    """Return the metadata and content of the snapshot on the computer's disk, or None if there is none."""
     storage = computer.disk._memory
     assert storage is not None
     meta = storage.snapshot_meta()
@@ -164,7 +164,7 @@ def held(computer: Computer) -> Told | None:
 
 
 def send_changed(feed: Feed, host: Computer) -> list[Told]:
-    """The host sends what the fuzzer makes of its snapshot, until that has no more to say; returns the lies."""
+    """Make the host send mutated snapshots until the input is exhausted. The returned list collects them."""
     node, lies = parts_of(host), list[Told]()
     send = node.snapshots.send
 
@@ -185,7 +185,7 @@ def send_changed(feed: Feed, host: Computer) -> list[Told]:
 
 
 def stored(data: bytes) -> None:
-    """A member's storage holds such a snapshot, since an older program took it."""
+    """Start a member whose storage holds a mutated snapshot, such as one that an older version accepted."""
     feed = Feed(data)
     with SimulatedCluster("a stored one", quiet(snapshot_entries=8, kept_entries=0)) as world, any_named_error():
         host = table(world)
@@ -202,7 +202,7 @@ def stored(data: bytes) -> None:
 
 
 def seeds() -> list[bytes]:
-    """Honest ones; one change in each table; another machine's state; a wrong length; other headers."""
+    """Return seeds for a valid snapshot, and for changes to each table, the state, the length and the header."""
     rows = [Row().choices(0, 0, 0, 0), Row().choices(0, 1).piece(b"other").choices(0, 0)]
     rows.append(Row().choices(0, 0, 1, 2, 0))
     for within in range(4):

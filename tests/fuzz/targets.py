@@ -1,4 +1,4 @@
-"""All targets by name. A target is a function of bytes that raises when something is wrong, and its seeds."""
+"""All fuzz targets by name. A target is a function that takes bytes and raises an exception if it finds a bug."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ DATA = Path(__file__).parent / "data"
 
 @dataclass(frozen=True)
 class Target:
-    """One thing that is fuzzed."""
+    """A fuzz target with its seed inputs and limits."""
 
     run: Callable[[bytes], None]
     seeds: Callable[[], list[bytes]]
     size_max: int = 4_096
-    """Bytes of an input."""
+    """Maximum input size in bytes."""
     share: int = 1
-    """Of the time: what keeps state is slower, and has more to find."""
+    """Relative share of the fuzzing time. Stateful targets get more, because they are slower and more complex."""
 
 
 def _frames() -> list[bytes]:
@@ -103,4 +103,4 @@ TARGETS = {
     "announcements": Target(exchanges.announcements, exchanges.announcement_seeds, 2_000),
 }
 PLANTED = {"planted": Target(planted.run, list, 16)}
-"""What must be found: a fuzzer that finds nothing may be one that sees nothing."""
+"""A target with a deliberate bug, which verifies that the fuzzer and its instrumentation work."""

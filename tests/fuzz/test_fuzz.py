@@ -1,4 +1,4 @@
-"""All targets: their seeds and what was once found, everywhere; and the fuzzer itself, where it runs."""
+"""Runs every target's seeds and regression inputs on all platforms, and the fuzzer where atheris is available."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def test_the_fuzzer_finds_nothing_in_a_short_time(tmp_path, require):
 
 @pytest.mark.long  # the fuzzer's search is random and limited by real time
 def test_the_fuzzer_finds_a_planted_bug(tmp_path, require):
-    """A reader that trusts one rare byte, in a target of its own: no fuzzer that looks at nothing passes this."""
+    """The bug needs a specific four-byte prefix, so the fuzzer finds it only if coverage feedback works."""
     if not HAS_FUZZER and not COULD_HAVE_IT:
         pytest.skip("atheris has wheels for Linux on x86_64 and Python up to 3.13 alone")
     require(HAS_FUZZER, "atheris is not installed")

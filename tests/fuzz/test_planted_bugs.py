@@ -1,4 +1,4 @@
-"""Targets of whole members find what is wrong: each with a bug planted for it, which its own seeds meet."""
+"""Mutation tests for the full-stack fuzz targets: each target's own seeds must expose a bug planted for it."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ from tests.fuzz.targets import TARGETS
 
 
 def drops_in_silence(self: Dispatcher, sender: Any, message: object) -> None:
-    """Takes what it knows of a guest, and forgets to count the rest."""
+    """Handle a joiner's `JoinRequest`, but drop its other messages without counting them."""
     if isinstance(message, JoinRequest):
         self._parts.joiners.on_request(sender, message)
 
 
 def believes_former_members(self: Dispatcher, sender: Any, message: Any) -> None:
-    """Gives the core what a former member says."""
+    """Pass a removed member's Raft messages to the core."""
     if isinstance(message, Message):
         self._parts.loop.command(lambda core, now: core.receive(sender, message, now))
 
 
 def trusts_a_snapshot(values: list[Any]) -> tuple[int, int]:
-    """Looks for the version where it should be."""
+    """Read the versions from a snapshot's tables without validating their shape."""
     return values[2][9], values[2][10]
 
 
@@ -48,7 +48,7 @@ def test_a_planted_bug_is_found(name: str) -> None:
 
 
 def fails(run: Callable[[bytes], None], seed: bytes) -> bool:
-    """Whether the target objects."""
+    """Return True if the target raises an exception for this input."""
     try:
         run(seed)
     except Exception:

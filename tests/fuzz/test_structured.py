@@ -1,6 +1,6 @@
-"""Values of every kind, written and read back; then damaged in one place, and never misread.
+"""Property-based tests of the encodings: values round-trip, and damaged encodings are never misparsed.
 
-What the fuzzer finds by looking at branches, these find by knowing the forms.
+These tests complement the fuzzer: it follows branch coverage, whereas they know the structure of each format.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ damages = st.tuples(st.sampled_from(["change", "cut", "double", "splice"]), u32,
 
 
 def damaged(data: bytes, damage: tuple[str, int, int, int], other: bytes) -> bytes:
-    """The bytes with one byte changed, a piece cut out or doubled, or the end of others in place of theirs."""
+    """Flip bits in one byte, delete or duplicate a slice, or replace the tail with the tail of `other`."""
     how, first, second, flip = damage
     start, end = sorted((first % (len(data) + 1), second % (len(data) + 1)))
     if how == "change" and data:
@@ -142,7 +142,7 @@ def test_tickets_are_read_as_they_were_written(ticket):
 
 @given(tickets, damages, tickets)
 def test_a_damaged_ticket_is_refused(ticket, damage, other):
-    """The checksum has 40 bits: what passes is the same ticket, or one in a trillion."""
+    """The checksum has 40 bits, so a damaged ticket passes with a probability of one in a trillion."""
     raw = ticket.text()[len(PREFIX) :].encode()
     text = PREFIX + damaged(raw, damage, other.text()[len(PREFIX) :].encode()).decode("latin-1")
     try:

@@ -1,8 +1,9 @@
-"""Three members, and a network that does whatever hypothesis likes with what they send.
+"""A stateful Hypothesis test of three network stacks on an adversarial network.
 
-Every datagram waits until a rule delivers it, in any order, twice, damaged, from elsewhere, or never. Members
-restart, move, and learn new secrets one after the other. What arrives was sent, by whom it says; no table grows
-beyond its bound; and when the network is a good one again, everybody hears everybody within seconds.
+Each datagram stays in flight until a rule delivers, duplicates, corrupts, misdirects or drops it. Members restart,
+change addresses, and learn new secrets at different times. Every delivered message must really come from its
+claimed sender, and every table must stay bounded. Once the network heals, all members must reconnect within
+`HEALING_S`.
 """
 
 from __future__ import annotations
@@ -24,21 +25,21 @@ from failover.raft.messages import AppendEntries, CommitNotice, Entry, InstallSn
 from tests.fuzz.world import CLUSTER, check_tables
 
 FLIGHT_MAX = 120
-"""Datagrams under way; the oldest are lost."""
+"""Maximum number of datagrams in flight. Beyond it, the oldest are dropped."""
 MEMBERS = 3
 HEALING_S = 40.0
-"""Retries that have become rare, a promise of keys, a path that is left: each takes seconds."""
+"""Time allowed for recovery. Backed-off retries, key changes and route changes each take several seconds."""
 members = st.integers(0, MEMBERS - 1)
 picks = st.integers(0, 2**16)
 
 
 def secrets(version: int) -> Secrets:
-    """Of that version."""
+    """Return the test secrets with this version number."""
     return Secrets(version, bytes([version]) * 32, bytes([version + 100]) * 32)
 
 
 class Player:
-    """One of the three, over all its processes."""
+    """One member, whose identity persists across restarts."""
 
     def __init__(self, number: int, world: ThreeMembers) -> None:
         self.number, self.world = number, world
@@ -51,7 +52,7 @@ class Player:
         self.start()
 
     def start(self) -> None:
-        """A new process with the same storage."""
+        """Start a new incarnation, as a new process with the same storage would."""
         previous, self.incarnation = self.incarnation, self.incarnation + 10
         self.peers = Peers(
             private_key=self.key, cluster=CLUSTER, secrets=self.secrets(), name=f"player {self.number}",
@@ -61,23 +62,22 @@ class Player:
         self.peers.set_members(self.world.hints)
 
     def secrets(self) -> list[Secrets]:
-        """Those it knows, newest first."""
+        """Return the secrets that this member knows, newest first."""
         return [secrets(version) for version in range(self.version, max(0, self.version - 4), -1)]
 
     @property
     def member(self) -> MemberId:
-        """Its id."""
         return self.peers.member
 
     def transmit(self, data: bytes, target: Address) -> None:
-        """Into the air."""
+        """Put a datagram in flight."""
         assert len(data) <= 1200
         self.world.flight.append((data, self.address, target))
         del self.world.flight[:-FLIGHT_MAX]
 
 
 class ThreeMembers(RuleBasedStateMachine):
-    """See the module's docstring."""
+    """The Hypothesis state machine, whose rules control both the members and the network."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -85,32 +85,32 @@ class ThreeMembers(RuleBasedStateMachine):
         self.flight: list[tuple[bytes, Address, Address]] = []
         self.hints: dict[MemberId, tuple[Address, ...]] = {}
         self.sent: set[tuple[int, int, bytes]] = set()
-        """(from, to, encoded)"""
+        """(sender, receiver, encoded message) for every message sent."""
         self.number = 0
         self.players = [Player(number, self) for number in range(MEMBERS)]
 
     @initialize()
     def meet(self) -> None:
-        """All know of each other, and where they are."""
+        """Give every member the current addresses of all members."""
         self.hints = {player.member: (player.address,) for player in self.players}
         for player in self.players:
             player.peers.set_members(self.hints)
 
     def at(self, address: Address) -> Player | None:
-        """Who is there now."""
+        """Return the member that currently has this address, if any."""
         return next((player for player in self.players if player.address == address), None)
 
     def arrive(self, data: bytes, source: Address, target: Address) -> None:
-        """At whoever is there."""
+        """Deliver a datagram to the member at `target`, if there is one."""
         player = self.at(target)
         if player is not None:
             player.peers.datagram_received(data, source, self.now)
 
-    # What the members do.
+    # Actions of the members.
 
     @rule(one=members, other=members, size=st.sampled_from([1, 1, 1, 3_000, 30_000]))
     def send(self, one: int, other: int, size: int) -> None:
-        """A message, small or in pieces."""
+        """Send a message that either fits in one datagram or needs a chunked transfer."""
         if one != other:
             self.number += 1
             message = AppendEntries(1, 0, 1, (Entry(self.number, 1, b"x" * size),), 0)  # type: ignore[arg-type]
@@ -119,7 +119,7 @@ class ThreeMembers(RuleBasedStateMachine):
 
     @rule(one=members, other=members, size=st.sampled_from([0, 1, 5_000]))
     def send_snapshot(self, one: int, other: int, size: int) -> None:
-        """The content is the announcement's own size."""
+        """Send a snapshot whose content the receiver can verify from its sender and header."""
         if one != other:
             membership = Membership(frozenset(player.member for player in self.players))
             header = InstallSnapshot(1, size, 1, membership, 0, size)  # type: ignore[arg-type]
@@ -128,12 +128,12 @@ class ThreeMembers(RuleBasedStateMachine):
 
     @rule(one=members)
     def restart(self, one: int) -> None:
-        """Another process; what it had to say is lost."""
+        """Restart a member, losing its unsent messages."""
         self.players[one].start()
 
     @rule(one=members)
     def move(self, one: int) -> None:
-        """To an address that nobody has told the others."""
+        """Move a member to an address that the others do not know."""
         player = self.players[one]
         player.moves += 1
         player.address = Address(f"10.{player.moves % 250}.0.{one + 1}", 7000)
@@ -141,7 +141,7 @@ class ThreeMembers(RuleBasedStateMachine):
 
     @rule(one=members)
     def learn_secrets(self, one: int) -> None:
-        """A new version, which the others learn later; nobody is ahead by more than those that stay good."""
+        """Give one member the next secrets, keeping it at most three versions ahead so that they overlap."""
         player = self.players[one]
         if player.version < min(each.version for each in self.players) + 3:
             player.version += 1
@@ -149,11 +149,11 @@ class ThreeMembers(RuleBasedStateMachine):
 
     @rule(seconds=st.sampled_from([0.001, 0.02, 0.3, 2.5, 30.0, 130.0]))
     def wait(self, seconds: float) -> None:
-        """Time passes and nothing arrives."""
+        """Advance time without delivering any datagrams."""
         self.pass_time(seconds)
 
     def pass_time(self, seconds: float, *, delivers: bool = False) -> None:
-        """Timers run."""
+        """Advance time and run the members' timers. If `delivers` is set, also deliver all datagrams in order."""
         end, steps = self.now + seconds, 0
         while True:
             steps += 1
@@ -170,30 +170,30 @@ class ThreeMembers(RuleBasedStateMachine):
                     player.peers.tick(self.now)
         self.now = end
 
-    # What the network does.
+    # Actions of the network.
 
     @rule(pick=picks)
     def deliver(self, pick: int) -> None:
-        """Any of those under way."""
+        """Deliver any one of the datagrams in flight."""
         if self.flight:
             self.arrive(*self.flight.pop(pick % len(self.flight)))
 
     @rule()
     def deliver_all(self) -> None:
-        """In order, with what is answered at once."""
+        """Deliver up to 200 datagrams in order, including the responses that they trigger."""
         for _ in range(200):
             if self.flight:
                 self.arrive(*self.flight.pop(0))
 
     @rule(pick=picks)
     def double(self, pick: int) -> None:
-        """It arrives, and stays under way."""
+        """Deliver a datagram and also leave it in flight."""
         if self.flight:
             self.arrive(*self.flight[pick % len(self.flight)])
 
     @rule(pick=picks, at=picks, flip=st.integers(1, 255))
     def damage(self, pick: int, at: int, flip: int) -> None:
-        """One byte is another."""
+        """Deliver a copy of a datagram with one byte corrupted."""
         if self.flight:
             data, source, target = self.flight[pick % len(self.flight)]
             at %= len(data)
@@ -201,7 +201,7 @@ class ThreeMembers(RuleBasedStateMachine):
 
     @rule(pick=picks, other=picks)
     def misdirect(self, pick: int, other: int) -> None:
-        """From elsewhere, and to whom it is not for."""
+        """Deliver a datagram to every member, with the source address of another datagram."""
         if self.flight:
             data, source, target = self.flight[pick % len(self.flight)]
             _, source, _ = self.flight[other % len(self.flight)]
@@ -212,20 +212,19 @@ class ThreeMembers(RuleBasedStateMachine):
 
     @rule()
     def lose_all(self) -> None:
-        """A gust."""
+        """Drop all datagrams in flight."""
         self.flight.clear()
 
-    # What must hold.
+    # Invariants.
 
     @invariant()
     def tables_are_bounded(self) -> None:
-        """Whatever came."""
         for player in self.players:
             check_tables(player.peers)
 
     @invariant()
     def what_arrives_was_sent(self) -> None:
-        """By whom it says, to this one, unchanged."""
+        """Check that each received message was sent unchanged by its claimed sender to this receiver."""
         numbers = {player.member: player.number for player in self.players}
         for player in self.players:
             for sender, message in player.peers.inbox:
@@ -237,7 +236,9 @@ class ThreeMembers(RuleBasedStateMachine):
                 box.clear()
 
     def teardown(self) -> None:
-        """The network is a good one from here on, and everybody was told where the others are."""
+        """Heal the network, share the current addresses and secrets, and check that all members can
+        communicate.
+        """
         newest = max(player.version for player in self.players)
         for player in self.players:
             player.version = newest

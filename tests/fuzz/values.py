@@ -1,4 +1,6 @@
-"""Values of any kind of message, by its type hints: one of each for seeds, all of them for hypothesis."""
+"""Generates messages from their type hints: Hypothesis strategies, and one fixed example of each kind for
+seeds.
+"""
 
 from __future__ import annotations
 
@@ -19,15 +21,15 @@ from failover.raft.messages import HINT_MAX, RANK_MAX
 
 SIZES = {MemberId: 32, ClusterId: 16, Generation: 16, SecretKey: 32}
 ITEMS_MAX = 4
-"""In one generated collection or text: what matters is that there are none, one and some."""
+"""Maximum size of a generated collection. The interesting cases are zero, one and several items."""
 BY_NAME = {"hint": st.integers(0, HINT_MAX), "rank": st.none() | st.integers(0, RANK_MAX)}
-"""Fields whose bounds the class itself keeps."""
+"""Strategies for fields whose range is enforced by their class instead of their type hint."""
 ids = st.binary(min_size=32, max_size=32).map(MemberId)
 
 
 @st.composite
 def memberships(draw: Any) -> Membership:
-    """Only those that can be."""
+    """Generate valid memberships."""
     drawn = sorted(draw(st.sets(ids, min_size=1, max_size=6)))
     voters = frozenset(drawn[: draw(st.integers(1, len(drawn)))])
     rest = frozenset(drawn) - voters
@@ -38,7 +40,7 @@ def memberships(draw: Any) -> Membership:
 
 
 def of_class(cls: type) -> st.SearchStrategy[Any]:
-    """All values of a message class."""
+    """Return a strategy for instances of a message class."""
     if cls is Membership:
         return memberships()
     hints = typing.get_type_hints(cls, include_extras=True)
@@ -49,7 +51,7 @@ def of_class(cls: type) -> st.SearchStrategy[Any]:
 
 @st.composite
 def _built(draw: Any, cls: type, fields: Any) -> Any:
-    """What the class itself refuses is drawn again."""
+    """Build an instance from generated fields, rejecting the example if the class refuses them."""
     try:
         return cls(*draw(fields))
     except (AssertionError, ValueError):
@@ -57,7 +59,7 @@ def _built(draw: Any, cls: type, fields: Any) -> Any:
 
 
 def of_hint(hint: Any, marks: tuple[object, ...] = ()) -> st.SearchStrategy[Any]:
-    """All values that a field with this hint may have."""
+    """Return a strategy for a field with this type hint. `marks` holds its `Annotated` metadata."""
     if typing.get_origin(hint) is typing.Annotated:
         inner, *more = typing.get_args(hint)
         return of_hint(inner, (*marks, *more))
@@ -108,12 +110,12 @@ def _size_max(marks: tuple[object, ...], otherwise: int) -> int:
 
 
 def messages_of(which: Codec) -> st.SearchStrategy[Any]:
-    """All messages of a codec, each kind as often as the others."""
+    """Return a strategy for all of a codec's messages, with each kind equally likely."""
     return st.sampled_from(sorted(which.kinds)).flatmap(lambda kind: of_class(which.kinds[kind]))
 
 
 def one_of_each(which: Codec) -> Iterator[Any]:
-    """A plain value of each kind, always the same."""
+    """Yield one fixed, simple message of each of the codec's kinds."""
     for kind in sorted(which.kinds):
         yield _plain(which.kinds[kind])
 

@@ -1,8 +1,8 @@
-"""Whole members, of which one lies: three on simulated computers, and what one of them says is the fuzzer's.
+"""Fuzz target for a simulated three-member cluster in which one member sends arbitrary messages.
 
-Members trust each other, so a liar may keep them from hosting, or make their states differ, and no checker is
-asked about that. But no message of his ends another member's process, whatever it says of the log, of requests or
-of members.
+Members trust each other, so a malicious one can prevent the others from hosting or make their states diverge, and
+checker violations are ignored. However, no message may crash another member, except through the core's deliberate
+assertions (`CONTRADICTIONS`).
 """
 
 from __future__ import annotations
@@ -37,7 +37,9 @@ BODIES = (
 
 
 def lies(data: bytes) -> None:
-    """Messages of all kinds from one of three, in any order, with numbers that fit the log or do not."""
+    """Send fuzzed messages of all kinds from one member, with indexes and terms that may or may not fit the
+    log.
+    """
     feed = Feed(data)
     with SimulatedCluster("a liar", quiet()) as world:
         *others, liar = play(world, 3)
@@ -54,7 +56,7 @@ def lies(data: bytes) -> None:
 
 
 def say(feed: Feed, others: list[Computer], liar: Computer) -> None:
-    """One message; its class or the codec may refuse it, as the reader would."""
+    """Send one fuzzed message, unless its class or the codec rejects it, as the receiver's decoder would."""
     process = liar.process
     assert process is not None and process.node is not None
     log, members = process.node.engine._core.log, [each.member for each in (*others, liar)] + [STRANGER]
@@ -76,14 +78,16 @@ def say(feed: Feed, others: list[Computer], liar: Computer) -> None:
 
 
 def check_end(error: BaseException | None) -> None:
-    """A member stops by itself where what it hears contradicts what it knows, and for no other reason."""
+    """Re-raise the error that stopped a member, unless it is one of the core's deliberate assertions."""
     if error is not None and not (isinstance(error, AssertionError) and str(error).startswith(CONTRADICTIONS)):
         raise error
 
 
 @contextmanager
 def only_what_ends_a_process() -> Iterator[None]:
-    """A checker that objects has seen the lie; what is looked for is an error that no member may end with."""
+    """Suppress checker violations, which a malicious member can cause, but let crashes and `NoProgress`
+    through.
+    """
     try:
         yield
     except NoProgress:
@@ -93,7 +97,7 @@ def only_what_ends_a_process() -> Iterator[None]:
 
 
 def seeds() -> list[bytes]:
-    """One of each kind, to each of the others, with the same small numbers and with others."""
+    """Return seeds that send every kind of message to each of the other members, with varying field values."""
     return [
         b"".join(bytes([to, kind]) + bytes([start, 1, 1, 2] * 6) + b"\0" for kind in range(len(KINDS)))
         for to, start in ((0, 1), (1, 11), (0, 14))

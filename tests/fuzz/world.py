@@ -1,7 +1,7 @@
-"""One member, Bob, whose peers are nothing but channels; and what must hold of him whatever anybody sends.
+"""The network stack of one member, Bob, with fake peers, and the invariants that it must keep under any input.
 
-Channels are put in place without a handshake, so that an input costs a millisecond or two. What Bob sends is kept
-and read: it must be frames as the reader knows them, and go nowhere where nobody asked for it.
+Channels are installed without a handshake, so that one input takes only a millisecond or two. Everything that Bob
+sends is recorded and checked: it must parse as valid frames, and must not go to addresses that did not solicit it.
 """
 
 from __future__ import annotations
@@ -45,32 +45,33 @@ HOME = {
 KEYS = {name: bytes([number]) * 32 for number, name in enumerate(HOME, 1)}
 IDS = {name: MemberId(noise.public_key(key)) for name, key in KEYS.items()}
 ELSEWHERE = (Address("192.0.2.9", 9000), Address("2001:db8::9", 9000), Address("10.0.0.3", 7000))
-"""Where a datagram may come from, too: strangers' places, and that of another member."""
+"""Other source addresses for Alice's datagrams: two unknown addresses, and that of another member."""
 COUNTERS_MAX = 150
-"""Reasons are a list in our source; none may hold what came from outside."""
+"""Limit on distinct drop reasons. The reasons are fixed strings, and must never include untrusted input."""
 UNVALIDATED_FACTOR = 3
-"""Bytes to a place that has not answered, by those that came from there (RFC 9000, 8.1)."""
+"""Maximum ratio of bytes sent to an unvalidated address to bytes received from it (RFC 9000, 8.1)."""
 TRIED_BYTES, TRIED_BYTES_PER_S = 6_000, 6_000
-"""To a place where a member is said to be: ten PINGs a second, and an INITIATION now and then."""
+"""Allowance for probing an advertised address: ten PINGs per second and an occasional INITIATION."""
 DATAGRAMS_PER_DATAGRAM_MAX = 200
 TICKS_PER_S_MAX = 2_000
 WAIT_S_MAX = 100.0
 TICKS_AT_ONCE_MAX = 5
-"""What a tick does may be due to be followed up at once; but not for ever."""
+"""Maximum number of consecutive ticks that may leave a deadline already due."""
 
 
 class Sent(NamedTuple):
-    """What Bob sent."""
+    """A datagram that Bob sent."""
 
     data: bytes
     target: Address
 
 
 class World:
-    """Bob and the ends of his channels.
+    """Bob's network stack, and the remote ends of his channels.
 
     Args:
-        role: what Alice is to him. Carol and Dave are members, unless Alice is the contact of a newcomer.
+        role: Alice's relationship to Bob. Carol and Dave are members, unless Bob is a joiner and Alice is his
+            contact.
     """
 
     def __init__(self, role: PeerRole = PeerRole.MEMBER) -> None:
@@ -81,7 +82,7 @@ class World:
         self.bytes_out: Counter[Address] = Counter()
         self.proved: set[Address] = set()
         self.claimed: set[Address] = set()
-        """Where somebody said that somebody is."""
+        """Addresses that a peer has advertised, which Bob may therefore probe."""
         self.unreliable: list[object] = []
         self._dice = random.Random(1)
         self.bob = Peers(
@@ -93,7 +94,7 @@ class World:
         self.bob.unreliable.received = lambda member, item: self.unreliable.append(item)
         self.bob.set_invites({INVITE: INVITE_SECRET})
         self.ends: dict[str, Channel] = {}
-        """The other ends of Bob's channels."""
+        """The remote end of each of Bob's channels, by peer name."""
         members = [] if role is PeerRole.CONTACT else ["carol", "dave"] + ["alice"] * (role is PeerRole.MEMBER)
         self.bob.set_members({IDS[name]: (HOME[name],) for name in (*members, "bob") if members})
         if role is PeerRole.CONTACT:
@@ -107,16 +108,16 @@ class World:
 
     @property
     def context_of_bob(self) -> responder.HandshakeResponder:
-        """Where guests are."""
+        """Bob's handshake responder, which holds his table of joiners."""
         return self.bob._responder
 
     def peer(self, name: str) -> Peer:
-        """What Bob knows of them."""
+        """Return Bob's `Peer` object for the named peer."""
         tables = (self.bob._members, self.bob._contacts, self.bob._responder.guests)
         return next(table[IDS[name]] for table in tables if IDS[name] in table)
 
     def join_channel(self, name: str, peer: Peer) -> None:
-        """A channel as a handshake leaves it, with both ends' keys; and a first PONG over it."""
+        """Install a channel as if a handshake had completed, and answer Bob's initial PINGs on it."""
         index, there, back = int.from_bytes(IDS[name][:4], "little"), b"1" * 32, b"2" * 32
         options = {"initiated": True, "confirmed": True, "created": self.now, "peer_incarnation": 5}
         ours = Channel(send_key=back, receive_key=there, local_index=index, remote_index=7, address=HOME[name],
@@ -128,10 +129,10 @@ class World:
         for token in tokens:
             self.from_peer(name, frames.pong(token, HOME["bob"]))
 
-    # What comes in.
+    # Input to Bob.
 
     def arrive(self, data: bytes, source: Address) -> list[Sent]:
-        """A datagram; returns what Bob sent because of it."""
+        """Deliver a datagram to Bob, and return the datagrams that he sent in response."""
         before = len(self.sent)
         self.bytes_in[source] += len(data)
         self.bob.datagram_received(data, source, self.now)
@@ -140,20 +141,20 @@ class World:
         return caused
 
     def heard_at(self, place: Address) -> None:
-        """The peer received there what Bob sent: he may send it more."""
+        """Mark an address as validated, which exempts it from the amplification limit."""
         self.proved.add(place)
 
     def from_peer(self, name: str, content: bytes, source: Address | None = None) -> list[Sent]:
-        """Frames, sealed as that peer seals."""
+        """Encrypt frames on the named peer's channel and deliver them to Bob."""
         return self.arrive(self.ends[name].seal(content), source or HOME[name])
 
     def relayed(self, name: str, content: bytes, by: str = "carol") -> list[Sent]:
-        """The same, passed on by another member."""
+        """Deliver the named peer's frames to Bob through the relay `by`."""
         passed = frames.relay(frames.PASSED_ON, short_id(IDS[name]), self.ends[name].seal(content))
         return self.from_peer(by, passed)
 
     def wait(self, seconds: float) -> None:
-        """Bob's timers run; not for so long that the channels, which nobody renews here, end by themselves."""
+        """Run Bob's timers. The total time is capped, because the fake peers never renew their channels."""
         seconds = min(seconds, max(0.3, WAIT_S_MAX - (self.now - NOW)))
         end, ticks, again = self.now + seconds, 0, 0
         while (due := self.bob.deadline) <= end:
@@ -170,10 +171,10 @@ class World:
         self.sent.append(Sent(data, target))
         self.bytes_out[target] += len(data)
 
-    # What must hold.
+    # Invariants.
 
     def frames_for(self, name: str, start: int = 0) -> Iterator[tuple[Address, frames.Frame]]:
-        """What Bob said to a peer: all of it is what our own reader takes."""
+        """Decrypt and yield the frames that Bob sent to a peer, checking that all of them parse."""
         end = self.ends[name]
         index = (7).to_bytes(4, "little")
         for data, target in self.sent[start:]:
@@ -186,7 +187,7 @@ class World:
             yield from ((target, frame) for frame in found)
 
     def check(self) -> None:
-        """Whatever came in: tables are bounded, and nobody gets what he did not ask for."""
+        """Check that Bob's tables are bounded, and that he has not sent excessive traffic to any address."""
         check_tables(self.bob)
         self._check_targets()
 
@@ -202,7 +203,7 @@ class World:
             assert size <= allowed, f"{size} bytes to {place}, from which {self.bytes_in[place]} came"
 
     def works(self, name: str, number: int = 1) -> None:
-        """A message of that peer still arrives, and one of Bob's leaves for it."""
+        """Check that messages still pass in both directions between Bob and the named peer."""
         message = CommitNotice(Term(77), LogIndex(number))
         self.bob.inbox.clear()
         self.from_peer(name, frames.message(WIRE.encode(message)))
@@ -212,7 +213,7 @@ class World:
         assert frames.Message(WIRE.encode(message)) in [frame for _, frame in self.frames_for(name, before)]
 
     def take_all(self) -> None:
-        """What the driver does in each round."""
+        """Empty Bob's inboxes, as the main loop does in each iteration."""
         for box in (self.bob.inbox, self.bob.guest_inbox, self.bob.snapshot_inbox, self.bob.snapshots_done):
             box.clear()
 
@@ -226,7 +227,7 @@ def may_be_tried(claimed: Address) -> bool:
 
 
 def check_tables(peers: Peers) -> None:
-    """Each table of `peers` is within its bound, and they agree with each other."""
+    """Check that every table in `peers` is within its bound, and that the tables are consistent."""
     context, answering = peers._context, peers._responder
     everybody = [*peers._members.values(), *peers._contacts.values(), *answering.guests.values()]
     for peer in everybody:
@@ -256,7 +257,7 @@ def check_tables(peers: Peers) -> None:
 
 
 def check_peer(peer: Peer) -> None:
-    """The same for one peer."""
+    """Check the bounds and consistency of one peer's tables."""
     _at_most(CHANNELS_MAX, peer.channels.confirmed)
     _at_most(PROVISIONAL_MAX, peer.channels.provisional)
     _at_most(PATHS_MAX, peer.paths.known)
