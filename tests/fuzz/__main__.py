@@ -23,13 +23,13 @@ def main() -> int:
     if arguments.replay:
         return sum(not replay(path) for path in arguments.replay)
     if importlib.util.find_spec("atheris") is None:
-        print("the fuzzer needs atheris, which has wheels for Linux on x86_64 and Python up to 3.13 alone")
+        print("fuzzing requires atheris, which has wheels only for Linux on x86_64 and Python up to 3.13")
         return 2
     targets = running.load()
     names = arguments.target or [name for name in targets if name != "planted"]
     unknown = set(names) - set(targets)
     if unknown:
-        print(f"no such target: {', '.join(unknown)}; there are {', '.join(targets)}")
+        print(f"unknown target: {', '.join(unknown)}; choose from {', '.join(targets)}")
         return 2
     each_s = arguments.seconds / sum(targets[name].share for name in names)
     fresh, me = Path(tempfile.mkdtemp()), os.getpid()
@@ -50,11 +50,15 @@ def main() -> int:
 
 def parse(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.fuzz", description=__doc__)
-    parser.add_argument("--seconds", type=float, default=60.0, help="for all targets together")
-    parser.add_argument("--target", action="append", metavar="NAME", help="only this one; may be repeated")
-    parser.add_argument("--corpus", type=Path, help="a folder to begin with and to add to; else all is forgotten")
-    parser.add_argument("--found", type=Path, default=FOUND, help="where inputs are put that failed")
-    parser.add_argument("--replay", type=Path, nargs="+", metavar="FILE", help="run such inputs again, no fuzzer")
+    parser.add_argument("--seconds", type=float, default=60.0, help="total time, shared among the targets")
+    parser.add_argument("--target", action="append", metavar="NAME", help="fuzz only this target; may be repeated")
+    parser.add_argument(
+        "--corpus", type=Path, help="corpus directory to load and extend (default: a temporary one)"
+    )
+    parser.add_argument("--found", type=Path, default=FOUND, help="directory in which to save failing inputs")
+    parser.add_argument(
+        "--replay", type=Path, nargs="+", metavar="FILE", help="replay saved inputs instead of fuzzing"
+    )
     return parser.parse_args(words)
 
 

@@ -173,7 +173,7 @@ def transfers(data: bytes) -> None:
             world.from_peer("alice", transfer_frame(feed))
         world.check()
     world.wait(GIVEN_UP_S)
-    assert not world.peer("alice").receiver.active, "what is silent is given up"
+    assert not world.peer("alice").receiver.active, "idle transfers must time out"
     assert not world.peer("alice").sender.active
     assert not world.bob._context.unfinished.arriving and not world.bob._context.budget.used
     world.check()

@@ -39,7 +39,7 @@ def strangers(data: bytes) -> None:
             datagram = datagram[:4] + IDS["alice"][:4] + datagram[8:]
         world.arrive(datagram, source)
         world.check()
-        assert len(world.sent) == before, "a stranger got an answer"
+        assert len(world.sent) == before, "a stranger received a response"
         assert not world.bob.has_pending_input
     world.works("alice")
     world.works("dave")
@@ -76,7 +76,7 @@ def initiations(data: bytes) -> None:
         else:
             caused = shake(world, feed, source, number, completes=how == 3)
         assert len(caused) <= 1 and all(each.target == source for each in caused), (
-            "somebody else was sent something"
+            "expected at most one response, sent to the initiation's source"
         )
         world.check()
         world.take_all()
@@ -127,7 +127,7 @@ def complete(world: World, initiator: noise.Initiator, response: bytes, feed: Fe
         world.heard_at(source)
         world.arrive(header + sealed, feed.choice((source, *STRANGERS)))
         return
-    raise AssertionError("a response that nobody can read")
+    raise AssertionError("the handshake response cannot be decrypted with any known key")
 
 
 def responses(data: bytes) -> None:
@@ -174,7 +174,7 @@ def answer(world: World, feed: Feed, asked: bytes) -> None:
     caused = world.arrive(datagram, source)
     if form != 0:
         assert all(each.target == source for each in caused)
-        assert len(caused) <= 1, "at most the same initiation again, with mac2"
+        assert len(caused) <= 1, "expected at most a retry of the initiation with mac2"
 
 
 # Seeds.

@@ -100,7 +100,7 @@ def check_giver(side: CodeServer, line: OpenedTransport) -> None:
     assert len(side._exchanges) <= short_code_server.EXCHANGES_MAX + 2
     assert len(side._failures) <= short_code_server.SOURCES_MAX
     assert len(side.counters) <= COUNTERS_MAX
-    assert side.uses == 2, "nobody here knows the code"
+    assert side.uses == 2, "a client without the code consumed a use"
     assert not any(raw[4] == TICKET for raw, _ in line.sent)
     assert side.title or not any(raw[4] == LISTED or CODE.encode() in raw for raw, _ in line.sent)
     for place, size in line.out.items():

@@ -90,12 +90,14 @@ class Outsider:
     def check_traffic(self, members: int) -> None:
         """Check that the members have not sent the outsider much more than it sent them."""
         tried = members * (TRIED_BYTES + TRIED_BYTES_PER_S * (self._time.now - self._began))
-        assert self._bytes_in <= ANSWERED_FACTOR * self._bytes_out + tried, "so many bytes for so few"
+        assert self._bytes_in <= ANSWERED_FACTOR * self._bytes_out + tried, "the members amplified the traffic"
 
 
 def check_network(world: SimulatedCluster) -> None:
     """Check that the total traffic is low enough to rule out a message loop."""
-    assert world.network.carried <= CARRIED_MAX + CARRIED_PER_S_MAX * world.time.now, "the network never rests"
+    assert world.network.carried <= CARRIED_MAX + CARRIED_PER_S_MAX * world.time.now, (
+        "too many datagrams were sent"
+    )
 
 
 def check_members(players: list[Computer], generation: bytes) -> None:

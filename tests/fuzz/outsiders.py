@@ -80,8 +80,8 @@ def guests(data: bytes) -> None:
         tenures = world.observer.one_host_session.tenures
         untaken = talk_as_guest(world, feed, guest, here, ticket)
         check_members(here, generation)
-        assert world.observer.one_host_session.tenures == tenures, "the host stays host"
-        assert dropped(here, "guest: message not allowed") >= untaken, "what is not taken is counted"
+        assert world.observer.one_host_session.tenures == tenures, "the joiner caused a host migration"
+        assert dropped(here, "guest: message not allowed") >= untaken, "dropped messages must be counted"
         guest.check_traffic(len(here))
         if not has_host:
             players[0].start()
@@ -150,7 +150,9 @@ def removed(data: bytes) -> None:
             tenures = world.observer.one_host_session.tenures
             restarts = talk_as_former(world, feed, former, players)
             check_members(players, generation)
-            assert restarts or world.observer.one_host_session.tenures == tenures, "the host stays host"
+            assert restarts or world.observer.one_host_session.tenures == tenures, (
+                "the removed member caused a host migration"
+            )
             former.check_traffic(len(players))
             go_on(world, players, generation)
             return

@@ -43,7 +43,7 @@ def load() -> dict[str, Any]:
     """Import all targets with instrumentation, and return them by name. They must not have been imported yet."""
     import atheris  # imported lazily, because some platforms have no wheels
 
-    assert "failover.net" not in sys.modules, "what is imported already is not instrumented"
+    assert "failover.net" not in sys.modules, "failover.net is already imported, so it cannot be instrumented"
     sys.stderr.flush()
     shown = os.dup(2)
     with open(os.devnull, "wb") as nothing:  # atheris prints a line for every module
@@ -74,7 +74,7 @@ def fuzz(name: str, target: Any, seconds: float, corpus: Path, found: Path) -> R
     if not is_good:
         print(said[-4_000:])
     for path in sorted(set(found.iterdir()) - before):
-        print(f"again: python -m tests.fuzz --replay {path}", flush=True)
+        print(f"replay: python -m tests.fuzz --replay {path}", flush=True)
     return Result(name, runs, is_good)
 
 

@@ -34,7 +34,7 @@ def test_what_was_found_once_is_good_now(path):
 @pytest.mark.long
 def test_the_fuzzer_finds_nothing_in_a_short_time(tmp_path, require):
     if not HAS_FUZZER and not COULD_HAVE_IT:
-        pytest.skip("atheris has wheels for Linux on x86_64 and Python up to 3.13 alone")
+        pytest.skip("atheris has wheels only for Linux on x86_64 and Python up to 3.13")
     require(HAS_FUZZER, "atheris is not installed")
     command = [sys.executable, "-m", "tests.fuzz", "--seconds", str(SECONDS), "--found", str(tmp_path)]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
@@ -46,7 +46,7 @@ def test_the_fuzzer_finds_nothing_in_a_short_time(tmp_path, require):
 def test_the_fuzzer_finds_a_planted_bug(tmp_path, require):
     """The bug needs a specific four-byte prefix, so the fuzzer finds it only if coverage feedback works."""
     if not HAS_FUZZER and not COULD_HAVE_IT:
-        pytest.skip("atheris has wheels for Linux on x86_64 and Python up to 3.13 alone")
+        pytest.skip("atheris has wheels only for Linux on x86_64 and Python up to 3.13")
     require(HAS_FUZZER, "atheris is not installed")
     command = [
         sys.executable,

@@ -157,7 +157,7 @@ class ThreeMembers(RuleBasedStateMachine):
         end, steps = self.now + seconds, 0
         while True:
             steps += 1
-            assert steps < 20_000 + 1_000 * seconds, "no end of timers"
+            assert steps < 20_000 + 1_000 * seconds, "timers or datagrams are in a busy loop"
             if delivers and self.flight:
                 self.arrive(*self.flight.pop(0))
                 continue
@@ -254,7 +254,9 @@ class ThreeMembers(RuleBasedStateMachine):
         for player in self.players:
             heard = {sender for sender, message in player.peers.inbox if isinstance(message, CommitNotice)}
             others = {other.member for other in self.players if other is not player}
-            assert heard == others, f"player {player.number} heard {len(heard)} of {len(others)}"
+            assert heard == others, (
+                f"player {player.number} received messages from {len(heard)} of {len(others)} peers"
+            )
             assert not player.peers._context.rolled_back
 
 

@@ -102,7 +102,7 @@ def _scalar(hint: Any, marks: tuple[object, ...]) -> st.SearchStrategy[Any]:
         return st.text(st.characters(exclude_categories=["Cs"]), max_size=size)
     if isinstance(hint, type):
         return of_class(hint)
-    raise TypeError(f"no values of {hint!r} are known")
+    raise TypeError(f"no strategy is defined for {hint!r}")
 
 
 def _size_max(marks: tuple[object, ...], otherwise: int) -> int:

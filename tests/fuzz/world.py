@@ -137,7 +137,7 @@ class World:
         self.bytes_in[source] += len(data)
         self.bob.datagram_received(data, source, self.now)
         caused = self.sent[before:]
-        assert len(caused) <= DATAGRAMS_PER_DATAGRAM_MAX, f"{len(caused)} datagrams for one"
+        assert len(caused) <= DATAGRAMS_PER_DATAGRAM_MAX, f"one datagram triggered {len(caused)} responses"
         return caused
 
     def heard_at(self, place: Address) -> None:
@@ -159,11 +159,11 @@ class World:
         end, ticks, again = self.now + seconds, 0, 0
         while (due := self.bob.deadline) <= end:
             ticks += 1
-            assert ticks < 100 + TICKS_PER_S_MAX * seconds, "the timers never rest"
+            assert ticks < 100 + TICKS_PER_S_MAX * seconds, "timers fire too often"
             self.now = max(self.now, due)
             self.bob.tick(self.now)
             again = again + 1 if self.bob.deadline <= self.now else 0
-            assert again < TICKS_AT_ONCE_MAX, "a deadline in the past that no tick removes"
+            assert again < TICKS_AT_ONCE_MAX, "ticking does not advance an expired deadline"
         self.now = end
 
     def _transmit(self, data: bytes, target: Address) -> None:
@@ -198,16 +198,16 @@ class World:
                 continue
             allowed = UNVALIDATED_FACTOR * self.bytes_in[place]
             if place in self.claimed:
-                assert may_be_tried(place), f"{place} is no fair place to send to"
+                assert may_be_tried(place), f"{place} is not a safe address to probe"
                 allowed += TRIED_BYTES + TRIED_BYTES_PER_S * (self.now - NOW)
-            assert size <= allowed, f"{size} bytes to {place}, from which {self.bytes_in[place]} came"
+            assert size <= allowed, f"sent {size} bytes to {place}, but received only {self.bytes_in[place]}"
 
     def works(self, name: str, number: int = 1) -> None:
         """Check that messages still pass in both directions between Bob and the named peer."""
         message = CommitNotice(Term(77), LogIndex(number))
         self.bob.inbox.clear()
         self.from_peer(name, frames.message(WIRE.encode(message)))
-        assert (IDS[name], message) in self.bob.inbox, "the channel is dead"
+        assert (IDS[name], message) in self.bob.inbox, "the channel no longer delivers messages"
         before = len(self.sent)
         self.bob.send(IDS[name], message, self.now)
         assert frames.Message(WIRE.encode(message)) in [frame for _, frame in self.frames_for(name, before)]
@@ -286,7 +286,7 @@ def check_peer(peer: Peer) -> None:
 
 def _at_most(bound: int, table: object) -> None:
     size = len(table)  # type: ignore[arg-type]
-    assert size <= bound, f"{size} where {bound} is the bound"
+    assert size <= bound, f"table has {size} items, but its limit is {bound}"
 
 
 Run = Callable[[bytes], None]
