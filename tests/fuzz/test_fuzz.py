@@ -21,13 +21,13 @@ COULD_HAVE_IT = sys.platform == "linux" and platform.machine() == "x86_64" and s
 
 @pytest.mark.parametrize("name", TARGETS)
 @pytest.mark.parametrize("length", [1.0, *long(0.5, 2.0)], ids=["whole", "truncated", "doubled"])
-def test_every_seed_is_good(name, length):
+def test_every_seed_input_passes(name, length):
     for seed in TARGETS[name].seeds():
         TARGETS[name].run((seed + seed)[: int(length * len(seed))])
 
 
 @pytest.mark.parametrize("path", sorted(DATA.iterdir()), ids=lambda path: path.name)
-def test_what_was_found_once_is_good_now(path):
+def test_every_regression_input_passes(path):
     TARGETS[path.name.partition("-")[0]].run(path.read_bytes())
 
 

@@ -76,12 +76,12 @@ def test_there_is_a_strategy_and_a_writer_for_every_frame():
 
 
 @given(rows_of_frames)
-def test_frames_are_read_as_they_were_written(row):
+def test_frames_round_trip(row):
     assert frames.parse_untrusted(write(row)) == (row, None)
 
 
 @given(rows_of_frames, damages, rows_of_frames)
-def test_damaged_frames_are_refused_or_are_frames(row, damage, other):
+def test_damaged_frames_are_rejected_or_parse_as_valid_frames(row, damage, other):
     raw = damaged(write(row), damage, write(other))
     try:
         found, _ = frames.parse_untrusted(raw)
@@ -92,7 +92,7 @@ def test_damaged_frames_are_refused_or_are_frames(row, damage, other):
 
 
 @given(rows_of_frames, u32)
-def test_a_datagram_that_is_cut_off_within_a_frame_means_nothing(row, at):
+def test_a_datagram_truncated_inside_a_frame_is_rejected(row, at):
     raw = write(row)
     ends = {len(write(row[:count])): count for count in range(len(row) + 1)}
     cut = at % (len(raw) + 1)
@@ -105,14 +105,14 @@ def test_a_datagram_that_is_cut_off_within_a_frame_means_nothing(row, at):
 
 @pytest.mark.parametrize("codec", [WIRE, RECORDS, ACTIONS], ids=["wire", "records", "actions"])
 @given(data=st.data())
-def test_messages_are_read_as_they_were_written(codec, data):
+def test_messages_round_trip(codec, data):
     message = data.draw(messages_of(codec))
     assert codec.decode_untrusted(codec.encode(message)) == message
 
 
 @pytest.mark.parametrize("codec", [WIRE, RECORDS, ACTIONS], ids=["wire", "records", "actions"])
 @given(data=st.data())
-def test_damaged_messages_are_refused_or_are_messages(codec, data):
+def test_damaged_messages_are_rejected_or_decode_as_valid_messages(codec, data):
     message, other = data.draw(messages_of(codec)), data.draw(messages_of(codec))
     raw = damaged(codec.encode(message), data.draw(damages), codec.encode(other))
     try:
@@ -135,7 +135,7 @@ tickets = st.builds(
 
 
 @given(tickets)
-def test_tickets_are_read_as_they_were_written(ticket):
+def test_tickets_round_trip(ticket):
     text = ticket.text()
     assert Ticket.parse(text) == Ticket.parse(f" {text.upper()[:30]}\n{text[30:]} ") == ticket
 
@@ -162,12 +162,12 @@ response_payloads = st.builds(handshake.ResponsePayload, u64, u64, st.integers(0
 
 
 @given(initiation_payloads | response_payloads)
-def test_payloads_are_read_as_they_were_written(payload):
+def test_handshake_payloads_round_trip(payload):
     assert type(payload).unpack_untrusted(payload.pack()) == payload
 
 
 @given(initiation_payloads | response_payloads, damages, initiation_payloads)
-def test_damaged_payloads_are_refused_or_have_one_form_alone(payload, damage, other):
+def test_damaged_payloads_are_rejected_or_canonical(payload, damage, other):
     raw = payload.pack()
     raw = damaged(raw, damage, other.pack())[: len(raw)].ljust(len(raw), b"\0")
     try:
@@ -178,7 +178,7 @@ def test_damaged_payloads_are_refused_or_have_one_form_alone(payload, damage, ot
 
 
 @given(lists_of_places, damages, lists_of_places)
-def test_damaged_lists_of_addresses_are_refused_or_have_one_form_alone(listed, damage, other):
+def test_damaged_address_lists_are_rejected_or_canonical(listed, damage, other):
     raw = damaged(addresses.pack_list(listed), damage, addresses.pack_list(other))
     try:
         found, end = addresses.unpack_list_untrusted(raw, 0)
@@ -188,7 +188,7 @@ def test_damaged_lists_of_addresses_are_refused_or_have_one_form_alone(listed, d
 
 
 @given(st.lists(places, min_size=1, max_size=4), damages, st.binary(max_size=130))
-def test_a_damaged_announcement_is_of_nobody(listed, damage, other):
+def test_a_damaged_announcement_matches_no_member(listed, damage, other):
     me, member = MemberId(b"b" * 32), MemberId(b"a" * 32)
     heard = discovery.AnnouncementListener(me, lambda: (b"g" * 32,), lambda: [member], allow_loopback=True)
     raw = discovery.announcement(b"g" * 32, member, listed, b"r" * 16)
@@ -197,11 +197,11 @@ def test_a_damaged_announcement_is_of_nobody(listed, damage, other):
 
 
 @given(st.binary(max_size=300))
-def test_stored_records_are_refused_or_have_one_form_alone(data: bytes) -> None:
+def test_stored_records_are_rejected_or_canonical(data: bytes) -> None:
     read_stored(data)
 
 
-def test_of_every_message_class_values_are_drawn():
+def test_the_message_strategy_generates_most_message_classes():
     drawn: dict[type, Any] = {}
 
     @given(st.data())

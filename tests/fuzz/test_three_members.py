@@ -260,7 +260,7 @@ class ThreeMembers(RuleBasedStateMachine):
             assert not player.peers._context.rolled_back
 
 
-def test_three_members_on_any_network_at_all():
+def test_three_members_survive_an_adversarial_network_and_reconnect():
     run_state_machine_as_test(
         ThreeMembers, settings=settings(max_examples=30, stateful_step_count=40, deadline=None)
     )
