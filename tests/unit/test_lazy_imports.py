@@ -67,9 +67,9 @@ def test_code_needed_for_a_failover_is_loaded_right_after_opening():
 
         from failover.encoding.compiler import encoder_of
         from failover.messages import WIRE
-        from failover.state.log_records import ACTIONS, ASKED, RECORDS
+        from failover.state.log_records import ACTIONS, REQUESTED_ACTIONS, RECORDS
 
-        kinds = {kind for codec in (WIRE, RECORDS, ACTIONS, ASKED) for kind in codec.kinds.items()}
+        kinds = {kind for codec in (WIRE, RECORDS, ACTIONS, REQUESTED_ACTIONS) for kind in codec.kinds.items()}
         assert encoder_of.cache_info().currsize < len(kinds)
         while encoder_of.cache_info().currsize < len(kinds):
             await trio.sleep(0.01)
