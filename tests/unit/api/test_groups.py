@@ -28,11 +28,11 @@ class GroupAir(AirTransport):
 
     def __init__(self, *arguments):
         super().__init__(*arguments)
-        self.of_group = deque()
+        self.bootstrap_datagrams = deque()
 
     def receive_nowait(self):
         while (received := super().receive_nowait()) is not None and received[0][:1] == b"G":
-            self.of_group.append(received)
+            self.bootstrap_datagrams.append(received)
         return received
 
 

@@ -160,7 +160,7 @@ async def test_control_and_bidi_characters_in_names_are_replaced(world, monkeypa
     await until(lambda: founder.member.is_host)
     monkeypatch.setattr(
         "failover.node.bootstrap.startup.MemberInfo",
-        lambda *said: SimpleNamespace(shown=lambda: MemberInfo(*said)),
+        lambda *said: SimpleNamespace(sanitized=lambda: MemberInfo(*said)),
     )
     bob = await world.open(ticket=await founder.member.invite(), name="Bob\r\n\N{SNOWMAN} \u0417\u043e\u044f")
 
