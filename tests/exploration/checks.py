@@ -88,20 +88,20 @@ def check(
     now = cluster.seen[parts[2 * place]]
     if now is was:
         return history, None
-    everybody = [cluster.seen[parts[2 * other]] for other in range(len(cluster.names))]
+    views = [cluster.seen[parts[2 * other]] for other in range(len(cluster.names))]
     name = [one.decode() for one in cluster.names]
     broken: str | None = None
     if now.is_acting:
-        others = [name[other] for other, seen in enumerate(everybody) if seen.is_acting and other != place]
+        others = [name[other] for other, seen in enumerate(views) if seen.is_acting and other != place]
         if others:
             broken = f"{name[place]} and {others[0]} are both hosts at the same instant"
     if now.log != was.log:
-        broken = broken or _logs_match(everybody, place, name)
+        broken = broken or _logs_match(views, place, name)
     if now.leads is not None and now.leads != was.leads:
         history, failed = _leads(history, now, place, name)
         broken = broken or failed
     if now.commit_index > was.commit_index or (now.log != was.log and now.commit_index > 1):
-        history, failed = _commits(history, everybody, place, cluster)
+        history, failed = _commits(history, views, place, cluster)
         broken = broken or failed
     if began is not None:
         broken = broken or _begins(history, now, began, cluster.names[place])
@@ -109,10 +109,10 @@ def check(
     return history, broken
 
 
-def _logs_match(everybody: list[MemberHealth], place: int, name: list[str]) -> str | None:
+def _logs_match(views: list[MemberHealth], place: int, name: list[str]) -> str | None:
     """Check log matching (Raft, figure 3): logs with the same term at an index are identical up to that index."""
-    mine = everybody[place].log
-    for other, seen in enumerate(everybody):
+    mine = views[place].log
+    for other, seen in enumerate(views):
         if seen.log is mine:
             continue
         for index in range(min(len(mine), len(seen.log)) - 1, -1, -1):
@@ -144,10 +144,10 @@ def _leads(history: History, now: MemberHealth, place: int, name: list[str]) -> 
 
 
 def _commits(
-    history: History, everybody: list[MemberHealth], place: int, cluster: Cluster
+    history: History, views: list[MemberHealth], place: int, cluster: Cluster
 ) -> tuple[History, str | None]:
     """Check that members agree on committed entries, and that each is durable on a quorum when it is committed."""
-    now, name = everybody[place], cluster.names[place].decode()
+    now, name = views[place], cluster.names[place].decode()
     known = history.committed
     for entry, (agreed, _) in zip(now.log[: now.commit_index], known, strict=False):
         if entry != agreed:
@@ -157,7 +157,7 @@ def _commits(
     newest = now.log[now.commit_index - 1]
     holders = {
         member
-        for member, seen in zip(cluster.names, everybody, strict=True)
+        for member, seen in zip(cluster.names, views, strict=True)
         if len(seen.disk) >= newest.index and seen.disk[newest.index - 1] == newest
     }
     memberships = [entry.membership for entry in now.log if entry.membership is not None]

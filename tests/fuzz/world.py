@@ -222,17 +222,17 @@ def may_be_tried(claimed: Address) -> bool:
     """Reference implementation of `is_safe_target`, for a member with a LAN address and a high port."""
     ip = ipaddress.ip_address(claimed.ip)
     plain = getattr(ip, "ipv4_mapped", None) or ip
-    nobody = plain.is_loopback or plain.is_multicast or plain.is_unspecified or str(plain) == "255.255.255.255"
-    return claimed.port >= 1024 and not nobody
+    is_special = plain.is_loopback or plain.is_multicast or plain.is_unspecified or str(plain) == "255.255.255.255"
+    return claimed.port >= 1024 and not is_special
 
 
 def check_tables(peers: Peers) -> None:
     """Check that every table in `peers` is within its bound, and that the tables are consistent."""
     context, answering = peers._context, peers._responder
-    everybody = [*peers._members.values(), *peers._contacts.values(), *answering.guests.values()]
-    for peer in everybody:
+    all_peers = [*peers._members.values(), *peers._contacts.values(), *answering.guests.values()]
+    for peer in all_peers:
         check_peer(peer)
-    assert peers.deadline == min((peer.deadline for peer in everybody), default=float("inf"))
+    assert peers.deadline == min((peer.deadline for peer in all_peers), default=float("inf"))
     _at_most(responder.GUESTS_MAX, answering.guests)
     _at_most(responder.SEEN_MAX, answering._seen)
     _at_most(limits.SOURCES_MAX, answering._limits._sources)
@@ -240,16 +240,16 @@ def check_tables(peers: Peers) -> None:
     _at_most(INBOX_MAX, context.guest_inbox)
     _at_most(COUNTERS_MAX, context.counters)
     _at_most(PEERS_MAX, context.unreadable_log._noted)
-    _at_most(len(everybody), context.observed)
+    _at_most(len(all_peers), context.observed)
     _at_most(len(peers._members), context.rolled_back)
     _at_most(len(peers._members), context.unreliable._buckets)
     _at_most(len(peers._members), context.relayer._buckets)
     _at_most(relay.REFUSALS_MAX, context.relayer._refused)
-    _at_most(initiator.ATTEMPTS_MAX * len(everybody), context.attempts)
-    provisional = sum(len(peer.channels.provisional) for peer in everybody)
+    _at_most(initiator.ATTEMPTS_MAX * len(all_peers), context.attempts)
+    provisional = sum(len(peer.channels.provisional) for peer in all_peers)
     assert context.provisional_count == provisional <= responder.PROVISIONAL_TOTAL_MAX
-    assert len(context.channels) == provisional + sum(len(peer.channels.confirmed) for peer in everybody)
-    arriving = [each for peer in everybody for each in peer.receiver._active.values()]
+    assert len(context.channels) == provisional + sum(len(peer.channels.confirmed) for peer in all_peers)
+    arriving = [each for peer in all_peers for each in peer.receiver._active.values()]
     held = sum(each.held for each in arriving if isinstance(each, IncomingBatch))
     assert context.budget.used == held <= context.budget.limit
     assert set(context.unfinished.arriving) == {each for each in arriving if isinstance(each, IncomingSnapshot)}
