@@ -202,7 +202,7 @@ class Reference:
         rows = ["| Error | Base class | Description |", "| --- | --- | --- |"]
         for name, item in self.items[page].items():
             bases = " ".join(f"`{base}`" for base in item.bases)
-            text = _in_a_row(item.docstring.value if item.docstring else "")
+            text = _table_cell(item.docstring.value if item.docstring else "")
             fields = [each for each in _members(item) if each.is_attribute]
             if fields and item.name != "ApplyFailed":
                 text += f" Attributes: {', '.join(f'`{each.name}`' for each in fields)}."
@@ -228,7 +228,7 @@ class Reference:
     def _fields(self, page: str, name: str, item: griffe.Class, fields: list[griffe.Attribute]) -> str:
         """Return the table of a class's fields, with the defaults of options and the values in each preset."""
         defaults = ["" if PAGES[page].are_given else _default(each) for each in fields]
-        others = _ready_sets(self.root) if name == "Timing" else {}
+        others = _preset_timings(self.root) if name == "Timing" else {}
         heads = ["Option" if any(defaults) else "Field", *(["Default"] if any(defaults) else [])]
         heads += [f"`{each}()`" for each in others] + ["Type", "Description"]
         rows = [heads, ["---"] * len(heads)]
@@ -236,7 +236,7 @@ class Reference:
             row = [f"`{each.name}`", *([f"`{default}`" if default else ""] if any(defaults) else [])]
             row += [f"`{values[each.name]}`" if each.name in values else "" for values in others.values()]
             kind = str(each.annotation or "").replace("|", "\\|")
-            text = _in_a_row(each.docstring.value if each.docstring else "")
+            text = _table_cell(each.docstring.value if each.docstring else "")
             rows.append([*row, f"`{kind}`" if kind else "", self._linked(text, page, name)])
         return "\n".join(f"| {' | '.join(row)} |" for row in rows)
 
@@ -249,7 +249,7 @@ class Reference:
                 call = f"`{_call(each.name, each)}`".replace("|", "\\|")
             else:
                 call, text = f"[`{each.name}`](#{name.lower()}{each.name.lower()})", text.partition("\n\n")[0]
-            rows.append(f"| {call} | {self._linked(_in_a_row(text), page, name)} |")
+            rows.append(f"| {call} | {self._linked(_table_cell(text), page, name)} |")
         return "\n".join(rows)
 
     def _function(self, page: str, of: str, item: griffe.Function) -> Iterator[str]:
@@ -290,7 +290,7 @@ class Reference:
         return ", ".join(self._linked(f"`{name}`", "") for name in names)
 
     def _cell(self, element: griffe.DocstringElement, page: str, of: str) -> str:
-        return self._linked(_in_a_row(element.description), page, of)
+        return self._linked(_table_cell(element.description), page, of)
 
     def _paragraph(self, text: str, page: str, of: str) -> str:
         if text.lstrip().startswith(">>>"):
@@ -393,7 +393,7 @@ def _constant(value: str, module: griffe.Module) -> str:
     return value.replace("'", '"')
 
 
-def _ready_sets(root: griffe.Object) -> dict[str, dict[str, str]]:
+def _preset_timings(root: griffe.Object) -> dict[str, dict[str, str]]:
     """Return the `Timing` arguments of each preset, parsed from its source code."""
     found = {}
     for name in ("wired", "internet", "steady"):
@@ -405,7 +405,7 @@ def _ready_sets(root: griffe.Object) -> dict[str, dict[str, str]]:
     return found
 
 
-def _in_a_row(text: str) -> str:
+def _table_cell(text: str) -> str:
     """Format text as a Markdown table cell, by collapsing whitespace and escaping `|`."""
     return re.sub(r"\s+", " ", text).strip().replace("|", "\\|")
 

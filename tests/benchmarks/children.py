@@ -74,7 +74,7 @@ class Child:
             self._process.stdin.write(json.dumps({"number": self._number, "do": do, **arguments}) + "\n")
             self._process.stdin.flush()
         except (OSError, ValueError):  # the pipe is closed
-            raise ChildFailed(self._obituary(do)) from None
+            raise ChildFailed(self._exit_message(do)) from None
         return self._number
 
     def wait(self, number: int, seconds: float = DEADLINE_S) -> dict[str, Any]:
@@ -86,7 +86,7 @@ class Child:
             except queue.Empty:
                 raise ChildFailed(f"{self.name} did not respond within {seconds:g} s") from None
             if answer is None:
-                raise ChildFailed(self._obituary("response"))
+                raise ChildFailed(self._exit_message("response"))
             self._kept[answer["number"]] = answer
         answer = self._kept.pop(number)
         if "error" in answer:
@@ -158,7 +158,7 @@ class Child:
                 with suppress(OSError):
                     pipe.close()
 
-    def _obituary(self, doing: str) -> str:
+    def _exit_message(self, doing: str) -> str:
         return f"{self.name} exited (pending: {doing}): {''.join(self._errors[-20:]).strip() or 'stderr is empty'}"
 
     def _read_answers(self) -> None:

@@ -104,13 +104,13 @@ class Cluster:
         """Start a new member that joins with a fresh ticket, and return it."""
         return self._start(ticket=self.members[0].ask("invite", uses=1)["ticket"], **options)
 
-    def bury(self, dead: Child) -> None:
+    def forget_member(self, dead: Child) -> None:
         """Stop tracking a member whose process has exited."""
         self.members.remove(dead)
 
     def bring_back(self, dead: Child) -> Child:
         """Restart an exited member from its storage file. With in-memory storage, replace it with a new member."""
-        self.bury(dead)
+        self.forget_member(dead)
         storage = self._storages[dead]
         if storage is not None:
             return self._start(storage=storage)

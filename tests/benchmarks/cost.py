@@ -17,9 +17,9 @@ from tests.benchmarks.report import Row, at_least, at_most
 PACE_PER_S = 60
 HEARTBEAT_S = failover.Timing().heartbeat_s
 JOINS = 3
-LOOKED_AT = tuple(k * 10**n for n in range(4, 8) for k in (1, 3))
+SAMPLE_POINTS = tuple(k * 10**n for n in range(4, 8) for k in (1, 3))
 """The commit counts at which memory use is sampled."""
-AT_ONCE_MAX = 1_000_000
+BATCH_SIZE_MAX = 1_000_000
 GROWTH_MAX = 1.25
 """The largest acceptable ratio of the last memory sample to the first.
 
@@ -90,9 +90,9 @@ def memory(bench: Bench) -> list[Row]:
     seen: dict[str, list[tuple[float, float]]] = {"the host": [], "a follower": []}
     with bench.storages("SQLite") as folder, Cluster(3, folder) as cluster:
         done = 0
-        for upto in [*(n for n in LOOKED_AT if n < grown), grown]:
+        for upto in [*(n for n in SAMPLE_POINTS if n < grown), grown]:
             while done < upto:
-                more = min(upto - done, AT_ONCE_MAX)
+                more = min(upto - done, BATCH_SIZE_MAX)
                 cluster.host.ask("throughput", 600, count=more, size=ENTRY_SIZE, window=WINDOW)
                 done += more
             for who, member in zip(seen, (cluster.host, cluster.others[0]), strict=True):

@@ -88,7 +88,7 @@ def memory(rows: Rows) -> plt.Figure:
     return figure
 
 
-PICTURES = {"failovers": failovers, "commits": commits, "memory": memory}
+CHARTS = {"failovers": failovers, "commits": commits, "memory": memory}
 
 
 def read(files: Sequence[Path]) -> Rows:
@@ -106,7 +106,7 @@ def main(files: tuple[Path, ...], folder: Path) -> None:
     rows = read(files)
     folder.mkdir(parents=True, exist_ok=True)
     mpl.rcParams |= {"svg.hashsalt": "failover", "axes.spines.top": False, "axes.spines.right": False}
-    for name, draw in PICTURES.items():
+    for name, draw in CHARTS.items():
         try:
             figure = draw(rows)
         except (KeyError, ValueError) as error:

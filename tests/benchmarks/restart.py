@@ -16,7 +16,7 @@ from tests.benchmarks.measures import percentile
 from tests.benchmarks.report import Row, at_most
 from tests.benchmarks.speed import WINDOW
 
-AT_ONCE = 10_000
+BATCH_SIZE = 10_000
 RUNS = 3
 
 
@@ -58,10 +58,10 @@ def _fill(path: Path, count: int) -> None:
     storage = SqliteStorage(path)
     last = storage.load().entries[-1]
     indices = range(last.index + 1, last.index + 1 + count)
-    for start in range(0, count, AT_ONCE):
+    for start in range(0, count, BATCH_SIZE):
         entries = (
             Entry(LogIndex(index), last.term, RECORDS.encode(AppCommand(1, None, b"%0*d" % (ENTRY_SIZE, index))))
-            for index in indices[start : start + AT_ONCE]
+            for index in indices[start : start + BATCH_SIZE]
         )
         storage.write((Write(1, entries=tuple(entries)),))
     storage.close()

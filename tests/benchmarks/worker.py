@@ -121,7 +121,7 @@ class Worker:
         else:
             say(number, **answer)
 
-    async def in_tenure(self, job: Callable[[failover.Host], Awaitable[dict[str, Any]]]) -> dict[str, Any]:
+    async def run_as_host(self, job: Callable[[failover.Host], Awaitable[dict[str, Any]]]) -> dict[str, Any]:
         """Run `job` inside the server function and return its result."""
         if self.tenure is None:
             raise failover.NotHost("this worker is not the host")
@@ -216,7 +216,7 @@ class Worker:
                 took.append(time.monotonic() - began)
             return {"took": took, "moments": moments}
 
-        return await self.in_tenure(job)
+        return await self.run_as_host(job)
 
     async def do_throughput(self, count: int, size: int, window: int) -> dict[str, Any]:
         """Propose `count` commands with up to `window` in flight, and time them until the last is applied
@@ -238,7 +238,7 @@ class Worker:
                     await machine.moved.wait()
             return {"seconds": time.monotonic() - began}
 
-        return await self.in_tenure(job)
+        return await self.run_as_host(job)
 
     async def do_ballast(self, count: int, size: int) -> dict[str, Any]:
         """Enlarge the state by committing `count` values of `size` bytes under distinct keys."""
@@ -248,7 +248,7 @@ class Worker:
                 await host.commit((b"ballast %d=" % number).ljust(size, b"y"))
             return {}
 
-        return await self.in_tenure(job)
+        return await self.run_as_host(job)
 
     async def do_request_latency(self, count: int, size: int) -> dict[str, Any]:
         """Time `count` sequential requests from this member."""

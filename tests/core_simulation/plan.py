@@ -28,7 +28,7 @@ NETWORKS = (
 DISKS = ((0.0, 0.0), (0.0002, 0.002), (0.001, 0.02), (0.01, 0.15))
 UNWINDS = ((0.0, 0.02), (0.0, 0.0), (0.1, 2.0))
 SIZES = ((3, 0), (3, 0), (3, 0), (5, 0), (5, 0), (3, 1), (4, 0), (2, 0), (2, 1), (1, 0), (1, 2))
-STROKES: Mapping[str, float] = {
+FAULT_WEIGHTS: Mapping[str, float] = {
     "crash": 3, "crash host": 2, "pause": 2, "pause host": 2, "partition": 3, "cut one way": 3, "cut one link": 2,
     "heal": 4, "slow disk": 2, "hand over": 4, "change membership": 4, "restart all": 4, "cut host": 4,
     "restart behind host": 2, "crash everybody": 0.3, "resign": 0.5, "burst": 1, "change fitness": 2,
@@ -73,7 +73,7 @@ class Plan:
     propose_s: float
     """The mean time between two proposals by the host, in seconds."""
     kind: str = "ordinary"
-    strokes: Mapping[str, float] = field(default_factory=lambda: STROKES)
+    strokes: Mapping[str, float] = field(default_factory=lambda: FAULT_WEIGHTS)
     """The kinds of fault to inject, with their relative frequencies."""
     read_s: float = 0.05
     """The mean time between two reads, in seconds. Each read goes to every member that believes it is the

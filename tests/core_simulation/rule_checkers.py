@@ -23,7 +23,7 @@ data.
 """
 
 
-def stored_before_said(member: MemberId, to: MemberId, message: Message, disk: HardState) -> None:
+def check_durable_before_send(member: MemberId, to: MemberId, message: Message, disk: HardState) -> None:
     """Check that the state a message relies on is durable before it is sent (Raft, figure 2: persistent state).
 
     Args:

@@ -28,7 +28,7 @@ from tests.core_simulation.rule_checkers import (
     OwnTermCommits,
     Reads,
     Sizes,
-    stored_before_said,
+    check_durable_before_send,
 )
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ ELECTORAL = (
     VoteResponse,
 )
 ANSWERS = (AppendResponse, HeartbeatResponse, VoteResponse)
-LOOK_AT_SIZES_EVERY = 97
+SIZE_CHECK_INTERVAL = 97
 """The number of rounds between two memory checks. One check takes about as long as a round."""
 
 
@@ -78,13 +78,13 @@ class CoreRules:
             if core.host_term is not None:
                 self._lease(member)
         self._rounds += 1
-        if self._rounds % LOOK_AT_SIZES_EVERY == 0:
+        if self._rounds % SIZE_CHECK_INTERVAL == 0:
             self.sizes.look_at(member.me, core)
 
     def sends(self, member: SimulatedMember, to: MemberId, message: Message) -> None:
         """Check a message that `member` puts on the network."""
         if isinstance(message, ANSWERS):
-            stored_before_said(member.me, to, message, member.disk.hard_state)
+            check_durable_before_send(member.me, to, message, member.disk.hard_state)
             if isinstance(message, AppendResponse) and message.success:
                 self._matches(member, self._members[to], message)
 

@@ -21,7 +21,7 @@ from tests.core_simulation.plan import Plan
 from tests.core_simulation.schedule import Schedule, healthy_quorum, newest_first
 from tests.core_simulation.simulation import CoreSimulation
 
-STORMY_S = 20.0
+FAULT_PHASE_S = 20.0
 ELECTS_WITHIN_S = 15.0
 AGREES_WITHIN_S = 10.0
 SETTLES_WITHIN_S = 5.0
@@ -39,7 +39,7 @@ class Trial:
         seed: int,
         *,
         plan: Plan | None = None,
-        stormy_s: float = STORMY_S,
+        stormy_s: float = FAULT_PHASE_S,
         trace: Callable[[str], None] | None = None,
     ) -> None:
         self._seed = seed

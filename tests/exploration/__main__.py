@@ -17,7 +17,7 @@ from tests.exploration.model import Model
 from tests.exploration.models import BY_NAME, MODELS
 from tests.exploration.planted import PLANTED, Planted
 from tests.exploration.search import Found, Search
-from tests.exploration.story import tell
+from tests.exploration.story import format_trace
 
 PLANTED_STATES_MAX = 3_000_000
 
@@ -72,7 +72,7 @@ def explore_all(models: list[Model], states_max: int | None, report: Report) -> 
             flush=True,
         )
         if found.broken is not None:
-            print(*tell(search.cluster, found), sep="\n", flush=True)
+            print(*format_trace(search.cluster, found), sep="\n", flush=True)
 
 
 def find_all(report: Report, states_max: int | None) -> None:
@@ -105,14 +105,14 @@ def story(name: str, states_max: int | None) -> int:
         if found.broken is None:
             print(f"no violation in {found.states:,} states")
             return 0
-        print(*tell(search.cluster, found), sep="\n")
+        print(*format_trace(search.cluster, found), sep="\n")
         return 1
     with bug.plant():
         search, found = find(bug, states_max)
         if found.broken is None:
             print(f"not found in {found.states:,} states")
             return 1
-        print(*tell(search.cluster, found), sep="\n")
+        print(*format_trace(search.cluster, found), sep="\n")
         return 0
 
 

@@ -11,7 +11,7 @@ from failover.raft.messages import Entry
 from tests.exploration.member import NOW, Member
 
 if TYPE_CHECKING:
-    from tests.exploration.cluster import Cluster, Components
+    from tests.exploration.cluster import Cluster, StateParts
 
 
 class History(NamedTuple):
@@ -34,7 +34,7 @@ class History(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class MemberHealth:
+class MemberView:
     """The parts of a member's state that the checks and the selection of actions need."""
 
     term: Term
@@ -53,7 +53,7 @@ class MemberHealth:
     """Actions that the member can take without receiving a message: "tick", "write" or "unwind"."""
 
     @classmethod
-    def of(cls, member: Member) -> MemberHealth:
+    def of(cls, member: Member) -> MemberView:
         """Extract the view from a live member."""
         core = member.core
         own = []
@@ -79,7 +79,7 @@ class MemberHealth:
 
 
 def check(
-    cluster: Cluster, parts: Components, place: int, was: MemberHealth, began: Term | None, history: History
+    cluster: Cluster, parts: StateParts, place: int, was: MemberView, began: Term | None, history: History
 ) -> tuple[History, str | None]:
     """Check the state after the member at index `place` has acted.
 
@@ -109,7 +109,7 @@ def check(
     return history, broken
 
 
-def _logs_match(views: list[MemberHealth], place: int, name: list[str]) -> str | None:
+def _logs_match(views: list[MemberView], place: int, name: list[str]) -> str | None:
     """Check log matching (Raft, figure 3): logs with the same term at an index are identical up to that index."""
     mine = views[place].log
     for other, seen in enumerate(views):
@@ -126,7 +126,7 @@ def _logs_match(views: list[MemberHealth], place: int, name: list[str]) -> str |
     return None
 
 
-def _leads(history: History, now: MemberHealth, place: int, name: list[str]) -> tuple[History, str | None]:
+def _leads(history: History, now: MemberView, place: int, name: list[str]) -> tuple[History, str | None]:
     """Check election safety and leader completeness (Raft, figure 3)."""
     assert now.leads is not None
     known = dict(history.leaders)
@@ -144,7 +144,7 @@ def _leads(history: History, now: MemberHealth, place: int, name: list[str]) -> 
 
 
 def _commits(
-    history: History, views: list[MemberHealth], place: int, cluster: Cluster
+    history: History, views: list[MemberView], place: int, cluster: Cluster
 ) -> tuple[History, str | None]:
     """Check that members agree on committed entries, and that each is durable on a quorum when it is committed."""
     now, name = views[place], cluster.names[place].decode()
@@ -169,7 +169,7 @@ def _commits(
     return history._replace(committed=known + news), None
 
 
-def _begins(history: History, now: MemberHealth, term: Term, me: MemberId) -> str | None:
+def _begins(history: History, now: MemberView, term: Term, me: MemberId) -> str | None:
     """Check a new host session: it is the term's first, is not on a witness, and has all earlier commits."""
     name = me.decode()
     if now.membership is not None and me in now.membership.witnesses:

@@ -18,7 +18,7 @@ from failover.ids import MemberId, Term
 from failover.raft.effects import HardState
 from failover.raft.membership import Membership
 from failover.raft.messages import AppendResponse, Entry, HeartbeatResponse, Message, PreVoteResponse, VoteResponse
-from tests.exploration.checks import History, MemberHealth, check
+from tests.exploration.checks import History, MemberView, check
 from tests.exploration.freezing import Freezer
 from tests.exploration.member import Do, ExitNotice, Member, Receive, Sent
 from tests.exploration.model import TICK_S, Model
@@ -27,7 +27,7 @@ WIDTH = 24
 """Number of bits that each part occupies in a packed state."""
 MASK = (1 << WIDTH) - 1
 
-Components = list[int]
+StateParts = list[int]
 """An unpacked state, as IDs of interned parts: [member 0, inbox 0, member 1, inbox 1, ..., history]."""
 
 ANSWERS = (HeartbeatResponse, AppendResponse)
@@ -51,7 +51,7 @@ class Cluster:
         self.model = model
         self.names = model.members
         self.freezer = Freezer()
-        self.seen: list[MemberHealth] = []
+        self.seen: list[MemberView] = []
         """The view that the checks use, indexed by member state ID."""
         self._states: list[bytes] = []
         self._state_numbers: dict[bytes, int] = {}
@@ -77,7 +77,7 @@ class Cluster:
         voters = frozenset(self.model.voters)
         founding = Entry(1, Term(1), b"", Membership(voters=voters, witnesses=frozenset(self.model.witnesses)))  # type: ignore[arg-type]
         hard_state = HardState(Term(1), None, self.model.timing.promise_ceiling_first_s)
-        parts: Components = []
+        parts: StateParts = []
         for me, rate in zip(self.names, rates, strict=True):
             member = Member(me, rate * TICK_S, hard_state, (founding,))
             member.start(self.model)
@@ -88,14 +88,14 @@ class Cluster:
         budget = tuple(self.model.budget.values())
         return self.together([*parts, self.history(History((), (), ((founding, Term(1)),), budget, 0))])
 
-    def together(self, parts: Components) -> int:
+    def together(self, parts: StateParts) -> int:
         """Pack the parts into a single integer."""
         number = 0
         for part in reversed(parts):
             number = number << WIDTH | part
         return number
 
-    def apart(self, state: int) -> Components:
+    def apart(self, state: int) -> StateParts:
         """Unpack a state into its parts."""
         return [state >> WIDTH * place & MASK for place in range(2 * len(self.names) + 1)]
 
@@ -129,7 +129,7 @@ class Cluster:
         if number == len(self._states):
             self._states.append(frozen)
             self._steps.append({})
-            self.seen.append(MemberHealth.of(member))
+            self.seen.append(MemberView.of(member))
             assert number < MASK
         return number
 
@@ -150,7 +150,7 @@ class Cluster:
 
     # --- enabled actions and their results ---
 
-    def possible(self, parts: Components) -> list[tuple[int, int]]:
+    def possible(self, parts: StateParts) -> list[tuple[int, int]]:
         """Return every enabled action as (member index, action ID). The index is -1 for the passage of time."""
         found = [(-1, self._time)]
         budget = self.histories[parts[-1]].budget
@@ -166,14 +166,14 @@ class Cluster:
                     found += [(place, action) for action in self._rationed[kind]]
         return found
 
-    def _may(self, kind: str, seen: MemberHealth, name: MemberId) -> bool:
+    def _may(self, kind: str, seen: MemberView, name: MemberId) -> bool:
         if kind == "crash":
             return name in self.model.crashing
         if kind == "forge":
             return True
         return seen.is_host if kind == "propose" else seen.leads is not None
 
-    def after(self, parts: Components, place: int, action: int) -> tuple[Components, str | None] | None:
+    def after(self, parts: StateParts, place: int, action: int) -> tuple[StateParts, str | None] | None:
         """Apply an action, and return the next state's parts and the violated guarantee, if any.
 
         Returns None if the action changes nothing or leads outside the model's bounds.
@@ -238,7 +238,7 @@ class Cluster:
             for datagram in ([messages] if self.model.bundled else dict.fromkeys((each,) for each in messages))
         )
 
-    def _time_passes(self, parts: Components) -> tuple[Components, str | None] | None:
+    def _time_passes(self, parts: StateParts) -> tuple[StateParts, str | None] | None:
         history = self.histories[parts[-1]]
         if self.model.ticks_max is not None and history.ticks >= self.model.ticks_max:
             return None
@@ -258,7 +258,7 @@ class Cluster:
             result[-1] = self.history(history._replace(ticks=history.ticks + 1))
         return result, None
 
-    def _forget_messages(self, parts: Components) -> None:
+    def _forget_messages(self, parts: StateParts) -> None:
         terms = tuple(self.seen[parts[2 * place]].durable_term for place in range(len(self.names)))
         for place in range(len(self.names)):
             key = (parts[2 * place + 1], place, terms)

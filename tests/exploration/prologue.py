@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from failover.ids import Term
-from tests.exploration.cluster import Cluster, Components
+from tests.exploration.cluster import Cluster, StateParts
 from tests.exploration.member import Do
 
 TICKS_MAX = 50
@@ -31,7 +31,7 @@ def elect(cluster: Cluster, first: int, candidate: int) -> int:
     raise AssertionError(f"no host was elected within {TICKS_MAX} ticks")
 
 
-def _propose(cluster: Cluster, parts: Components, host: int, late: int) -> Components:
+def _propose(cluster: Cluster, parts: StateParts, host: int, late: int) -> StateParts:
     parts = _after(cluster, parts, host, cluster.action(Do("propose")))
     waiting, parts[2 * late + 1] = parts[2 * late + 1], cluster.inbox(())
     parts = _settled(cluster, parts)
@@ -39,7 +39,7 @@ def _propose(cluster: Cluster, parts: Components, host: int, late: int) -> Compo
     return parts
 
 
-def _settled(cluster: Cluster, parts: Components) -> Components:
+def _settled(cluster: Cluster, parts: StateParts) -> StateParts:
     """Deliver messages and complete writes until none are pending."""
     while True:
         for place in range(len(cluster.names)):
@@ -56,11 +56,11 @@ def _settled(cluster: Cluster, parts: Components) -> Components:
             return parts
 
 
-def _done(cluster: Cluster, parts: Components, place: int, what: str) -> Components:
+def _done(cluster: Cluster, parts: StateParts, place: int, what: str) -> StateParts:
     return _after(cluster, parts, place, cluster.by_itself[what])
 
 
-def _after(cluster: Cluster, parts: Components, place: int, action: int) -> Components:
+def _after(cluster: Cluster, parts: StateParts, place: int, action: int) -> StateParts:
     result = cluster.after(parts, place, action)
     if result is None:
         return parts.copy()

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from failover.ids import MemberId
 from tests.exploration.abstractions import abstracted
-from tests.exploration.cluster import Cluster, Components
+from tests.exploration.cluster import Cluster, StateParts
 from tests.exploration.member import NOW, Do, Member, Receive
 from tests.exploration.model import EXACT, TICK_S
 from tests.exploration.search import Found
@@ -23,7 +23,7 @@ WORDS = {
 }
 
 
-def tell(cluster: Cluster, found: Found) -> Iterator[str]:
+def format_trace(cluster: Cluster, found: Found) -> Iterator[str]:
     """Yield the lines of the counterexample trace."""
     parts, ticks = cluster.apart(found.first), 0
     yield f"Initial state (times are in ticks of true time, {1000 * TICK_S:.0f} ms each):"
@@ -72,7 +72,7 @@ def _short(message: object) -> str:
     return f"{kind}({', '.join(kept)})"
 
 
-def _members(cluster: Cluster, parts: Components, before: Components | None) -> Iterator[str]:
+def _members(cluster: Cluster, parts: StateParts, before: StateParts | None) -> Iterator[str]:
     for place in range(len(cluster.names)):
         if before is None or before[2 * place] != parts[2 * place]:
             yield f"      {_standing(cluster.member(parts[2 * place]))}"

@@ -10,7 +10,7 @@ import pytest
 from tests.exploration.__main__ import explore, find
 from tests.exploration.models import BY_NAME, MODELS
 from tests.exploration.planted import PLANTED
-from tests.exploration.story import tell
+from tests.exploration.story import format_trace
 from tests.tiers import long
 
 STATES_MAX = 8_000
@@ -33,7 +33,7 @@ NEAR = (
 @pytest.mark.parametrize("states", [2_000, *long(STATES_MAX)])
 def test_no_guarantee_is_violated_in_the_first_states(model, states):
     search, found = explore(model, states)
-    assert found.broken is None, "\n".join(tell(search.cluster, found))
+    assert found.broken is None, "\n".join(format_trace(search.cluster, found))
     assert found.is_complete or found.states >= states
 
 
@@ -43,7 +43,7 @@ def test_a_planted_bug_is_found_and_its_trace_is_printed(name):
     with bug.plant():
         search, found = find(bug, 3 * STATES_MAX)
         assert found.broken is not None
-        lines = list(tell(search.cluster, found))
+        lines = list(format_trace(search.cluster, found))
     assert lines[-1] == f"Violation: {found.broken}."
     assert sum(line[0].isdigit() for line in lines) == len(found.way)
 

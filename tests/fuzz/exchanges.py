@@ -40,7 +40,7 @@ COUNTERS_MAX = 20
 ENTRY_KEY = b"g" * 32
 
 
-class OpenedTransport:
+class RecordedTraffic:
     """Records sent datagrams, and counts the bytes sent to and received from each address."""
 
     def __init__(self) -> None:
@@ -66,7 +66,7 @@ def giver(data: bytes) -> None:
 
     Inputs of odd length run against a listed game. An unlisted game must not reveal its code either.
     """
-    feed, line, now = Feed(data), OpenedTransport(), NOW
+    feed, line, now = Feed(data), RecordedTraffic(), NOW
     dice = random.Random(1)
     title = "Ada" if len(data) % 2 else ""
     side = CodeServer(code=CODE, ticket=REAL_TICKET.text(), uses=2, valid_until=NOW + 600, entropy=dice.randbytes,
@@ -95,7 +95,7 @@ def _for_giver(feed: Feed, side: CodeServer, source: Address, now: float, *, is_
     return formed(kind, nonce, body)
 
 
-def check_giver(side: CodeServer, line: OpenedTransport) -> None:
+def check_giver(side: CodeServer, line: RecordedTraffic) -> None:
     """Check the server's table sizes, its secrecy and its amplification limit."""
     assert len(side._exchanges) <= short_code_server.EXCHANGES_MAX + 2
     assert len(side._failures) <= short_code_server.SOURCES_MAX
@@ -109,7 +109,7 @@ def check_giver(side: CodeServer, line: OpenedTransport) -> None:
 
 def seeker(data: bytes) -> None:
     """Fuzz the short code client. It must try at most 8 servers, and accept no ticket without the right code."""
-    feed, line, now, calls = Feed(data), OpenedTransport(), NOW, []
+    feed, line, now, calls = Feed(data), RecordedTraffic(), NOW, []
     dice = random.Random(2)
     side = CodeClient(code=CODE, entropy=dice.randbytes, transmit=line.transmit, call=calls.append, now=now)
     other = random.Random(3)

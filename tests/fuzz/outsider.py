@@ -115,7 +115,7 @@ def parts_of(player: Computer) -> Components:
     return player.process.node
 
 
-def go_on(world: SimulatedCluster, players: list[Computer], generation: bytes) -> None:
+def check_still_works(world: SimulatedCluster, players: list[Computer], generation: bytes) -> None:
     """Check that every member can still complete a request, both before and after all of them restart."""
     check_network(world)
     for _ in range(2):

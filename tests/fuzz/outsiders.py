@@ -22,7 +22,7 @@ from failover.testing.simulation.cluster import SimulatedCluster
 from failover.testing.simulation.computer import Computer
 from tests.fuzz.feed import Feed
 from tests.fuzz.members import NUMBERS, Known, message_of
-from tests.fuzz.outsider import Outsider, check_members, go_on, parts_of
+from tests.fuzz.outsider import Outsider, check_members, check_still_works, parts_of
 from tests.fuzz.whole import BODIES, only_what_ends_a_process
 from tests.simulation.stories import ask, host_of, log_of, quiet
 
@@ -85,7 +85,7 @@ def guests(data: bytes) -> None:
         guest.check_traffic(len(here))
         if not has_host:
             players[0].start()
-        go_on(world, players, generation)
+        check_still_works(world, players, generation)
 
 
 def talk_as_guest(
@@ -154,7 +154,7 @@ def removed(data: bytes) -> None:
                 "the removed member caused a host migration"
             )
             former.check_traffic(len(players))
-            go_on(world, players, generation)
+            check_still_works(world, players, generation)
             return
         sleeper = players[-1].process
         assert sleeper is not None

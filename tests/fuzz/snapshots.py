@@ -128,7 +128,7 @@ def table(world: SimulatedCluster) -> Computer:
     return host
 
 
-Told = tuple[SnapshotMeta, bytes]
+StoredSnapshot = tuple[SnapshotMeta, bytes]
 
 
 def joined(data: bytes) -> None:
@@ -155,7 +155,7 @@ def joined(data: bytes) -> None:
         assert isinstance(replies[0], bytes)
 
 
-def held(computer: Computer) -> Told | None:
+def held(computer: Computer) -> StoredSnapshot | None:
     """Return the metadata and content of the snapshot on the computer's disk, or None if there is none."""
     storage = computer.disk._memory
     assert storage is not None
@@ -163,9 +163,9 @@ def held(computer: Computer) -> Told | None:
     return None if meta is None else (meta, b"".join(storage.read_snapshot()))
 
 
-def send_changed(feed: Feed, host: Computer) -> list[Told]:
+def send_changed(feed: Feed, host: Computer) -> list[StoredSnapshot]:
     """Make the host send mutated snapshots until the input is exhausted. The returned list collects them."""
-    node, lies = parts_of(host), list[Told]()
+    node, lies = parts_of(host), list[StoredSnapshot]()
     send = node.snapshots.send
 
     def lie(member: MemberId, term: Term) -> None:

@@ -31,7 +31,7 @@ from failover.settings import Settings
 from tests.benchmarks.children import ChildFailed
 from tests.benchmarks.cluster import Cluster
 from tests.lab.homes import Emulation, Homes, Router
-from tests.lab.links import Line, Way
+from tests.lab.links import Line, Route
 from tests.lab.namespaces import NoLab
 
 CONSOLE = Console(highlight=False)
@@ -167,7 +167,7 @@ def queue(text: str) -> dict[str, Any]:
 
 def run_lab(arguments: argparse.Namespace, show: Show) -> None:
     """Build the network, run the cluster on it, and tear both down."""
-    way = Way(
+    way = Route(
         delay_s=arguments.delay / 2000,
         jitter_s=arguments.jitter / 1000,
         loss=arguments.loss,

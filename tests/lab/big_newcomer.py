@@ -17,9 +17,9 @@ from pathlib import Path
 from failover.settings import Settings
 from tests.benchmarks.cluster import Cluster
 from tests.lab.homes import Homes, Router
-from tests.lab.links import Line, Way
+from tests.lab.links import Line, Route
 
-PIECE_SIZE = 65_536
+CHUNK_SIZE = 65_536
 BITS_PER_S = 10e6
 ROUND_TRIP_S, LOSS = 0.040, 0.01
 COMMITS_PER_S, ENTRY_SIZE = 60.0, 100
@@ -43,15 +43,15 @@ class Measured:
 
 def measure(homes: Homes, folder: Path, megabytes: float, settings: Settings) -> Measured:
     """Run one transfer. `homes` must have four members, of which the last is the joiner."""
-    pieces = int(megabytes * 1e6) // PIECE_SIZE
-    size = pieces * PIECE_SIZE
+    pieces = int(megabytes * 1e6) // CHUNK_SIZE
+    size = pieces * CHUNK_SIZE
     settings = replace(settings, timing=replace(settings.timing, snapshot_bytes=size, kept_entries=0))
     with Cluster(3, folder, settings=settings.to_toml(), places=homes.places()) as cluster:
         host = cluster.host
-        host.ask("ballast", count=pieces, size=PIECE_SIZE)
+        host.ask("ballast", count=pieces, size=CHUNK_SIZE)
         cluster.wait_for(lambda: host.ask("status")["snapshot"] > 0, "the host has not taken a snapshot")
         line = Line(rate=BITS_PER_S, queue_s=BUFFER_S)
-        homes.emulate(Way(delay_s=ROUND_TRIP_S / 2, loss=LOSS), up=line, down=line, seed=5)
+        homes.emulate(Route(delay_s=ROUND_TRIP_S / 2, loss=LOSS), up=line, down=line, seed=5)
         time.sleep(3.0)  # let the promise length adapt to the slower links
         term = host.ask("status")["term"]
         play = {"count": 10**6, "size": ENTRY_SIZE, "every_s": 1 / COMMITS_PER_S}

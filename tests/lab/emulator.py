@@ -22,7 +22,7 @@ from contextlib import suppress
 from typing import Any
 
 from tests.benchmarks.parentage import die_with_parent
-from tests.lab.links import Line, Links, Way
+from tests.lab.links import Line, Links, Route
 
 DEVICE = "weather"
 _TUNSETIFF = 0x4004_54CA
@@ -94,9 +94,9 @@ class Emulator:
         links = self.links
         if what == "way":
             if sender is None or receiver is None:
-                links.way = Way(**values)
+                links.way = Route(**values)
             else:
-                links.ways[sender, receiver] = Way(**values)
+                links.ways[sender, receiver] = Route(**values)
         else:
             line = Line(**values)
             if sender is None:

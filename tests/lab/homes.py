@@ -52,7 +52,7 @@ from typing import Any
 from tests.benchmarks.children import Child
 from tests.lab import namespaces
 from tests.lab.emulator import DEVICE
-from tests.lab.links import Line, Way
+from tests.lab.links import Line, Route
 from tests.lab.namespaces import Namespaces, inside, ip, run, set_kernel_values
 
 LAN = "192.168.1"
@@ -162,7 +162,7 @@ class Homes:
         The members run at real-time priority if permitted, so that other load on this computer does not distort
         the measurements.
         """
-        first = namespaces.before_all_others()
+        first = namespaces.realtime_prefix()
         return iter([{"prefix": [*place.prefix, *first], "bind": bind} for place in self.members])
 
     def udp_socket(
@@ -217,7 +217,7 @@ class Homes:
 
     # Link emulation.
 
-    def emulate(self, way: Way, *, up: Line | None = None, down: Line | None = None, seed: int = 0) -> Emulation:
+    def emulate(self, way: Route, *, up: Line | None = None, down: Line | None = None, seed: int = 0) -> Emulation:
         """Route all traffic between homes through the link emulator (tests/lab/emulator.py). Call this only once.
 
         Args:
@@ -233,7 +233,7 @@ class Homes:
             f"link set {DEVICE} up mtu 1500 txqueuelen 10000",
             f"route add default dev {DEVICE} table 77",
         )
-        emulation.set_way(None, None, way)
+        emulation.set_route(None, None, way)
         emulation.set_line("up", None, up or Line())
         emulation.set_line("down", None, down or Line())
         # Route packets from the homes to the emulator, and packets from the emulator to their destination.
@@ -319,7 +319,7 @@ class Emulation:
         self._child = Child("tests.lab.emulator", {"name": "the emulator", "seed": seed}, prefix)
         self._child.wait(0, 10)
 
-    def set_way(self, sender: Home | None, receiver: Home | None, way: Way) -> None:
+    def set_route(self, sender: Home | None, receiver: Home | None, way: Route) -> None:
         """Set the route from `sender` to `receiver`. If they are None, set the default route between homes."""
         numbers = {"sender": sender.number, "receiver": receiver.number} if sender and receiver else {}
         self._child.ask("set", what="way", values=asdict(way), **numbers)

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from tests.lab.namespaces import Namespaces, before_all_others, inside, ip, run
+from tests.lab.namespaces import Namespaces, inside, ip, realtime_prefix, run
 
 HALVES = ("10.77.0.0/25", "10.77.0.128/25")
 """The two halves of the subnet. Routes for them are more specific than the subnet's route, so they override it."""
@@ -48,7 +48,7 @@ class Lan:
 
     def inside(self, number: int) -> list[str]:
         """Return the prefix that runs a command in a member's namespace, at real-time priority if permitted."""
-        return [*inside(self.namespaces[number]), *before_all_others()]
+        return [*inside(self.namespaces[number]), *realtime_prefix()]
 
     def cut(self, number: int) -> None:
         """Unplug a member from the switch. The member sees its interface go down, as with a real cable."""
@@ -58,17 +58,17 @@ class Lan:
         """Undo `cut`."""
         ip(self._switch, f"link set port{number} up")
 
-    def lose_answers(self, number: int) -> None:
+    def drop_outgoing(self, number: int) -> None:
         """Drop all packets that a member sends, by means of blackhole routes. The member still receives
         packets.
         """
         ip(self.namespaces[number], *(f"route add blackhole {half}" for half in HALVES))
 
-    def heed_answers(self, number: int) -> None:
+    def restore_outgoing(self, number: int) -> None:
         """Let the member send packets again."""
         ip(self.namespaces[number], *(f"route del blackhole {half}" for half in HALVES))
 
-    def make_deaf(self, number: int, to: Collection[int]) -> None:
+    def drop_incoming(self, number: int, to: Collection[int]) -> None:
         """Silently drop the packets that a member receives from the members in `to`. This replaces any earlier
         set.
         """

@@ -22,7 +22,7 @@ rate.
 
 
 @dataclass(frozen=True, kw_only=True)
-class Way:
+class Route:
     """The impairments of the route from one home to another, in one direction."""
 
     delay_s: float = 0.0
@@ -76,11 +76,11 @@ class Links:
 
     def __init__(self, seed: int = 0) -> None:
         self.seed = seed
-        self.way = Way()
+        self.way = Route()
         """The default route, for pairs of homes that have no entry in `ways`."""
         self.up = Line()
         self.down = Line()
-        self.ways: dict[tuple[int, int], Way] = {}
+        self.ways: dict[tuple[int, int], Route] = {}
         self.ups: dict[int, Line] = {}
         self.downs: dict[int, Line] = {}
         self.counters: Counter[str] = Counter()

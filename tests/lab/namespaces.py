@@ -46,7 +46,7 @@ def run(*command: str, text: str | None = None) -> str:
     return done.stdout
 
 
-def before_all_others() -> list[str]:
+def realtime_prefix() -> list[str]:
     """Return the prefix that runs a command at real-time priority, or an empty list if that is not permitted.
 
     `nice` is not enough: if the kernel groups processes by session (autogroup), it applies only within a session.

@@ -11,7 +11,7 @@ import trio
 import failover
 from tests.processes import worker
 
-UNDER_WAY_MAX = 60
+IN_FLIGHT_MAX = 60
 """The most requests in flight, just below the library's limit of 64. Further requests are counted as `skipped`."""
 
 
@@ -36,7 +36,7 @@ class Player(worker.Worker):
             with trio.CancelScope() as self._playing:
                 while True:
                     await trio.sleep_until(began + number / rate)
-                    if self._under_way < UNDER_WAY_MAX:
+                    if self._under_way < IN_FLIGHT_MAX:
                         nursery.start_soon(
                             self._ask, f"{self.options['name']} {self.member.id.hex()[:8]} {began} {number}"
                         )

@@ -6,10 +6,10 @@
 from __future__ import annotations
 
 from tests.lab.homes import Router
-from tests.lab.links import Line, Way
+from tests.lab.links import Line, Route
 from tests.processes.watching import check_exactly_once, under_load, wait_for_commits
 
-FAR = Way(delay_s=0.020, jitter_s=0.010, loss=0.02)
+FAR = Route(delay_s=0.020, jitter_s=0.010, loss=0.02)
 
 
 def test_distant_members_survive_the_crash_of_their_host(open_homes, play_in, tmp_path):
@@ -20,7 +20,7 @@ def test_distant_members_survive_the_crash_of_their_host(open_homes, play_in, tm
     with under_load(*survivors):
         wait_for_commits(host, 30)
         host.kill()
-        cluster.bury(host)
+        cluster.forget_member(host)
         wait_for_commits(cluster.host, 30)
     assert check_exactly_once(cluster, tmp_path) > 40
 

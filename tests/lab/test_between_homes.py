@@ -60,7 +60,7 @@ def test_members_behind_symmetric_nats_use_a_relay_and_survive_its_crash(open_ho
     with under_load(a, b):
         beat((a, b), 50)
         first.kill()
-        cluster.bury(first)
+        cluster.forget_member(first)
         beat((a, b), 50)
     wait_for_paths(cluster, a, b, "relayed")
     assert check_exactly_once(cluster, tmp_path) > 80

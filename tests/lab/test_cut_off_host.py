@@ -84,12 +84,12 @@ def test_a_host_that_can_receive_but_not_send_stops_before_the_next_host_starts(
     host = cluster.host
     place = cluster.members.index(host)
     cut_at = boot_time()
-    lan.lose_answers(place)
+    lan.drop_outgoing(place)
     try:
         check_the_others_go_on(cluster, host, cut_at)
         assert host.ask("commit", body="unheard")["refused"] == "NotHost"
     finally:
-        lan.heed_answers(place)
+        lan.restore_outgoing(place)
     cluster.wait_until_complete()
     check_exactly_once(cluster, tmp_path)
 

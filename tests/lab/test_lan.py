@@ -27,12 +27,12 @@ def reaches(lan, sockets, sender: int, receiver: int) -> bool:
 
 
 def test_a_one_way_partition_blocks_only_incoming_packets_from_the_listed_members(lan, sockets):
-    lan.make_deaf(0, {1})
+    lan.drop_incoming(0, {1})
     assert not reaches(lan, sockets, 1, 0)
     assert reaches(lan, sockets, 0, 1)
     assert reaches(lan, sockets, 2, 0)
-    lan.make_deaf(0, {2})
+    lan.drop_incoming(0, {2})
     assert reaches(lan, sockets, 1, 0)
     assert not reaches(lan, sockets, 2, 0)
-    lan.make_deaf(0, ())
+    lan.drop_incoming(0, ())
     assert reaches(lan, sockets, 2, 0)

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from tests.lab.homes import Router
-from tests.lab.links import HEADERS_SIZE, Line, Links, Way
+from tests.lab.links import HEADERS_SIZE, Line, Links, Route
 from tests.waiting import DEADLINE_S, wait_for
 
 PORT = 7777
@@ -30,7 +30,7 @@ def carry(links: Links, count: int, *, every_s: float, size: int = 100, to: int 
 
 def test_delay_and_jitter_stay_within_bounds_and_preserve_order():
     links = Links(seed=1)
-    links.way = Way(delay_s=0.020, jitter_s=0.010)
+    links.way = Route(delay_s=0.020, jitter_s=0.010)
     arrived = carry(links, 2000, every_s=0.004)
     assert [number for number, _ in arrived] == list(range(2000))
     took = [took for _, took in arrived]
@@ -41,7 +41,7 @@ def test_delay_and_jitter_stay_within_bounds_and_preserve_order():
 
 def test_loss_duplication_and_reordering_occur_at_the_configured_rates():
     links = Links(seed=2)
-    links.way = Way(delay_s=0.020, loss=0.05, double=0.03, straggle=0.02, straggle_s=0.015)
+    links.way = Route(delay_s=0.020, loss=0.05, double=0.03, straggle=0.02, straggle_s=0.015)
     arrived = carry(links, 20_000, every_s=0.001)
     counters = links.counters
     assert 0.045 < counters["lost"] / 20_000 < 0.055
@@ -56,7 +56,7 @@ def test_loss_duplication_and_reordering_occur_at_the_configured_rates():
 def test_losses_depend_only_on_the_seed_and_the_traffic_in_the_same_direction():
     def fates(seed: int, *, others: bool = False, jitter_s: float = 0.0) -> set[int]:
         links = Links(seed)
-        links.way = Way(loss=0.3, jitter_s=jitter_s)
+        links.way = Route(loss=0.3, jitter_s=jitter_s)
         if others:
             for _ in range(50):
                 links.enter(2, 1, b"", 0.0)
@@ -96,7 +96,7 @@ def test_all_senders_to_a_home_share_its_downlink():
 
 def test_the_emulator_delays_and_drops_packets_between_homes_as_configured(open_homes):
     homes = open_homes(Router.NONE, Router.CONE)
-    links = homes.emulate(Way(delay_s=0.020), seed=3)
+    links = homes.emulate(Route(delay_s=0.020), seed=3)
     outer, inner = (homes.udp_socket(place, PORT, timeout_s=DEADLINE_S) for place in homes.members)
     at, tooks = (homes.members[0].address, PORT), []
     with outer, inner:
@@ -108,7 +108,7 @@ def test_the_emulator_delays_and_drops_packets_between_homes_as_configured(open_
             assert inner.recvfrom(100) == (number.to_bytes(4, "big"), at)
             tooks.append(time.monotonic() - began)
         assert min(tooks) >= 0.040, "the emulated delay applies"
-        links.set_way(homes.homes[1], homes.homes[0], Way(loss=1.0))
+        links.set_route(homes.homes[1], homes.homes[0], Route(loss=1.0))
         inner.sendto(b"lost", at)
         outer.sendto(b"comes", seen_as)
         assert inner.recvfrom(100)[0] == b"comes"

@@ -14,7 +14,7 @@ from tests.waiting import DEADLINE_S, wait_for
 COMMAND = [sys.executable, "-c", "from failover.cli.main import main; main()", "witness"]
 
 
-class KeeperProcess:
+class WitnessProcess:
     """A witness process, killed at the end of the `with` block. Tickets are secrets, so they are piped in."""
 
     def __init__(self, folder: Path, *arguments: str, tickets: tuple[str, ...] = (), **environment: str) -> None:
@@ -66,7 +66,7 @@ class KeeperProcess:
         self._reader.join(DEADLINE_S)
         return status
 
-    def __enter__(self) -> KeeperProcess:
+    def __enter__(self) -> WitnessProcess:
         return self
 
     def __exit__(self, *_: object) -> None:

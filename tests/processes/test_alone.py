@@ -43,13 +43,13 @@ def test_two_members_that_both_continued_alone_stay_separate_until_one_rejoins(o
     first.kill()
     second.kill()
     for name, dead in (("first", first), ("second", second)):
-        cluster.bury(dead)
+        cluster.forget_member(dead)
         started = cluster._start(storage=cluster._storages[dead])  # starts with nothing committed or applied
         wait_for_event(started, "QuorumLost")
         assert started.ask("continue_alone")["entries"] == 0
         assert started.ask("request", body=f"{name} alone")["reply"] == "1"
         started.kill()
-        cluster.bury(started)
+        cluster.forget_member(started)
     first, second = (cluster._start(storage=cluster._storages[dead]) for dead in (first, second))
     for member in (first, second):
         wait_for_event(member, "GenerationMet")

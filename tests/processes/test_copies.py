@@ -59,7 +59,7 @@ def check_found_out(cluster, victim: Child, folder: Path) -> None:
     heard = {event["kind"] for event in events_of(victim)}
     assert heard <= {"QuorumLost", "Stopped"}, "the restored member participated in the cluster"
     path = closed(cluster, victim)
-    cluster.bury(victim)
+    cluster.forget_member(victim)
     assert "StorageCopied: this storage is a copy or an old backup" in last_words(path, folder)
 
 

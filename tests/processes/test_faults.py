@@ -59,7 +59,7 @@ def test_a_member_whose_state_machine_raises_stops_and_the_others_continue(open_
     assert "ApplyFailed" in stopped["error"]
     assert "poisoned" in stopped["error"]
     assert bad.ask("request", body="never")["refused"] == "Closed"
-    cluster.bury(bad)
+    cluster.forget_member(bad)
     assert good.ask("request", body="after")["reply"] == "1"
     wait_until_equal(cluster)
     bad.kill()

@@ -7,7 +7,7 @@ import trio
 import failover
 from failover.net.tickets import Ticket
 from tests.instrumentation import RELAXED
-from tests.processes.keeper import KeeperProcess
+from tests.processes.keeper import WitnessProcess
 from tests.processes.worker import Ledger
 from tests.waiting import DEADLINE_S
 
@@ -31,13 +31,13 @@ async def test_one_witness_process_serves_twenty_games_and_isolates_their_failur
 
     games = [await nursery.start(found) for _ in range(GAMES)]
     tickets = [await game.invite() for game in games]
-    with await trio.to_thread.run_sync(lambda: KeeperProcess(tmp_path, tickets=tuple(tickets))) as witness:
+    with await trio.to_thread.run_sync(lambda: WitnessProcess(tmp_path, tickets=tuple(tickets))) as witness:
         await all_are_witnessed(games)
         await trio.to_thread.run_sync(witness.kill)
     assert len(list(tmp_path.glob("*.db"))) == GAMES
     leaving, damaged, *others = games
     (tmp_path / f"{await name_of(damaged)}.db").write_bytes(b"no storage" * 1000)
-    with await trio.to_thread.run_sync(lambda: KeeperProcess(tmp_path)) as witness:
+    with await trio.to_thread.run_sync(lambda: WitnessProcess(tmp_path)) as witness:
         await all_are_witnessed([leaving, *others])
         (member,) = (info.member for info in leaving.status().members if info.kind == "witness")
         await leaving.remove(member)

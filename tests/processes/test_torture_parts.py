@@ -12,10 +12,10 @@ import failover
 from failover.ids import Epoch, Generation, LogIndex, Term
 from tests.processes.torture import histories, judging
 from tests.processes.torture.clocks import RatedClock, true_ns
-from tests.processes.torture.judging import Tenure, Verdict
+from tests.processes.torture.judging import HostInterval, Verdict
 from tests.processes.torture.notes import Notes, newest_note, read_notes
 from tests.processes.torture.registers import Registers
-from tests.processes.torture.strokes import CUTS, Kind, Stroke, draw_clock, draw_storm
+from tests.processes.torture.strokes import CUTS, Fault, Kind, generate_clock, generate_faults
 from tests.processes.torture.worker import watch_tenure
 
 S = 1_000_000_000
@@ -84,20 +84,20 @@ def test_an_unanswered_operation_may_or_may_not_have_taken_effect(out, places):
 
 def test_overlapping_host_sessions_are_reported_as_two_hosts():
     verdict = Verdict()
-    long = Tenure("a", 1, 0, 10 * S)
-    judging.judge_tenures([long, Tenure("b", 2, 2 * S, 3 * S), Tenure("c", 3, 9 * S, 12 * S)], verdict)
+    long = HostInterval("a", 1, 0, 10 * S)
+    judging.judge_tenures([long, HostInterval("b", 2, 2 * S, 3 * S), HostInterval("c", 3, 9 * S, 12 * S)], verdict)
     assert verdict.counts["two hosts"] == 2
 
 
 def test_consecutive_host_sessions_are_not_a_violation():
     verdict = Verdict()
-    judging.judge_tenures([Tenure("a", 1, 0, S), Tenure("b", 2, S + 1, 2 * S)], verdict)
+    judging.judge_tenures([HostInterval("a", 1, 0, S), HostInterval("b", 2, S + 1, 2 * S)], verdict)
     assert not verdict.total
 
 
 def test_two_hosts_in_one_term_are_reported_even_without_overlap():
     verdict = Verdict()
-    judging.judge_tenures([Tenure("a", 1, 0, S), Tenure("b", 1, 2 * S, 3 * S)], verdict)
+    judging.judge_tenures([HostInterval("a", 1, 0, S), HostInterval("b", 1, 2 * S, 3 * S)], verdict)
     assert verdict.counts["two hosts"] == 1
 
 
@@ -173,14 +173,14 @@ def test_restored_registers_equal_the_original_and_stay_equal():
 
 
 def test_a_seed_reproduces_its_fault_schedule_which_includes_every_kind_of_fault():
-    storm = draw_storm(random.Random(7), 5, 14.0)
-    assert storm == draw_storm(random.Random(7), 5, 14.0)
+    storm = generate_faults(random.Random(7), 5, 14.0)
+    assert storm == generate_faults(random.Random(7), 5, 14.0)
     assert {stroke.kind for stroke in storm} == set(Kind)
     assert [stroke.at_s for stroke in storm] == sorted(stroke.at_s for stroke in storm)
 
 
 def test_a_fault_aimed_at_the_host_hits_the_current_host():
-    stroke = Stroke(0.0, Kind.KILL, 1.0, True, (3, 1, 0, 2, 4), 2)
+    stroke = Fault(0.0, Kind.KILL, 1.0, True, (3, 1, 0, 2, 4), 2)
     assert stroke.struck(0) == (0, 1)
     assert stroke.struck(0, down=(0, 1))[0] not in (0, 1)
     assert stroke.struck(None) == (3, 1)
@@ -189,13 +189,13 @@ def test_a_fault_aimed_at_the_host_hits_the_current_host():
 @pytest.mark.parametrize("kind", [kind for kind in CUTS if kind is not Kind.UNPLUG])
 def test_a_partition_never_cuts_a_member_off_from_itself_and_has_the_right_symmetry(kind):
     for places in ((0, 1, 2, 3, 4), (4, 2, 0, 3, 1)):
-        pairs = set(Stroke(0.0, kind, 1.0, False, places, 1).pairs(None))
+        pairs = set(Fault(0.0, kind, 1.0, False, places, 1).pairs(None))
         assert pairs and all(who != other for who, other in pairs)
         assert ({(other, who) for who, other in pairs} == pairs) is (kind is not Kind.ONE_WAY)
 
 
 def test_clock_rates_stay_within_the_drift_that_promises_assume():
-    rates = {draw_clock(random.Random(seed))["rate"] for seed in range(50)}
+    rates = {generate_clock(random.Random(seed))["rate"] for seed in range(50)}
     assert {0.9, 1.0, 1.1} < rates
     assert all(0.9 <= rate <= 1.1 for rate in rates)
     clock = RatedClock(1.1, 1000.0)

@@ -16,7 +16,7 @@ import pytest
 from tests.benchmarks.children import Child
 from tests.benchmarks.cluster import Cluster
 from tests.instrumentation import RELAXED
-from tests.processes.keeper import KeeperProcess
+from tests.processes.keeper import WitnessProcess
 from tests.processes.watching import check_exactly_once, events_of, wait_for_event
 
 
@@ -28,7 +28,7 @@ class Trio:
         self.stack = stack
         self.folder = tmp_path / "witness"
         ticket = cluster.host.ask("invite", uses=1)["ticket"]
-        self.witness = stack.enter_context(KeeperProcess(self.folder, tickets=(ticket,)))
+        self.witness = stack.enter_context(WitnessProcess(self.folder, tickets=(ticket,)))
         self.witness.wait_for("joined; listening on")
         self.wait_until_complete()
 
@@ -45,7 +45,7 @@ class Trio:
 
     def start_witness_again(self) -> None:
         """Restart the witness from its folder, without a ticket."""
-        self.witness = self.stack.enter_context(KeeperProcess(self.folder))
+        self.witness = self.stack.enter_context(WitnessProcess(self.folder))
         self.witness.wait_for("resumed; listening on")
 
 
@@ -65,7 +65,7 @@ def test_the_other_player_becomes_host_when_the_host_crashes(three, tmp_path):
     request(other, "before")
     hosted = len(events_of(other, "BecomeHost"))  # nonzero if this player created the cluster
     host.kill()
-    three.cluster.bury(host)
+    three.cluster.forget_member(host)
     wait_for_event(other, "BecomeHost", after=hosted)
     request(other, "after")
     three.cluster.members.append(host)
@@ -129,7 +129,7 @@ def test_after_both_players_crash_the_first_to_return_hosts_with_all_committed_e
     other.kill()
     three.witness.wait_for("quorum lost")
     back, late = (host, other) if first_back == "host" else (other, host)
-    three.cluster.bury(late)
+    three.cluster.forget_member(late)
     back = three.cluster.bring_back(back)
     wait_for_event(back, "BecomeHost")
     counts = back.ask("counts")["counts"]
@@ -149,7 +149,7 @@ def test_the_witness_supplies_committed_entries_that_the_surviving_player_lacks(
     for number in range(20):
         request(host, f"unseen {number}")
     host.kill()
-    three.cluster.bury(host)
+    three.cluster.forget_member(host)
     other.signal(signal.SIGCONT)
     wait_for_event(other, "BecomeHost", after=hosted)
     assert other.ask("counts")["counts"] == {f"unseen {number}": 1 for number in range(20)}

@@ -15,9 +15,9 @@ from failover.testing.simulation.faults import Faults as StackFaults
 from failover.testing.simulation.simulated_network import Link
 from failover.testing.simulation.trial import FAULT_PHASE_S as STACK_STORMY_S
 from failover.testing.simulation.trial import ClusterTrial, TrialResult
-from tests.core_simulation.plan import STROKES, Plan
+from tests.core_simulation.plan import FAULT_WEIGHTS, Plan
 from tests.core_simulation.simulation import Faults as CoreFaults
-from tests.core_simulation.trial import STORMY_S, Trial
+from tests.core_simulation.trial import FAULT_PHASE_S, Trial
 
 CALM = ("loss", "double", "late", "disk", "clocks")
 """Background faults of the network, disks and clocks that `--calm` can disable."""
@@ -93,7 +93,7 @@ def core_plan(seed: int, variation: Variation) -> Plan:
 
 
 def core_trial(seed: int, variation: Variation, trace: Trace | None) -> Runnable:
-    return Trial(seed, plan=core_plan(seed, variation), stormy_s=variation.seconds or STORMY_S, trace=trace)
+    return Trial(seed, plan=core_plan(seed, variation), stormy_s=variation.seconds or FAULT_PHASE_S, trace=trace)
 
 
 def core_members(seed: int) -> int:
@@ -127,8 +127,8 @@ def stack_members(seed: int) -> int:
 LEVELS = {
     "core": Level(
         "core",
-        STORMY_S,
-        (*STROKES, "reach one and crash"),
+        FAULT_PHASE_S,
+        (*FAULT_WEIGHTS, "reach one and crash"),
         (
             "proposed", "crashed", "restarted", "host crashed", "host cut off", "all others restarted",
             "everybody crashed", "paused", "host paused", "partitioned", "cut one way", "link cut", "disk stalled",

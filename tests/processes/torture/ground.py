@@ -141,7 +141,7 @@ class Ground:
     def _set_deaf(self) -> None:
         pairs = frozenset().union(*self._cuts)
         for number in range(self.size):
-            self._lan.make_deaf(number, {other for who, other in pairs if who == number})
+            self._lan.drop_incoming(number, {other for who, other in pairs if who == number})
 
 
 def remove_orphaned_disks() -> None:

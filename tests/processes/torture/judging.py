@@ -44,7 +44,7 @@ class Verdict:
 
 
 @dataclass(frozen=True)
-class Tenure:
+class HostInterval:
     """An interval in which a member was definitely the host, in nanoseconds of true time."""
 
     who: str
@@ -109,7 +109,7 @@ def judge_order(rows: list[Row], books: dict[str, Any], verdict: Verdict) -> Non
     verdict.count("order of the log", misplaced)
 
 
-def judge_tenures(tenures: list[Tenure], verdict: Verdict) -> None:
+def judge_tenures(tenures: list[HostInterval], verdict: Verdict) -> None:
     """Check that no two host sessions overlap, and that each term has at most one host."""
     overlaps, latest = [], None
     for each in sorted(tenures, key=lambda tenure: tenure.since):
@@ -132,12 +132,12 @@ def judge_news(folder: Path, verdict: Verdict) -> None:
         verdict.count("bad news", (f"{path.stem}: {note['kind']} {note['text']}" for note in bad))
 
 
-def tenures_in(folder: Path) -> list[Tenure]:
+def tenures_in(folder: Path) -> list[HostInterval]:
     """Return all host sessions, each with the longest interval that was recorded for it."""
-    found: dict[tuple[str, int], Tenure] = {}
+    found: dict[tuple[str, int], HostInterval] = {}
     for path in sorted(folder.glob("*.tenures")):
         for note in read_notes(path):
-            found[path.stem, note["term"]] = Tenure(path.stem, **note)
+            found[path.stem, note["term"]] = HostInterval(path.stem, **note)
     return list(found.values())
 
 

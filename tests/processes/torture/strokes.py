@@ -46,7 +46,7 @@ CUTS = (Kind.ONE_WAY, Kind.BOTH_WAYS, Kind.HALVES, Kind.UNPLUG)
 
 
 @dataclass(frozen=True)
-class Stroke:
+class Fault:
     """One scheduled fault."""
 
     at_s: float
@@ -88,9 +88,9 @@ class Stroke:
         return tuple(host if each == first else first if each == host else each for each in self.places)
 
 
-def draw_storm(
+def generate_faults(
     dice: random.Random, members: int, seconds: float, of: Sequence[Kind] = tuple(Kind)
-) -> list[Stroke]:
+) -> list[Fault]:
     """Generate the faults of one phase, ordered by start time."""
     kinds = list(of)
     kinds += dice.choices(kinds, k=max(0, round(seconds / BETWEEN_S) - len(kinds)))
@@ -99,10 +99,10 @@ def draw_storm(
     return [_draw(dice, kind, at_s, members) for kind, at_s in zip(kinds, moments, strict=True)]
 
 
-def _draw(dice: random.Random, kind: Kind, at_s: float, members: int) -> Stroke:
+def _draw(dice: random.Random, kind: Kind, at_s: float, members: int) -> Fault:
     are_several = dice.random() < 0.3 and kind in {Kind.KILL, Kind.PAUSE, Kind.FILL}
     count = members if kind is Kind.KILL_ALL else dice.randint(2, members) if are_several else 1
-    return Stroke(
+    return Fault(
         at_s=at_s,
         kind=kind,
         lasts_s=_log_uniform(dice, *LASTS_S.get(kind, LASTS_ELSE_S)),
@@ -112,7 +112,7 @@ def _draw(dice: random.Random, kind: Kind, at_s: float, members: int) -> Stroke:
     )
 
 
-def draw_clock(dice: random.Random) -> dict[str, float]:
+def generate_clock(dice: random.Random) -> dict[str, float]:
     """Generate a clock rate and offset for a process. The rate is often at the limit that promises tolerate."""
     slow, fast = RATES
     rate = dice.choice((slow, fast, 1.0, dice.uniform(slow, fast)))

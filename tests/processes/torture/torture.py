@@ -26,7 +26,7 @@ from tests.processes.torture.judging import Verdict
 from tests.processes.torture.notes import read_notes
 from tests.processes.torture.planted import SHOWS_IN
 from tests.processes.torture.seats import OPEN_S, Seat, host_among
-from tests.processes.torture.strokes import CUTS, FALSE_EXITS, Kind, Stroke, draw_clock, draw_storm
+from tests.processes.torture.strokes import CUTS, FALSE_EXITS, Fault, Kind, generate_clock, generate_faults
 from tests.waiting import DEADLINE_S
 
 MEMBERS = 5
@@ -110,7 +110,7 @@ class Torture:
         """Run one fault phase: inject each fault on schedule, and undo it when its duration has passed."""
         began = time.monotonic()
         self._counts["storms"] += 1
-        for stroke in draw_storm(self._dice, MEMBERS, self._storm_s, self._kinds):
+        for stroke in generate_faults(self._dice, MEMBERS, self._storm_s, self._kinds):
             self._later(began + stroke.at_s, partial(self._strike, stroke))
         while self._due and self._due[0][0] < began + self._storm_s:
             for seat in self._seats:
@@ -174,7 +174,7 @@ class Torture:
 
     # --- faults ---
 
-    def _strike(self, stroke: Stroke) -> None:
+    def _strike(self, stroke: Fault) -> None:
         host = host_among(self._seats, true_ns())
         down = [seat.number for seat in self._seats if not seat.is_running]
         struck = stroke.struck(host, down if stroke.kind in {Kind.KILL, Kind.PAUSE, *FALSE_EXITS} else ())
@@ -226,7 +226,7 @@ class Torture:
             self._start(seat)
 
     def _start(self, seat: Seat, **options: Any) -> None:
-        clock = draw_clock(self._dice)
+        clock = generate_clock(self._dice)
         seat.start(clock, **options)
         self._counts["lives"] += 1
         self._note(what="start", name=seat.name, **clock)

@@ -79,7 +79,7 @@ class Air:
         self.cut: set[Address] = set()
         self.kind = AirTransport
         self.carried = 0
-        self._dice = random.Random(1)
+        self._rng = random.Random(1)
         self._ends: dict[Address, AirTransport] = {}
         self._numbers = iter(range(1, 1000))
 
@@ -100,11 +100,11 @@ class Air:
         """Deliver a datagram after a short delay, unless it is lost or either end is disconnected."""
         assert len(data) <= 1200
         end = self._ends.get(target)
-        if end is None or {source, target} & self.cut or self._dice.random() < self.loss:
+        if end is None or {source, target} & self.cut or self._rng.random() < self.loss:
             return
-        for _ in range(1 + (self._dice.random() < self.doubled)):
+        for _ in range(1 + (self._rng.random() < self.doubled)):
             self.carried += 1
-            end.arrive(trio.current_time() + DELAY_S * (1 + self._dice.random()), data, source)
+            end.arrive(trio.current_time() + DELAY_S * (1 + self._rng.random()), data, source)
 
 
 class AirTransport:
@@ -175,7 +175,7 @@ class Player:
         await self.closed.wait()
 
 
-def calendar() -> float:
+def virtual_wall_clock() -> float:
     """Return a Unix time that advances with trio's virtual clock."""
     return 1.8e9 + trio.current_time()
 
@@ -186,7 +186,9 @@ async def idle_computer() -> Computer:
     return Computer(busy_s=0.0, total_s=trio.current_time())
 
 
-def write_at_once(storage: failover.Storage, stored: Stored, failed: Failed, troubled: OnStorageError) -> Writer:
+def open_inline_writer(
+    storage: failover.Storage, stored: Stored, failed: Failed, troubled: OnStorageError
+) -> Writer:
     """Return a writer that uses no thread, even for a storage file. Virtual time would race ahead of a thread."""
     return InlineWriter(storage, stored)
 
@@ -195,11 +197,11 @@ def virtual_surroundings(**replaced: Any) -> failover.Surroundings:
     """Return an environment without a real clock, thread or random source."""
     virtual = {
         "clock": trio.current_time,
-        "unix_time": calendar,
+        "unix_time": virtual_wall_clock,
         "entropy": random.randbytes,  # seeded by tests/conftest.py
         "tends_garbage": False,
         "look_at_computer": idle_computer,
-        "open_writer": write_at_once,
+        "open_writer": open_inline_writer,
     }
     return failover.Surroundings(**virtual | replaced)
 

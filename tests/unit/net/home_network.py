@@ -89,7 +89,7 @@ class HomeNetwork(Network):
         return router.into(source, target.port) or target
 
 
-def way(player: Player, other: Player) -> object:
+def active_path(player: Player, other: Player) -> object:
     """Return the active path from `player` to `other`."""
     return player.peers._members[other.member].paths.active
 
@@ -124,16 +124,16 @@ def relayed_by(network: HomeNetwork, carol: Player) -> list[bytes]:
     return [data for data, source, _ in network.log if source == carol.address and len(data) > 1152]
 
 
-Heard = list[tuple[float, MemberId]]
+Arrivals = list[tuple[float, MemberId]]
 
 
-def talk(network: Network, *players: Player, seconds: float, every: float = 0.03) -> dict[MemberId, Heard]:
+def talk(network: Network, *players: Player, seconds: float, every: float = 0.03) -> dict[MemberId, Arrivals]:
     """Have each player message all the others every `every` seconds, for `seconds` seconds.
 
     Returns the arrival time and sender of each message, keyed by recipient.
     """
     end, number = network.now + seconds, 0
-    heard: dict[MemberId, Heard] = {player.member: [] for player in players}
+    heard: dict[MemberId, Arrivals] = {player.member: [] for player in players}
     while network.now < end:
         number += 1
         for player in players:
@@ -147,7 +147,7 @@ def talk(network: Network, *players: Player, seconds: float, every: float = 0.03
     return heard
 
 
-def longest_gap(heard: Heard, *, since: float) -> float:
+def longest_gap(heard: Arrivals, *, since: float) -> float:
     """Return the longest time without an arrival after `since`, in seconds."""
     times = [since, *(at for at, _ in heard)]
     return max(b - a for a, b in pairwise(times))

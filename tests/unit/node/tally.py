@@ -51,7 +51,7 @@ class Tally:
         return hashlib.sha256(repr(self.items).encode()).digest()
 
 
-def founded() -> tuple[Replica, Tally]:
+def new_replica() -> tuple[Replica, Tally]:
     """Return a replica and its state machine after the first log entry, in which member `A` creates the
     cluster.
     """

@@ -22,7 +22,7 @@ DELAY_S = 0.001
 STEPS_MAX = 100_000
 
 
-class Said(NamedTuple):
+class SentMessage(NamedTuple):
     """A record of one sent message."""
 
     at: float
@@ -43,7 +43,7 @@ class Cluster:
         """The (sender, recipient) links that drop all messages."""
         self.delay_s = DELAY_S
         self.down: set[MemberId] = set()
-        self.said: list[Said] = []
+        self.said: list[SentMessage] = []
         """Every message sent so far, whether or not it was delivered."""
         self._under_way: list[tuple[float, int, MemberId, MemberId, Message]] = []
         self._sent = 0
@@ -117,7 +117,7 @@ class Cluster:
                 continue
             for to, message in sent:
                 self._sent += 1
-                self.said.append(Said(self.now, name, to, message))
+                self.said.append(SentMessage(self.now, name, to, message))
                 if (name, to) not in self.cut and to in self.benches and to not in self.down:
                     heapq.heappush(self._under_way, (self.now + self.delay_s, self._sent, name, to, message))
                 elif isinstance(message, InstallSnapshot):

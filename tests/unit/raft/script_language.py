@@ -35,7 +35,7 @@ LIMIT_S = 3.0
 """The default timeout of `until`, and the timeout of `elect` and `stands`, in seconds."""
 
 
-class NotSo(AssertionError):
+class ExpectationFailed(AssertionError):
     """A condition that the script expects or waits for does not hold."""
 
 
@@ -117,7 +117,7 @@ def run(script: Script) -> Script:
             except AssertionError as error:  # raised by an expectation, a safety checker or the core
                 done.append(Part(part.number, part.text, story.world.trace.take()))
                 so_far = str(Script(script.head, done))
-                kind = NotSo if isinstance(error, NotSo) else type(error)
+                kind = ExpectationFailed if isinstance(error, ExpectationFailed) else type(error)
                 raise kind(f"line {part.number}: {part.text}\n{error}\n\nso far:\n{so_far}") from error
             done.append(Part(part.number, part.text, trace))
         else:
@@ -216,7 +216,7 @@ class Story:
         holds = condition(sentence)
         limit = seconds(time) if time else LIMIT_S
         if not self.world.reaches(lambda: holds(self.world), limit):
-            raise NotSo(f"the condition did not hold within {limit} s")
+            raise ExpectationFailed(f"the condition did not hold within {limit} s")
 
     @command(r"elect (?P<a>\w+)")
     def elect(self, a: str) -> None:
@@ -246,7 +246,7 @@ class Story:
         live(world, a)
         before, world.only_stands = world.only_stands, [a]
         if not world.reaches(reached, LIMIT_S):
-            raise NotSo(f"{a} did not get far enough in its election within {LIMIT_S} s")
+            raise ExpectationFailed(f"{a} did not get far enough in its election within {LIMIT_S} s")
         self._may_stand(before)
 
     # --- requests to members ---
@@ -440,7 +440,7 @@ class Story:
         """Fail the script unless the condition holds, regardless of its traces."""
         if not condition(sentence)(self.world):
             self.status()
-            raise NotSo(f"expectation failed: {sentence}")
+            raise ExpectationFailed(f"expectation failed: {sentence}")
 
 
 def _status(process: Process) -> str:

@@ -28,7 +28,7 @@ DELAY_S = 0.001
 
 
 @dataclass(eq=False)
-class Letter:
+class Envelope:
     """A message in flight, with its sender and recipient."""
 
     sender: str
@@ -49,7 +49,7 @@ class Rule:
     kind: str | None
     fate: str
 
-    def fits(self, letter: Letter) -> bool:
+    def fits(self, letter: Envelope) -> bool:
         return self.sender == letter.sender and self.to == letter.to and self.kind in (None, letter.kind)
 
 
@@ -61,8 +61,8 @@ class World(CoreWorld[Process]):
         self.processes: dict[str, Process] = {}
         """The members, by the names that the script uses."""
         self.rules: list[Rule] = []
-        self.held: list[Letter] = []
-        self.sent: list[Letter] = []
+        self.held: list[Envelope] = []
+        self.sent: list[Envelope] = []
         """Every message sent since the last `mark`, for conditions to inspect."""
         self.last_read: LogIndex | None = None
         """The read index from the most recent read, or None if it was refused."""
@@ -128,7 +128,7 @@ class World(CoreWorld[Process]):
         """Send messages; those with equal contents share a line of the trace."""
         together: dict[str, list[str]] = {}
         for to, message in messages:
-            letter = Letter(sender, words.name(to), message)
+            letter = Envelope(sender, words.name(to), message)
             fate = self._fate(letter)
             self.sent.append(letter)
             self.one_vote.on_send(MemberId(sender.encode()), to, message)
@@ -139,10 +139,10 @@ class World(CoreWorld[Process]):
         for text, receivers in together.items():
             self.trace.write(f"{sender} -> {' '.join(receivers)}", text)
 
-    def _fate(self, letter: Letter) -> str:
+    def _fate(self, letter: Envelope) -> str:
         return next((rule.fate for rule in reversed(self.rules) if rule.fits(letter)), "")
 
-    def _carry(self, letter: Letter, fate: str) -> None:
+    def _carry(self, letter: Envelope, fate: str) -> None:
         if fate == "hold":
             self.held.append(letter)
         elif fate == "cut":
@@ -151,7 +151,7 @@ class World(CoreWorld[Process]):
             is_routine = isinstance(letter.message, Heartbeat | HeartbeatResponse | RankingNotice)
             (self.after if is_routine else self.after_work)(DELAY_S, lambda: self.deliver(letter))
 
-    def deliver(self, letter: Letter) -> None:
+    def deliver(self, letter: Envelope) -> None:
         """Deliver a message to its recipient immediately."""
         process = self.processes.get(letter.to)
         if process is None or not process.alive:
@@ -160,13 +160,13 @@ class World(CoreWorld[Process]):
             sender = MemberId(letter.sender.encode())
             process.run_when_awake(lambda: process.receive(sender, letter.message), process.life)
 
-    def lost(self, letter: Letter) -> None:
+    def lost(self, letter: Envelope) -> None:
         """Handle a lost message. If it was a snapshot, its sender is notified after the transfer timeout."""
         if isinstance(letter.message, InstallSnapshot):
             sender, to = self.processes[letter.sender], MemberId(letter.to.encode())
             sender.later(TRANSFER_TIMEOUT_S, lambda: sender.transfer_ended(to, arrived=False))
 
-    def _is_shown(self, letter: Letter) -> bool:
+    def _is_shown(self, letter: Envelope) -> bool:
         """Return whether a message appears in the trace.
 
         By default, ranking notices never do. Heartbeats and their responses appear only if they carry new

@@ -30,7 +30,7 @@ def _meta(index: int, term: int) -> SnapshotMeta:
     return SnapshotMeta(LogIndex(index), Term(term), Membership(frozenset({MemberId(b"m" * 32)})), LogIndex(1))
 
 
-class _Piece:
+class _ChunkStep:
     """A step that adds a chunk to the snapshot being written."""
 
     def __init__(self, held: list[Any], content: bytes) -> None:
@@ -40,9 +40,9 @@ class _Piece:
         self._held[-1].add(self._content)
 
 
-def pieces(life: list[Step]) -> list[Step]:
+def chunk_steps(life: list[Step]) -> list[Step]:
     """Return the steps that add snapshot chunks. Every other step is durable when it returns."""
-    return [step for step in life if isinstance(step, _Piece)]
+    return [step for step in life if isinstance(step, _ChunkStep)]
 
 
 def _snapshot_in_pieces(index: int, term: int, *, replaces_log: bool) -> list[Step]:
@@ -50,9 +50,9 @@ def _snapshot_in_pieces(index: int, term: int, *, replaces_log: bool) -> list[St
     held: list[Any] = []
     return [
         lambda storage: held.append(storage.snapshot_writer()),
-        _Piece(held, bytes([index]) * CHUNK_SIZE),
+        _ChunkStep(held, bytes([index]) * CHUNK_SIZE),
         lambda storage: storage.set_note("meanwhile", b"%d" % index),
-        _Piece(held, b"x" * CHUNK_SIZE),
+        _ChunkStep(held, b"x" * CHUNK_SIZE),
         lambda storage: held[-1].finish(_meta(index, term), replaces_log=replaces_log),
     ]
 

@@ -94,7 +94,7 @@ class Sayings:
         return b""
 
 
-def story() -> Iterator[Entry]:
+def golden_log() -> Iterator[Entry]:
     """Yield the golden log, which contains every kind of record and membership at least once."""
     caller = (Caller(BOB, 1_700_000_000_000, number, 1) for number in range(1, 100))
     voters = Membership(frozenset({ME}))
@@ -155,7 +155,7 @@ def story() -> Iterator[Entry]:
 
 def write(path: Path) -> None:
     """Write the golden storage file to `path`, as a member would."""
-    entries, replica = tuple(story()), Replica(Sayings())
+    entries, replica = tuple(golden_log()), Replica(Sayings())
     storage = SqliteStorage(path, machine=lambda: None)
     storage.found(Identity(ME, KEY, ClusterId(b"c" * 16)), HardState(Term(0), None, 0.1))
     storage.begin_incarnation(1_700_000_000_123)
@@ -199,7 +199,7 @@ def record_says(command: bytes) -> Any:
     return found
 
 
-def picture(storage: SqliteStorage) -> dict[str, Any]:
+def read_contents(storage: SqliteStorage) -> dict[str, Any]:
     """Return everything that a member reads from `storage`, and the state that results from applying the log."""
     stored, replica = storage.load(), Replica(Sayings())
     assert stored.snapshot is not None
@@ -237,7 +237,7 @@ if __name__ == "__main__":
     FILE.unlink(missing_ok=True)
     write(FILE)
     storage = SqliteStorage(FILE, machine=lambda: None)
-    SAYS.write_text(text_of(picture(storage)), encoding="utf-8")
+    SAYS.write_text(text_of(read_contents(storage)), encoding="utf-8")
     storage.close()
     FILE.unlink()
     write(FILE)  # write a fresh copy, because opening the file may have modified it

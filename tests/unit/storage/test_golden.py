@@ -20,7 +20,7 @@ from failover.raft.membership import Membership
 from failover.state.log_records import ACTIONS, RECORDS, SystemCommand
 from failover.storage.inspection import inspect_storage
 from failover.storage.sqlite import SqliteStorage
-from tests.unit.storage.make_golden import FILE, PLACE, SAYS, Sayings, picture, says, story, write
+from tests.unit.storage.make_golden import FILE, PLACE, SAYS, Sayings, golden_log, read_contents, says, write
 
 
 @pytest.fixture
@@ -31,7 +31,7 @@ def golden(path):
 
 def found_in(path: Path) -> object:
     storage = SqliteStorage(path, machine=lambda: None)
-    found = json.loads(json.dumps(picture(storage)))
+    found = json.loads(json.dumps(read_contents(storage)))
     storage.close()
     return found
 
@@ -57,7 +57,7 @@ def test_incarnations_continue_from_the_golden_file(golden):
 
 
 def test_the_golden_log_covers_every_record_kind_and_membership_field():
-    entries = list(story())
+    entries = list(golden_log())
     records = [RECORDS.decode_untrusted(entry.command) for entry in entries if entry.command]
     actions = [ACTIONS.decode_untrusted(each.action) for each in records if isinstance(each, SystemCommand)]
     assert {type(each) for each in records} == set(RECORDS.kinds.values())

@@ -38,7 +38,7 @@ from tests.core_simulation.rule_checkers import (
     OwnTermCommits,
     Reads,
     Sizes,
-    stored_before_said,
+    check_durable_before_send,
 )
 
 A, B, C, D, E = (MemberId(bytes([letter])) for letter in b"abcde")
@@ -175,25 +175,25 @@ def test_a_committed_entry_must_be_durable_on_a_quorum():
 class TestPersistedBeforeSent:
     def test_a_vote_is_persisted_before_it_is_sent(self):
         vote = VoteResponse(Term(4), Term(4), granted=True)
-        stored_before_said(A, B, vote, HardState(Term(4), B))
-        stored_before_said(A, B, vote, HardState(Term(5), None))
-        stored_before_said(A, B, VoteResponse(Term(4), Term(4), granted=False), HardState(Term(1)))
+        check_durable_before_send(A, B, vote, HardState(Term(4), B))
+        check_durable_before_send(A, B, vote, HardState(Term(5), None))
+        check_durable_before_send(A, B, VoteResponse(Term(4), Term(4), granted=False), HardState(Term(1)))
         for disk in (HardState(Term(4), None), HardState(Term(4), C), HardState(Term(3), B)):
             with pytest.raises(Violation):
-                stored_before_said(A, B, vote, disk)
+                check_durable_before_send(A, B, vote, disk)
 
     def test_a_promise_and_its_term_are_persisted_before_it_is_sent(self):
         promise = HeartbeatResponse(Term(4), 1, 0.2, LogIndex(0))
-        stored_before_said(A, B, promise, HardState(Term(4), None, 0.2))
+        check_durable_before_send(A, B, promise, HardState(Term(4), None, 0.2))
         with pytest.raises(Violation, match=r"promises 0\.200 s"):
-            stored_before_said(A, B, promise, HardState(Term(4), None, 0.1))
+            check_durable_before_send(A, B, promise, HardState(Term(4), None, 0.1))
         with pytest.raises(Violation, match="in term 4"):
-            stored_before_said(A, B, promise, HardState(Term(3), None, 0.2))
+            check_durable_before_send(A, B, promise, HardState(Term(3), None, 0.2))
 
     def test_the_term_is_persisted_before_an_append_is_acknowledged(self):
-        stored_before_said(A, B, AppendResponse(Term(4), False, LogIndex(1)), HardState(Term(3)))
+        check_durable_before_send(A, B, AppendResponse(Term(4), False, LogIndex(1)), HardState(Term(3)))
         with pytest.raises(Violation):
-            stored_before_said(A, B, AppendResponse(Term(4), True, LogIndex(1)), HardState(Term(3)))
+            check_durable_before_send(A, B, AppendResponse(Term(4), True, LogIndex(1)), HardState(Term(3)))
 
 
 def test_a_leader_commits_only_entries_of_its_own_term_directly():
