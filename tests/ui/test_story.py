@@ -175,7 +175,10 @@ def play_on(windows: list[Window]) -> None:
         end_turn(turn_of(windows), windows)
 
 
-def test_game_continues_after_the_host_is_killed_and_the_host_can_rejoin(screen: Screen) -> None:
+def test_game_continues_after_the_host_is_killed_and_the_host_can_rejoin(screen: Screen, monkeypatch) -> None:
+    # Mesa's shader cache runs a thread at the lowest priority. If that thread is the last to exit, it frees the
+    # process's memory, which takes seconds on a busy computer, and the timeout fires before the exit notice.
+    monkeypatch.setenv("MESA_SHADER_CACHE_DISABLE", "true")
     windows = game_of(screen, "Björn", "Chloé")
     play_on(windows)
     host = host_of(windows)
