@@ -15,7 +15,7 @@ INTRODUCTION = (
     " ([Run a service](../how-to/run-a-service.md)). For games: `sidecar`"
     " ([Use it from any language](../how-to/use-from-any-language.md)), `witness`"
     " ([Run a witness](../how-to/witness.md)). For debugging: `inspect`, `ticket`, `decode`"
-    " ([Inspect a cluster](../how-to/look-inside.md)). Hexhold has [its own commands](demo-game.md).",
+    " ([Inspect traffic](../how-to/look-inside.md)). Hexhold has [its own commands](demo-game.md).",
     "The service commands and `sidecar` need the `service` extra: `pip install 'PATH/TO/failover[service]'`.",
 )
 STATUSES = {
@@ -30,7 +30,7 @@ VARIABLES = {
     "`FAILOVER_REQUEST_TIMEOUT_S` and so on": "One of the [settings](api/settings.md), for `run` and `member`."
     " It overrides the cluster file.",
     "`FAILOVER_CAPTURE`, `FAILOVER_KEY_LOG`": "Files in which a member records its datagrams and session keys"
-    " ([Inspect a cluster](../how-to/look-inside.md)).",
+    " ([Inspect traffic](../how-to/look-inside.md)).",
 }
 
 

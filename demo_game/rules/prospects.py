@@ -1,6 +1,6 @@
 """Detects when a player is certain to win or has almost no chance left, so that long endgames can be cut short.
 
-Both thresholds were measured with bot games; see docs/explanation/hexhold.md for the numbers.
+Both thresholds were tuned with bot games. docs/explanation/hexhold.md describes them.
 """
 
 from __future__ import annotations

@@ -28,7 +28,7 @@ class Departure(Enum):
     @property
     def verb(self) -> str:
         """A past-tense verb for what the host did, to follow its name in a message."""
-        return {"quits": "quit", "kills": "crashed", "freezes": "stopped responding"}[self.value]
+        return {"quits": "quit", "kills": "crashed", "freezes": "froze"}[self.value]
 
 
 @dataclass(frozen=True, slots=True)

@@ -286,7 +286,7 @@ def _note(seat: Seat, now_ms: int, *, wide: bool) -> str:
         return "bot playing"
     if seat.away_ms:
         away_s = max(0, now_ms - seat.away_ms) // 1000
-        since = f"offline {away_s // 60}:{away_s % 60:02}"
+        since = f"away {away_s // 60}:{away_s % 60:02}"
         return f"{since}, bot at 0:{AWAY_MS // 1000}" if wide else since
     return ""
 

@@ -64,7 +64,7 @@ async def show(member):
     while True:
         for event in member.poll():
             if isinstance(event, failover.HostChanged) and event.reason != "founded":
-                print(f"({event.name} hosts now)", flush=True)
+                print(f"({event.name} is now the host)", flush=True)
         state = member.state
         if state["number"] != shown:
             shown = state["number"]

@@ -70,7 +70,7 @@ def test_a_quiz_keeps_its_points_when_the_host_is_killed(tmp_path, observer):
         quiz.type(1, "56")
         quiz.wait_for(lambda number, line: number == 2 and "{'ben': 1} Which planet" in line)
         quiz.running[0].kill()
-        quiz.wait_for(lambda number, line: "hosts now" in line)
+        quiz.wait_for(lambda number, line: "is now the host" in line)
         quiz.type(2, "Jupiter")
         quiz.wait_for(lambda number, line: number == 1 and "{'ben': 1, 'cyn': 1} How many bits" in line)
 

@@ -21,9 +21,9 @@ PLAYERS = ("ada", "ben", "cyn")
 STREET = re.compile(r"[a-z*.]{24}((?:  \S+ \d+)+)(  \(host\))?")
 HOSTS = re.compile(r"(\S+) hosts: (\d+) ms of silence \+ (\d+) ms of election")
 STEP = re.compile(r"step (\d+)")
-REFUSED = re.compile(r"no: (somebody is there|\d\.\d s to wait)")
+REFUSED = re.compile(r"no: (that cell is occupied|\d\.\d s to wait)")
 GREETING = "type a or d, and Enter"
-WARNING = re.compile(r"WARNING: (?P<reachable>\d) of \d in reach")
+WARNING = re.compile(r"WARNING: (?P<reachable>\d) of \d voters reachable")
 TICKET = re.compile(r"(?:ticket: )?(failover1-[a-z2-7]+)")
 
 

@@ -95,7 +95,7 @@ def test_the_showcase_times_a_quit_a_crash_and_an_unresponsive_host(tmp_path, ob
     done = subprocess.run(command, capture_output=True, text=True, timeout=3 * DEADLINE_S, check=False)
     assert done.returncode == 0, done.stderr
     figures = json.loads(figures_file.read_text())
-    for kind, verb in (("quits", "quit"), ("kills", "crashed"), ("freezes", "stopped responding")):
+    for kind, verb in (("quits", "quit"), ("kills", "crashed"), ("freezes", "froze")):
         (failover,) = figures[kind]
         assert failover["from"] != failover["to"] and failover["gap_ms"] > 0
         assert f"{failover['from']} {verb}. {failover['to']} is now the host" in done.stderr

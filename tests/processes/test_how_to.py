@@ -39,7 +39,7 @@ def run_example(page: str, folder: Path, *replaced: tuple[str, str]) -> str:
 
 def test_positions_and_hits_continue_when_the_host_quits(tmp_path):
     printed = run_example("send-positions.md", tmp_path, ("play(players, 2.0)", "play(players, 1.0)"))
-    said = re.match(r"others seen by each: (\[.*\]); (\d+) hits counted, (\d+) known to who shot", printed)
+    said = re.match(r"others seen by each: (\[.*\]); (\d+) hits counted, (\d+) confirmed to the shooter", printed)
     seen, counted, known = said.groups()
     assert seen == "[2, 2, 2]"
     assert int(counted) >= int(known) > 5
@@ -66,7 +66,7 @@ def test_three_counters_over_tcp_continue_when_the_host_is_killed(tmp_path):
         _, ticket = programs.wait_for(lambda number, line: line.startswith("failover1-"))
         programs.start(ticket)
         programs.start(ticket)
-        host, line = programs.wait_for(lambda number, line: line.endswith("host, 1 may go"))
+        host, line = programs.wait_for(lambda number, line: line.endswith("host, failures tolerated: 1"))
         programs.running[host].kill()
         before = int(line.split()[0])
         programs.wait_for(lambda number, line: number != host and "host" in line)
@@ -121,7 +121,7 @@ def test_the_built_in_state_machine_examples_print_the_expected_output(tmp_path)
     assert run_block("use-a-ready-machine.md", 0, tmp_path) == ["7 {'left': 7, 'purses': {'ann': 3}}"]
     assert run_block("use-a-ready-machine.md", 1, tmp_path) == [
         "ann reads what she wrote: 5",
-        "bob's picture may be a moment behind; this one is not: {'coins': 5}",
+        "bob's view may lag, but latest() does not: {'coins': 5}",
         "the seat is bob's: True",
         "and is not ann's: False",
         "bob buys a hat and ann gets too poor",

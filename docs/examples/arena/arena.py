@@ -100,7 +100,7 @@ class Game:
         self.shown[self.member.id] = self.own
         for event in self.member.poll():
             if isinstance(event, failover.HostChanged) and event.reason != "founded":
-                self.status = f"{event.name} hosts now: {event.silence_ms + event.election_ms:.0f} ms"
+                self.status = f"{event.name} is now the host: {event.silence_ms + event.election_ms:.0f} ms"
             if isinstance(event, failover.QuorumLost):
                 self.status = f"Waiting for {' and '.join(event.missing) or 'the others'}"
         for x, y in self.member.state["coins"]:

@@ -43,7 +43,7 @@ class Street : SidecarGame
         if (!players.ContainsKey(sender) || Math.Abs(step) != 1) return "type a or d, and Enter";
         var player = (Map)players[sender];
         var next = (player.Get<long>("cell") + step + Cells) % Cells;
-        if (taken.Contains(next)) return "somebody is there";
+        if (taken.Contains(next)) return "that cell is occupied";
         player["cell"] = next;
         player["steps"] = player.Get<long>("steps") + 1;
         return $"step {player["steps"]}";

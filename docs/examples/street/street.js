@@ -34,7 +34,7 @@ class Street extends Base {
     const player = this.players[from];
     if (!player || (step !== 1 && step !== -1)) return "type a or d, and Enter";
     const cell = (player.cell + step + CELLS) % CELLS;
-    if (taken.includes(cell)) return "somebody is there";
+    if (taken.includes(cell)) return "that cell is occupied";
     player.cell = cell;
     player.steps += 1;
     return `step ${player.steps}`;

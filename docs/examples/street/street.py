@@ -41,7 +41,7 @@ class Street(SidecarGame):
         player = self.players[sender]
         cell = (player["cell"] + step) % CELLS
         if cell in taken:
-            return "somebody is there"
+            return "that cell is occupied"
         player["cell"], player["steps"] = cell, player["steps"] + 1
         return f"step {player['steps']}"
 

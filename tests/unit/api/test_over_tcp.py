@@ -25,7 +25,7 @@ def tcp():
     namespace: dict = {}
     code = re.search(r"```python\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)[1]
     exec(code, namespace)
-    namespace["PATIENCE_S"] = 0.5
+    namespace["TIMEOUT_S"] = 0.5
     return SimpleNamespace(**namespace)
 
 
@@ -79,10 +79,10 @@ async def test_a_peer_that_never_reads_has_a_bounded_queue_and_blocks_no_others(
         (listener,) = await trio.open_tcp_listeners(0, host="127.0.0.1")
         deaf = tcp.name_of("127.0.0.1", listener.socket.getsockname()[1])
         await trio.lowlevel.checkpoint()
-        ways, lengths, heard = transport._send.__self__.ways, set(), []
+        queues, lengths, heard = transport._send.__self__.queues, set(), []
         for number in range(5_000):
             transport.send(bytes(1_152), failover_address(deaf))
-            lengths.add(len(ways[deaf].waiting))
+            lengths.add(len(queues[deaf].waiting))
             if number % 100 == 0:
                 transport.send(b"%d" % number, failover_address(other.name))
                 await trio.sleep(0.001)
@@ -95,7 +95,7 @@ async def test_a_peer_that_never_reads_has_a_bounded_queue_and_blocks_no_others(
         await until(hears_all)
         assert max(lengths) == tcp.WAITING_MAX
         with trio.fail_after(DEADLINE_S):  # the connection is dropped once the kernel's buffers are full
-            while deaf in ways:
+            while deaf in queues:
                 transport.send(bytes(1_152), failover_address(deaf))
                 await trio.sleep(0.001)
         await listener.aclose()
@@ -116,6 +116,6 @@ async def test_idle_connections_and_connections_that_send_garbage_are_closed(tcp
             raise StopAsyncIteration
         with trio.fail_after(DEADLINE_S):
             assert await silent.receive_some() == b""
-        assert transport._send.__self__.ways == {}
+        assert transport._send.__self__.queues == {}
         await silent.aclose()
         await noisy.aclose()

@@ -96,9 +96,7 @@ def test_everything_is_on_the_page(facts: Overview, size: tuple[float, float]) -
 
 def test_overview_shows_the_measurements() -> None:
     seen = words(shown(FULL))
-    assert {"12,345", "0", "8 of 8", "digest 9c1e77a0", "12:34", "quit", "crashed", "stopped responding"} <= set(
-        seen
-    )
+    assert {"12,345", "0", "8 of 8", "digest 9c1e77a0", "12:34", "quit", "crashed", "froze"} <= set(seen)
     captions = [f"to the next request after {what}" for what in ("a quit", "a crash", "a freeze")]
     assert [seen[seen.index(caption) - 1] for caption in captions] == ["119 ms", "132 ms", "145 ms"]
     assert FULL.banner in seen

@@ -93,8 +93,8 @@ def test_the_banner_takes_the_top_line(room: Any) -> None:
 def test_an_absent_player_is_marked(room: Any) -> None:
     room.deal(2)
     table: Table = with_seat(room.table, 0, replace(room.table.seats[0], away_ms=1_000))
-    assert "offline 0:12, bot at 0:30" in shown(Scene(table, 13_000), 132, 30)
-    assert "offline 0:12" in shown(Scene(table, 13_000), 100, 30)
+    assert "away 0:12, bot at 0:30" in shown(Scene(table, 13_000), 132, 30)
+    assert "away 0:12" in shown(Scene(table, 13_000), 100, 30)
 
 
 def test_the_lobby_shows_seats_and_who_is_ready(room: Any) -> None:

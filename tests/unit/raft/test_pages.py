@@ -18,7 +18,7 @@ def rows(page: str) -> list[list[str]]:
     """Return the cells of each table row on a page, without the header rows."""
     lines = (PAGES / page).read_text(encoding="utf-8").splitlines()
     cells = [[cell.strip() for cell in line.strip("| ").split(" | ")] for line in lines if line.startswith("| ")]
-    return [row for row in cells if row[-1] not in ("held by", "here")]
+    return [row for row in cells if row[-1] != "Tested by"]
 
 
 def names_in(file: str) -> set[str]:

@@ -51,7 +51,7 @@ func apply(command):
 	var player = players[command.from]
 	var cell = (int(player.cell) + step + CELLS) % CELLS
 	if taken.has(cell):
-		return "somebody is there"
+		return "that cell is occupied"
 	player.cell = cell
 	player.steps += 1
 	return "step %d" % player.steps

@@ -46,7 +46,7 @@ func apply(command):
 	var player: Dictionary = players[command.from]
 	var cell := posmod(int(player.cell) + direction, CELLS)
 	if taken.has(cell):
-		return "somebody is there"
+		return "that cell is occupied"
 	player.cell = cell
 	player.steps += 1
 	return "step %d" % player.steps
