@@ -1,4 +1,7 @@
-"""Workarounds for Windows. The game uses only the library's public API, so it cannot share the library's own."""
+"""Workarounds for Windows.
+
+The library has similar helpers, but they are private, and the game uses only the library's public API.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,11 @@ _RETRY_DELAY_S = 0.02
 
 
 def replace_file(source: Path, target: Path) -> None:
-    """Rename `source` to `target`. On Windows, retry briefly while a virus scanner or a reader has either open."""
+    """Rename `source` to `target`, replacing `target` if it exists.
+
+    On Windows, the rename fails while another process, such as a virus scanner, has either file open, so it is
+    retried for about half a second.
+    """
     for _ in range(_REPLACE_RETRIES if sys.platform == "win32" else 0):
         try:
             return os.replace(source, target)
@@ -26,7 +33,10 @@ def replace_file(source: Path, target: Path) -> None:
 
 
 def stdin_is_terminal() -> bool:
-    """Return whether a user can type on the standard input. On Windows, `isatty` is also true for NUL."""
+    """Return True if standard input is an interactive terminal.
+
+    `isatty` alone is not enough, because on Windows it also returns True for the NUL device.
+    """
     if sys.stdin is None or not sys.stdin.isatty():
         return False
     if sys.platform == "win32" and sys.stdin is sys.__stdin__:

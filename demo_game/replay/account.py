@@ -1,4 +1,4 @@
-"""Per-seat statistics computed from a replay: attacks and their odds, reinforcements and territories lost."""
+"""Computes each player's statistics from a replay: attacks, odds, reinforcements and lost territories."""
 
 from __future__ import annotations
 
@@ -14,18 +14,18 @@ from demo_game.table.commands import Accepted
 
 @dataclass(slots=True)
 class SeatStats:
-    """One seat's statistics for a game."""
+    """The statistics of one seat (a human player or a bot) over a whole game."""
 
     reinforcements: list[int] = field(default_factory=list)
     """The number of reinforcement dice earned at the end of each of the seat's turns."""
     best: tuple[int, int] = (0, 0)
-    """The most territories that the seat held at the end of one of its turns, and the round in which it did."""
+    """The seat's peak, as (highest territory count at the end of one of its turns, round of that turn)."""
     attacks: int = 0
     won: int = 0
     expected_wins: float = 0.0
     """The expected number of attacks won: the sum of the win probabilities of all the seat's attacks."""
     lost: dict[int, dict[int, int]] = field(default_factory=dict)
-    """Territories lost, as a mapping from round to attacking seat to count."""
+    """Territories that this seat lost: `lost[round][attacker]` is the number that the attacking seat took."""
 
     @property
     def attack_rate(self) -> float:
@@ -34,7 +34,9 @@ class SeatStats:
 
     @property
     def surprise(self) -> float:
-        """The seat's luck: attacks won minus expected wins, divided by an upper bound on the standard
+        """How lucky the seat's attacks were, roughly in standard deviations. Positive means lucky.
+
+        This is the number of attacks won minus the expected number, divided by an upper bound on the standard
         deviation.
         """
         return (self.won - self.expected_wins) / max(1.0, math.sqrt(self.attacks) / 2)

@@ -1,4 +1,4 @@
-"""Summarizes a replay for the replay list: the players, the result and a mid-game table for the thumbnail."""
+"""Summarizes a replay for the list of replays: its players, its result and a state for the thumbnail."""
 
 from __future__ import annotations
 
@@ -10,10 +10,13 @@ from demo_game.table.table import Table
 
 @dataclass(frozen=True, slots=True)
 class Preview:
-    """The summary of one replay that the replay list shows."""
+    """The summary of one replay, as shown in the list of replays."""
 
     middle: Table
-    """The table halfway through the game, for the thumbnail. The final map is often a single color."""
+    """The game state halfway through the game, from which the thumbnail is drawn.
+
+    The final state would make a poor thumbnail, because the winner often owns the whole map.
+    """
     last: Table
 
     @property

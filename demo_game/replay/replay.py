@@ -1,9 +1,9 @@
-"""The replay file format: the initial table and every log entry after it, which is enough to re-run the game.
+"""The replay file format: the initial game state (a `Table`) and every log entry that follows it.
 
-A file consists of `MAGIC` followed by an encoded `Replay` (see `coding`). It holds a digest of the table after
-every eighth entry and after every phase change, and a hash chain over all of its contents, so `verify` can detect
-and locate any modification. The file is not signed: a forger can recompute all the hashes, and only a comparison
-with another player's file reveals that.
+That is enough to re-run the game. A file consists of `MAGIC` followed by an encoded `Replay` (see `coding`). It
+holds a digest of the game state after every eighth entry and after every phase change, and a hash chain over all
+of its contents, so `verify` can detect and locate any modification. The file is not signed: a forger can recompute
+all the hashes, and only a comparison with another player's file reveals such a forgery.
 """
 
 from __future__ import annotations
@@ -26,12 +26,16 @@ from demo_game.table.table import Table, has_controls
 
 MAGIC: Final = b"Hexhold replay\n"
 VERSION: Final = 2
-"""Version of the file format. Older versions are readable too; version 1 has no `LATER` fields (see `coding`)."""
+"""Version of the file format. Files in older versions can still be read.
+
+Version 1 lacks the fields that were later appended to the stored classes (see `LATER` in `coding`).
+"""
 ENTRIES_MAX: Final = 50_000
 FILE_SIZE_MAX: Final = 16 * 2**20
 DIGEST_EVERY: Final = 8
-"""Interval between digests, in log entries. A digest encodes the whole table, which takes about 50 microseconds.
+"""Number of log entries between two digests of the game state.
 
+Not every entry gets a digest, because computing one encodes the whole state, which takes about 50 microseconds.
 The entries are chosen by log index, so all members pick the same ones.
 """
 DIGEST_SIZE: Final = 16
@@ -48,15 +52,15 @@ class Entry:
     """One command from the replicated log, as every member applied it."""
 
     index: U64
-    """The entry's log index. Gaps between indexes are the library's internal entries."""
+    """The entry's log index. Indexes can skip values, because the library's own entries are not recorded."""
     term: U64
     """The Raft term of the host that appended the entry."""
     time_ms: U64
-    """The entry's cluster time in milliseconds."""
+    """The entry's timestamp in milliseconds, on the clock that the cluster shares (cluster time)."""
     sender: bytes
-    """ID of the authenticated sender, or empty for the host's own commands."""
+    """ID of the authenticated member that sent the command, or empty if the host itself issued it."""
     order: bytes
-    """The encoded order exactly as it was received. Refused orders are recorded too."""
+    """The encoded `Order` (a command and its seat), exactly as received. Refused orders are recorded too."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +70,7 @@ class Claim:
     link: bytes
     """The first 8 bytes of the hash chain up to and including this entry."""
     digest: bytes = b""
-    """The 16-byte digest of the table after this entry, or empty if no digest is due."""
+    """The 16-byte digest of the game state after this entry, or empty if the entry does not get a digest."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,14 +83,14 @@ class Replay:
     is_cut: bool
     """Whether the recording was truncated at a size limit, such as `ENTRIES_MAX`, while the game continued."""
     start: Table
-    """The initial table: the lobby just before the game, or the state at which this member joined."""
+    """The initial game state: the lobby just before the game, or the state when the recording member joined."""
     entries: tuple[Entry, ...]
     claims: tuple[Claim, ...]
-    """The checksums for the initial table, followed by those for each entry."""
+    """The checksums for the initial game state, followed by the checksums for each entry."""
     digest: bytes
-    """The digest of the final table."""
+    """The digest of the final game state."""
     seal: bytes
-    """The final hash of the chain, which covers all the other fields."""
+    """The last hash of the file's hash chain. It covers all the other fields."""
 
     def save(self, path: Path) -> None:
         """Write the replay to `path` atomically, replacing any existing file.
@@ -159,10 +163,10 @@ def _format_error(replay: Replay) -> str | None:
 
 
 def tables(replay: Replay) -> Iterator[tuple[Entry, Table, Reply]]:
-    """Re-run a replay, yielding each entry with the resulting table and the reply.
+    """Re-run a replay, and yield each entry together with the resulting game state and the reply.
 
     Raises:
-        BadReplay: If the rules fail on an entry because the initial table is not a valid game state.
+        BadReplay: If the rules fail on an entry because the replay's initial game state is invalid.
     """
     table = replay.start
     for entry in replay.entries:
@@ -173,15 +177,15 @@ def tables(replay: Replay) -> Iterator[tuple[Entry, Table, Reply]]:
         yield entry, table, reply
 
 
-# Exceptions that the rules may raise on a forged table that passed validation.
+# Exceptions that the game rules may raise when a forged game state has slipped through validation.
 _INVALID_STATE_ERRORS = (ArithmeticError, AssertionError, LookupError, ValueError, struct.error)
 
 
 def digest_untrusted(table: Table) -> bytes:
-    """Return the digest of a table that was computed from an untrusted replay.
+    """Return the digest of a game state that was computed from an untrusted replay.
 
     Raises:
-        BadReplay: If the table contains a number that is too large to encode.
+        BadReplay: If the state contains a number that is too large to encode.
     """
     try:
         return digest_of(table)
@@ -193,17 +197,20 @@ def digest_untrusted(table: Table) -> bytes:
 
 
 def is_digest_due(entry: Entry, before: Table, after: Table) -> bool:
-    """Return True if the replay stores a digest of the table after this entry."""
+    """Return True if a replay stores a digest of the game state that results from this entry."""
     return entry.index % DIGEST_EVERY == 0 or before.phase is not after.phase
 
 
 def start_chain(start: Table) -> bytes:
-    """Return the first hash of the chain, which covers the initial table."""
+    """Return the first hash of a replay's hash chain. It covers the initial game state."""
     return hashlib.sha256(MAGIC + encode(start)).digest()
 
 
 def extend_chain(chain: bytes, entry: Entry, digest: bytes) -> bytes:
-    """Extend the hash chain with an entry and the table's digest, which is empty if none is due."""
+    """Return the next hash of the chain, which covers `entry` and the digest of the resulting state.
+
+    `digest` is empty for entries that do not get a digest.
+    """
     return hashlib.sha256(chain + encode(entry) + digest).digest()
 
 
@@ -218,7 +225,7 @@ class _End:
 def finish_chain(
     chain: bytes, names: tuple[str, ...], digest: bytes, *, is_cut: bool, version: int = VERSION
 ) -> bytes:
-    """Return the replay's seal: the final hash over the chain and the file's remaining fields."""
+    """Return the last hash of the chain (`Replay.seal`), which also covers the file's remaining fields."""
     return hashlib.sha256(chain + encode(_End(version, names, is_cut, digest))).digest()
 
 
@@ -230,14 +237,14 @@ def names_of(table: Table) -> tuple[str, ...]:
 def build_replay(
     start: Table, entries: Sequence[Entry], claims: Sequence[Claim], chain: bytes, last: Table, *, is_cut: bool
 ) -> Replay:
-    """Build a `Replay` from a recording, and compute its final digest and seal.
+    """Build a `Replay` from a recording, and compute its final digest and the last hash of its chain.
 
     Args:
-        start: The table before the first entry.
+        start: The game state before the first entry.
         entries: The recorded entries.
-        claims: The checksums for the initial table and for each entry.
-        chain: The hash chain after the last entry.
-        last: The table after the last entry.
+        claims: The checksums for the initial state and for each entry.
+        chain: The value of the hash chain after the last entry.
+        last: The game state after the last entry.
         is_cut: Whether the recording was truncated.
     """
     names, digest = names_of(last), digest_of(last)

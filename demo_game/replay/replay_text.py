@@ -23,7 +23,7 @@ from demo_game.table.table import Line, LineKind, Phase, Table
 
 
 def transcript(replay: Replay) -> Iterator[str]:
-    """Yield the transcript's lines, each prefixed with the seconds of cluster time since the first entry.
+    """Yield the lines of a replay's transcript, each prefixed with the seconds since the first entry.
 
     Raises:
         BadReplay: If an entry cannot be applied.
@@ -40,13 +40,13 @@ def transcript(replay: Replay) -> Iterator[str]:
 
 
 def lines_of(before: Table, entry: Entry, after: Table, reply: Reply) -> list[str]:
-    """Return the transcript lines for one entry, in chronological order. A refused order produces none."""
+    """Return the transcript lines for one log entry, in chronological order. A refused command has none."""
     if not isinstance(reply, Accepted):
         return []
     try:
         command = decode_order_untrusted(entry.order).command
     except Malformed:
-        return []  # unreachable: a malformed order is never accepted
+        return []  # unreachable, because a command that cannot be decoded is never accepted
     lines = (
         [_describe_battle(before, reply.battle)]
         if reply.battle is not None
@@ -62,7 +62,7 @@ def lines_of(before: Table, entry: Entry, after: Table, reply: Reply) -> list[st
 
 
 def _describe_battle(before: Table, battle: Battle) -> str:
-    """Describe an attack and both rolls. An attack does not change the seats, so names are taken from `before`."""
+    """Describe an attack and both sides' rolls. `before` is the game state that supplies the names."""
     attacker, defender = before.seats[battle.seat].name, before.seats[battle.foe].name
     move = rules.move_text(rules.Attack(battle.source, battle.target))
     how = "beats" if battle.captured else "loses to"
@@ -74,7 +74,10 @@ def _dice(dice: bytes) -> str:
 
 
 def _describe_command(before: Table, command: Command, after: Table) -> list[str]:
-    """Describe a command other than an attack. Most need no text here, because they add their own chat line."""
+    """Return the transcript lines for a command other than an attack.
+
+    Most commands need none, because they add an announcement to the chat, which the transcript includes anyway.
+    """
     match command:
         case Start():
             return ["The game is starting."]
@@ -93,7 +96,10 @@ def _describe_command(before: Table, command: Command, after: Table) -> list[str
 
 
 def new_lines(before: Table, after: Table) -> tuple[Line, ...]:
-    """Return the chat lines that one entry added, allowing for old lines that were dropped at the same time."""
+    """Return the chat lines that one log entry added.
+
+    The chat has a maximum length, so the same entry may also have removed the oldest lines.
+    """
     if before.lines == after.lines:
         return ()
     for count in range(1, len(after.lines)):
@@ -120,7 +126,7 @@ def _where(table: Table) -> str:
 
 
 def has_visible_change(before: Table, after: Table) -> bool:
-    """Return True if an entry made a visible change to the table. Turn timer ticks do not count."""
+    """Return True if two game states differ in a way that players can see. The turn timer is ignored."""
     return _visible_state(before) != _visible_state(after)
 
 

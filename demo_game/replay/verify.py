@@ -1,8 +1,8 @@
 """Verifies a replay by re-running it, and checks whether two replays record the same game.
 
-Verification proves that the file is internally consistent: its hashes match, and its orders produce the recorded
-tables and dice under the rules. It does not prove that the players really gave those orders, because a forger can
-recompute every hash. A forged game does differ from the other players' files, which `compare` detects.
+Verification proves that the file is internally consistent: its hashes match, and its commands produce the recorded
+game states and dice under the rules. It does not prove that the players really sent those commands, because a
+forger can recompute every hash. A forged game does differ from the other players' files, which `compare` detects.
 """
 
 from __future__ import annotations
@@ -36,13 +36,13 @@ class Verification:
     index: int | None
     """Log index of the entry with the problem, or None if no single entry is at fault."""
     table: Table
-    """The final table, or the last valid table before the problem."""
+    """The final game state or, if verification failed, the last valid state before the problem."""
     entries: int
     """Number of entries that were verified successfully."""
     host_changes: int
     """Number of host migrations in the verified entries."""
     digest: bytes
-    """The digest of the final table, or empty if verification failed."""
+    """The digest of the final game state, or empty if verification failed."""
 
     @property
     def is_valid(self) -> bool:
@@ -65,7 +65,7 @@ class Comparison:
     """The result of comparing two replays."""
 
     common: int
-    """Number of entries that are identical in both replays and produce identical tables."""
+    """Number of log entries that are identical in both replays and produce identical game states."""
     problem: str
     """Why the replays are not the same game, or "" if they are."""
 
@@ -124,10 +124,10 @@ def _check_end(replay: Replay, chain: bytes, last: Table) -> None:
 
 
 def compare(one: Replay, other: Replay) -> Comparison:
-    """Compare the entries and resulting tables of two verified replays where their log ranges overlap.
+    """Compare the log entries and resulting game states of two verified replays where they overlap.
 
-    Two replays of the same game can cover different ranges, because one member may have joined later or saved
-    earlier.
+    Two replays of the same game can cover different ranges of the log, because one member may have joined later or
+    saved its replay earlier.
     """
     low = max(each.entries[0].index for each in (one, other))
     high = min(each.entries[-1].index for each in (one, other))

@@ -1,6 +1,7 @@
 """Simulates bot games to measure the win rate of each seat and skill level, for `demo-game sim`.
 
-Seeds are numbered consecutively from a given start, so every result is reproducible.
+The games are numbered consecutively, and each game's random seed is derived from its number, so every result is
+reproducible.
 """
 
 from __future__ import annotations
@@ -30,12 +31,15 @@ class Tally:
     """Number of games that ended by reaching the round limit."""
 
     def share(self, seat: int) -> float:
-        """Return a seat's wins relative to an even split: 1.0 is fair, and 1.6 is the most we accept."""
+        """Return a seat's wins divided by the wins that it would have if all seats won equally often.
+
+        1.0 is perfectly fair. The game counts as balanced as long as no seat exceeds 1.6.
+        """
         return self.by_seat[seat] * len(self.by_seat) / self.games
 
 
 def seed_number(number: int) -> bytes:
-    """Return the seed for the simulated game with this number."""
+    """Return the random seed for the simulated game with this number."""
     return hashlib.sha256(b"hexhold sim %d" % number).digest()
 
 
@@ -78,13 +82,13 @@ def measure(
     """Simulate games and tally the results. Skill levels rotate through the seats from one game to the next.
 
     Args:
-        games: Number of games. Reliable percentages take thousands.
+        games: Number of games. Thousands are needed for reliable percentages.
         size: The map to play on.
         skills: One bot level per seat, for 2 to 8 seats.
-        first: Number of the first seed.
-        extra: Extra starting dice per step in the turn order. None uses `rules.compensation`.
+        first: Number of the first game, which determines the random seeds.
+        extra: How many more starting dice each seat gets than the seat before it. None uses `rules.compensation`.
         rounds: The round limit.
-        with_newcomer: Give the first seat to the `newcomer` strategy, like the human in a solo game.
+        with_newcomer: Give the first seat to the `newcomer` strategy, which models the human in a solo game.
     """
     players = len(skills)
     by_seat, by_skill = [0] * players, dict.fromkeys(sorted(set(skills)), 0)

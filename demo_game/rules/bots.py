@@ -1,7 +1,8 @@
-"""The three bot levels. Each is a pure function of the position and costs a few hundred additions per move.
+"""The easy, medium and hard bots.
 
-A first-time player beats the easy bot and loses to the hard one; see `demo-game sim --newcomer`. Probabilities are
-integers out of 10,000, because floating-point results can differ between computers.
+Each bot is a pure function of the position and needs only a few hundred additions to choose a move. A first-time
+player beats the easy bot and loses to the hard one; see `demo-game sim --newcomer`. Probabilities are integers out
+of 10,000, because floating-point results can differ between computers.
 """
 
 from __future__ import annotations
@@ -14,7 +15,10 @@ from demo_game.rules.rules import DICE_MAX, Attack, EndTurn, Move, Position
 
 CERTAIN = 10_000
 EASY_ATTACKS_MAX = 3
-"""Attacks per turn for the easy bot. With four, it would win half of its games against first-time players."""
+"""Maximum number of attacks that the easy bot makes per turn.
+
+If it made four, it would win half of its games against first-time players, which is too strong.
+"""
 
 
 class Skill(IntEnum):
@@ -36,9 +40,9 @@ def decide(position: Position, skill: Skill) -> Move:
 
 @lru_cache(maxsize=1)
 def _chances() -> tuple[tuple[int, ...], ...]:
-    """Return a table whose `[a][d]` is the probability (out of 10,000) that `a` dice roll higher than `d` dice.
+    """Return a lookup table of the probabilities, out of 10,000, that an attack succeeds.
 
-    Both indexes run from 0 to 8.
+    Entry `[a][d]` is the probability that `a` dice roll a higher sum than `d` dice. Both indexes run from 0 to 8.
     """
     ways = [[1]]  # ways[n][s] is the number of ways to roll the sum s with n dice
     for count in range(1, DICE_MAX + 1):
@@ -61,14 +65,15 @@ def chance(attack: int, defence: int) -> int:
 
 
 def _easy(position: Position) -> Move:
-    """Choose the attack with the best odds if they exceed 45%, up to three attacks per turn."""
+    """Choose the easy bot's move: the attack with the best odds above 45%, at most three times per turn."""
     return EndTurn() if position.attacks >= EASY_ATTACKS_MAX else _greedy(position, floor=4_500, full_bonus=0)
 
 
 def _greedy(position: Position, floor: int, full_bonus: int) -> Move:
-    """Choose the attack with the best odds above `floor`, or end the turn.
+    """Choose the attack with the best odds, or end the turn if no attack's odds exceed `floor`.
 
-    A full stack gets `full_bonus` added to its odds, because it cannot grow by waiting.
+    An attack from a territory that holds the maximum number of dice gets `full_bonus` added to its odds, because
+    that territory cannot gain more dice by waiting.
     """
     best, best_score = None, floor
     for attack in rules.attacks(position):
@@ -80,7 +85,10 @@ def _greedy(position: Position, floor: int, full_bonus: int) -> Move:
 
 
 def _hard(position: Position) -> Move:
-    """Choose the attack with the best expected value: the income gained, minus the risk of a counterattack."""
+    """Choose the hard bot's move: the attack with the best expected value, if any is worthwhile.
+
+    The value weighs the reinforcements that the attack would gain against the risk of a counterattack.
+    """
     best, best_worth = None, 0
     view = _Analysis(position)
     for attack in rules.attacks(position):
@@ -91,7 +99,10 @@ def _hard(position: Position) -> Move:
 
 
 class _Analysis:
-    """The hard bot's analysis of a position. Regions are labeled once, so that scoring each attack is cheap."""
+    """The hard bot's analysis of a position.
+
+    Each player's connected groups of territories are computed once up front, so that scoring an attack is cheap.
+    """
 
     def __init__(self, position: Position) -> None:
         self.position = position
@@ -106,7 +117,7 @@ class _Analysis:
         self.income = [rules.income(position, seat) for seat in range(position.players)]
 
     def expected_value(self, attack: Attack) -> int:
-        """Return an attack's expected value, in hundredths of a die per turn, scaled by 10,000."""
+        """Return an attack's expected value. The unit is 1/100 of a reinforcement die per turn, times 10,000."""
         position, seat = self.position, self.position.seat
         own, foe_dice = position.dice[attack.source], position.dice[attack.target]
         odds = chance(own, foe_dice)
@@ -120,14 +131,17 @@ class _Analysis:
         if position.owners.count(foe) == 1:
             gain += 120
         if own == DICE_MAX:
-            gain += 60  # a full stack cannot grow by waiting
+            gain += 60  # this territory is full, so it cannot gain more dice by waiting
         won = gain - self.exposure(attack.target, own - 1, {attack.source})
         lost = -12 * (own - 1)
         left_open = self.exposure(attack.source, 1, {attack.target}) - self.exposure(attack.source, own, set())
         return odds * won + (CERTAIN - odds) * lost - CERTAIN * max(0, left_open) // 2
 
     def exposure(self, territory: int, dice: int, without: set[int]) -> int:
-        """Return the risk of losing a territory to its strongest enemy neighbor, weighted by the dice at stake."""
+        """Return the risk of losing a territory to its strongest enemy neighbor, weighted by the dice at stake.
+
+        `dice` is the number of dice assumed to be on the territory. Neighbors in `without` are ignored.
+        """
         position = self.position
         foes = [
             position.dice[t]

@@ -36,7 +36,10 @@ _Coder = tuple[_Write, _Read]
 
 _COUNT = struct.Struct(">H")
 _EXTENSION_MARKER = 0xFF
-"""Marks an encoding that includes the `LATER` fields. The short encoding of such a class never starts with it."""
+"""First byte of an encoding that includes the fields appended to a class later (see `LATER`).
+
+An encoding of the same class without those fields never starts with this byte.
+"""
 
 
 class Malformed(ValueError):
@@ -80,7 +83,7 @@ def decode_untrusted(kind: type[T], data: bytes) -> T:
 
 
 def _coder_of(kind: Any) -> _Coder:
-    return _coder(kind)  # passed as Any because mypy does not treat classes as hashable
+    return _coder(kind)  # `kind` is typed as Any because mypy does not accept a class as a hashable cache key.
 
 
 @cache

@@ -37,14 +37,19 @@ RING: Final = Size("ring", 30, 21, 32)
 CONTINENTS: Final = Size("continents", 30, 21, 36)
 ISLANDS: Final = Size("islands", 30, 21, 32)
 SIZES: Final = (SMALL, STANDARD, LARGE, RING, CONTINENTS, ISLANDS)
-"""All map types. The game state refers to a map by its index here, so append only and never reorder."""
+"""All map types. The game state refers to a type by its index here, so only ever append to this tuple."""
 
 _CELLS_MIN, _CELLS_MAX = 6, 13
-"""Territory size limits, in cells. Each territory grows to a random size from 9 to the maximum, and is discarded
-if it gets stuck below the minimum.
+"""Minimum and maximum size of a territory, in cells.
+
+Each territory grows toward a random size between 9 and the maximum. It is discarded if it runs out of free cells
+before it reaches the minimum.
 """
 _OVAL, _LAKE = 112, 26
-"""Maximum distance of land from the map's center, and the minimum on the ring map, in `_off_centre` units."""
+"""Limits on a land cell's distance from the center of the map, as measured by `_off_centre`.
+
+`_OVAL` is the maximum on every map. `_LAKE` is the minimum on the ring map, which has a lake in the middle.
+"""
 _ISLAND_LAYOUTS: Final[dict[str, tuple[tuple[tuple[int, int], ...], ...]]] = {
     "continents": (((25, 50), (75, 50)), ((25, 36), (75, 64)), ((25, 64), (75, 36))),
     "islands": (
@@ -52,9 +57,12 @@ _ISLAND_LAYOUTS: Final[dict[str, tuple[tuple[tuple[int, int], ...], ...]]] = {
         ((18, 28), (26, 74), (50, 22), (58, 80), (82, 50)),
     ),
 }
-"""Island center positions for each map type, in percent of width and height. One layout is picked at random."""
+"""The possible island layouts for each map type, of which one is picked at random.
+
+A layout lists the center of each island, in percent of the map's width and height.
+"""
 _CHANNEL = 15
-"""Width of the sea between two islands, in eighths of a hex."""
+"""Width of the sea between two islands, in eighths of a cell's width."""
 _BRIDGES_MAX = {"continents": 3, "islands": 1}
 """Maximum number of bridges between any two islands, by map type."""
 _DIRECTIONS = ((0, -1), (0, 1), (-1, -1), (-1, 0), (1, -1), (1, 0))
@@ -82,7 +90,7 @@ class _Island:
 
     open_cells: set[int]
     middle: tuple[int, int]
-    """The island's center in half columns and half rows, the units that `_off_centre` expects."""
+    """The island's center as (x, y), measured in half cells, which is the unit that `_off_centre` expects."""
     start: int
     """The cell from which the island's first territory grows."""
     territories: int
@@ -117,7 +125,10 @@ def grow(seed: bytes, size: Size) -> Land:
 
 
 def _attempt(draws: Draws, size: Size) -> list[int] | None:
-    """Try to grow all territories. Return None if an island runs out of room; most first attempts succeed."""
+    """Try to grow all territories, and return the territory that each grid cell belongs to.
+
+    Returns None if an island runs out of free cells. The first attempt usually succeeds.
+    """
     around = [tuple(adjacent(size, cell)) for cell in range(size.width * size.height)]
     cells = [SEA] * len(around)
     territory = 0
@@ -133,7 +144,7 @@ def _attempt(draws: Draws, size: Size) -> list[int] | None:
             grown = _territory(draws, around, open_cells, start)
             open_cells.difference_update(grown)
             if len(grown) < _CELLS_MIN:
-                continue  # too small to display its dice, so these cells become a lake
+                continue  # the territory is too small to display its dice, so its cells become a lake
             for cell in grown:
                 cells[cell] = territory
                 shore.extend(around[cell])
@@ -142,7 +153,10 @@ def _attempt(draws: Draws, size: Size) -> list[int] | None:
 
 
 def _islands(draws: Draws, size: Size) -> list[_Island]:
-    """Return the areas in which land may grow. The plain oval maps consume no random numbers here."""
+    """Return the areas of the grid in which land may grow.
+
+    The small, standard and large maps have a single oval area, and draw no random numbers here.
+    """
     inside = [cell for cell in range(size.width * size.height) if _off_centre(size, cell) <= _OVAL]
     middle, centre = (size.width - 1, size.height - 1), size.height // 2 * size.width + size.width // 2
     if size.name == "ring":
@@ -169,14 +183,15 @@ def _islands(draws: Draws, size: Size) -> list[_Island]:
 
 
 def _nearest(size: Size, cell: int, middles: list[tuple[int, int]]) -> int:
-    """Return the index of the island that a cell belongs to, or -1 if the cell is in a channel between islands."""
+    """Return the index of the island that a cell belongs to, or -1 if the cell lies between islands."""
     x, y = _spot(*reversed(divmod(cell, size.width)))
     spots = [_spot(column, row) for column, row in middles]
     squares = [(x - a) ** 2 + (y - b) ** 2 for a, b in spots]
     nearest = squares.index(min(squares))
     for other, square in enumerate(squares):
-        # A cell's distance from the perpendicular bisector of two island centers is the difference of its squared
-        # distances to them, divided by twice the distance between them. Compare squares to avoid a square root.
+        # The sea between two islands follows the perpendicular bisector of their centers. A cell's distance from
+        # that line is the difference of its squared distances to the two centers, divided by twice the distance
+        # between the centers. Both sides of the comparison are squared to avoid a square root.
         apart = sum((p - q) ** 2 for p, q in zip(spots[nearest], spots[other], strict=True))
         if other != nearest and (square - squares[nearest]) ** 2 < _CHANNEL**2 * apart:
             return -1
@@ -184,7 +199,7 @@ def _nearest(size: Size, cell: int, middles: list[tuple[int, int]]) -> int:
 
 
 def _spot(column: int, row: int) -> tuple[int, int]:
-    """Return the coordinates of a cell's center, in eighths of a hex width. Rows are 7 units apart."""
+    """Return the (x, y) of a cell's center, in units that make a cell 8 wide and rows 7 apart."""
     return 8 * column + 4 * (row % 2), 7 * row
 
 
@@ -206,8 +221,9 @@ def _territory(draws: Draws, around: list[tuple[int, ...]], open_cells: set[int]
         edge = [cell for own in grown for cell in around[own] if cell in open_cells and cell not in grown]
         if not edge:
             break
-        # A cell appears in `edge` once for each cell of the territory that it touches, which already favors
-        # compact shapes. Taking the better of two random picks strengthens that bias.
+        # A cell appears in `edge` once for each cell of the territory that it touches, so a random pick already
+        # favors compact shapes. Picking two cells and keeping the one that appears more often strengthens that
+        # bias.
         picks = [edge[draws.below(len(edge))] for _ in range(2)]
         grown.append(max(picks, key=edge.count))
     return grown
@@ -216,7 +232,8 @@ def _territory(draws: Draws, around: list[tuple[int, ...]], open_cells: set[int]
 def _off_centre(size: Size, cell: int, middle: tuple[int, int] | None = None) -> int:
     """Return a cell's squared distance from the center, scaled so that the edge of the map is about 100.
 
-    Limiting this value confines land to an oval. Land that reached the corners would look like a box.
+    Land may grow only where this value is below a limit, which gives the land an oval outline. Land that filled
+    the corners of the grid would look like a box.
     """
     row, column = divmod(cell, size.width)
     x, y = middle or (size.width - 1, size.height - 1)
@@ -274,7 +291,7 @@ def _reachable(borders: list[set[int]], start: int) -> set[int]:
 
 
 def _bridges(size: Size, cells: list[int], borders: list[set[int]]) -> list[tuple[int, ...]]:
-    """Return a few widely spaced bridges for each pair of islands that are close to each other."""
+    """Choose the bridges: a few widely spaced ones between each pair of nearby islands."""
     island = [min(_reachable(borders, territory)) for territory in range(size.territories)]
     found: dict[tuple[int, int], list[tuple[int, ...]]] = {}
     for start, here in enumerate(cells):

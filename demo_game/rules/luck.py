@@ -1,10 +1,10 @@
 """Deterministic dice rolls that cannot be rerolled.
 
-Each random value is a hash of the seed and a key, (purpose, turn, k, j). Because there is no stateful generator, a
-command that is retried, refused or reordered cannot shift later rolls, and a new host computes the same rolls as
-the old one.
+Each random value is a hash of the game's seed and a key that identifies the value: its purpose, the turn and two
+counters, `k` and `j`. Because there is no stateful generator, a command that is retried, refused or reordered
+cannot shift later rolls, and a new host computes the same rolls as the old one.
 
-The seed comes from a commit-reveal scheme: every player commits to the hash of a nonce before any nonce is
+The seed comes from a commit-reveal scheme: every player publishes the hash of a nonce before any nonce is
 revealed, so no player can choose the seed. Every member holds the seed, so a modified client can predict rolls,
 but it cannot change them.
 """
@@ -20,17 +20,23 @@ NONCE_HASH_SIZE = 32
 SEAL_SIZE = 4
 
 _FAIR_BYTES = 252
-"""Bytes at or above this value are rejected to avoid modulo bias: it is the largest multiple of 6 below 256."""
+"""Random bytes at or above this value are skipped when rolling dice, to avoid modulo bias.
+
+252 is the largest multiple of 6 below 256.
+"""
 
 
 def draw(seed: bytes, purpose: str, turn: int, k: int, j: int = 0) -> bytes:
-    """Return 32 pseudorandom bytes determined by the seed and the key (purpose, turn, k, j)."""
+    """Return 32 pseudorandom bytes that depend only on the arguments.
+
+    `purpose`, `turn` and the counters `k` and `j` distinguish the different random values within one game.
+    """
     key = b"%s\0%d\0%d\0%d" % (purpose.encode(), turn, k, j)
     return hashlib.sha256(seed + key).digest()
 
 
 def roll(seed: bytes, purpose: str, turn: int, k: int, count: int) -> bytes:
-    """Roll `count` dice (1 to 8) and return their faces, one byte of 1 to 6 each."""
+    """Roll `count` dice (1 to 8) and return one byte per die, with a value from 1 to 6."""
     faces = bytearray()
     j = 0
     while len(faces) < count:
@@ -54,15 +60,19 @@ def shuffled(items: list[int], seed: bytes, purpose: str) -> list[int]:
 
 
 def seal(seed: bytes, turn: int, attack: int) -> bytes:
-    """Return the seal: a 4-byte fingerprint of the next attack's roll that does not reveal the dice.
+    """Return a 4-byte fingerprint (the "seal") of the next attack's roll that does not reveal the dice.
 
-    The game displays the seal before and after a host migration. Equal seals show that the dice were not rerolled.
+    The game displays the fingerprint before and after a host migration. If the two are equal, players can see that
+    the dice were not rerolled.
     """
     return hashlib.sha256(b"hexhold seal" + draw(seed, "attack", turn, attack)).digest()[:SEAL_SIZE]
 
 
 def nonce_hash(nonce: bytes, member: bytes, number: int) -> bytes:
-    """Return the commitment to a nonce. The hash includes the seat, so another seat cannot copy the commitment."""
+    """Return the hash that a player publishes to commit to a nonce before revealing it.
+
+    The hash also covers the player's member ID and seat number, so another player cannot reuse it.
+    """
     return hashlib.sha256(b"hexhold nonce" + member + bytes([number]) + nonce).digest()
 
 
@@ -73,8 +83,9 @@ def seed_of(nonces: list[bytes], game: int) -> bytes:
 
 @dataclass(slots=True)
 class Draws:
-    """A sequential random number generator, for the map and the deal, which are computed from the seed in one
-    pass.
+    """A pseudorandom number generator that returns one value after another from a seed.
+
+    It is used for the map and the starting position, which are each computed in a single pass.
     """
 
     seed: bytes

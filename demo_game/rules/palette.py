@@ -1,7 +1,7 @@
-"""Interface colors and the colors and glyphs of the eight seats, shared by the window and the terminal.
+"""The interface colors and each seat's color and symbol, shared by the window and the terminal.
 
-The seat colors stay distinguishable under the three common kinds of color blindness. Some look alike in grayscale,
-so a seat's color is always shown together with its glyph.
+The eight seat colors stay distinguishable under the three common kinds of color blindness. Some look alike in
+grayscale, so a seat's color is always shown together with its symbol (glyph).
 """
 
 from __future__ import annotations
@@ -34,14 +34,17 @@ AMBER: Final[Colour] = (240, 190, 80)
 GREEN: Final[Colour] = (90, 210, 140)
 RED: Final[Colour] = (240, 90, 80)
 LEAF: Final[Colour] = (28, 110, 78)
-"""Background of primary buttons. White text on it has a contrast ratio of 4.5:1, even when highlighted."""
+"""Background color of primary buttons.
+
+White text on this color has a contrast ratio of 4.5:1, even while the button is highlighted.
+"""
 FAULT: Final[Colour] = (96, 34, 34)
-"""Background of error messages, for use with the `TEXT` color."""
+"""Background color of error messages, whose text is drawn in the `TEXT` color."""
 WHITE: Final[Colour] = (255, 255, 255)
 
 
 def shaded(colour: Colour, percent: int) -> Colour:
-    """Return a darkened color: 100 percent leaves it unchanged, and 0 gives black."""
+    """Return a darker shade of a color. A `percent` of 100 leaves the color unchanged, and 0 gives black."""
     red, green, blue = (part * percent // 100 for part in colour)
     return red, green, blue
 

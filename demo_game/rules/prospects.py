@@ -1,6 +1,6 @@
-"""Detects when a player is certain to win or has almost no chance left, so that long endgames can be cut short.
+"""Detects that a player is certain to win or has almost no chance, so long endgames can be cut short.
 
-Both thresholds were tuned with bot games. docs/explanation/hexhold.md describes them.
+The thresholds for both checks were tuned with simulated bot games. docs/explanation/hexhold.md describes them.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from demo_game.rules import rules
 from demo_game.rules.rules import Position
 
 _ROUND_MIN = 3
-"""The first round in which a position can count as hopeless. Before that, too much can still change."""
+"""The first round in which a player's position can count as hopeless. Earlier rounds are too volatile."""
 
 
 def certain_winner(position: Position) -> int:

@@ -42,9 +42,10 @@ _COMPENSATION: Final[dict[tuple[str, int], int]] = {
     ("islands", 3): 1,
     ("large", 4): 1,
 }
-"""Extra starting dice per step in the turn order, by map and player count, to offset the first-move advantage.
+"""How many more starting dice each seat gets than the seat before it, by map type and player count.
 
-The values were measured with `demo-game sim`; see docs/explanation/hexhold.md.
+The extra dice offset the advantage of moving first. The values were measured with `demo-game sim`; see
+docs/explanation/hexhold.md.
 """
 
 
@@ -88,8 +89,10 @@ class Outcome:
 
     winner: U8
     reason: str
-    """`conquest` (all other players are eliminated), `rounds` (round limit) or `surrender` (the others gave
-    up).
+    """Why the game ended.
+
+    `conquest` means that all other players were eliminated, `rounds` that the round limit was reached, and
+    `surrender` that the other players gave up.
     """
 
 
@@ -113,12 +116,12 @@ class Position:
     stock: bytes
     """Each seat's reserve: reinforcement dice that did not fit on its territories."""
     turn: U16 = 0
-    """Number of turns played so far. Part of the key of every dice roll."""
+    """Number of turns played so far. It is hashed into every dice roll, so each turn gets different rolls."""
     round: U8 = 1
     seat: U8 = 0
     """The seat whose turn it is."""
     attacks: U16 = 0
-    """Number of attacks made in the current turn. Part of the key of every attack roll."""
+    """Number of attacks made in the current turn. It is hashed into each attack's rolls, so they differ."""
     outcome: Outcome | None = None
 
     @property
@@ -133,7 +136,10 @@ class Position:
 
 
 def compensation(size: Size, players: int) -> int:
-    """Return the first-move compensation c: seat k (counted from 0) starts with c * k extra dice."""
+    """Return how many more starting dice each seat gets than the seat before it in the turn order.
+
+    The extra dice offset the advantage of moving first.
+    """
     return _COMPENSATION.get((size.name, players), 0)
 
 
@@ -224,7 +230,11 @@ def play(position: Position, move: Move) -> tuple[Position, Battle | None]:
 
 
 def _attack(position: Position, move: Attack) -> tuple[Position, Battle]:
-    """Resolve an attack. All attacking dice but one move into the target on a win, and are lost otherwise."""
+    """Roll the dice for an attack, and return the new position and the battle.
+
+    One die stays on the attacking territory. The other attacking dice move to the target if the attack succeeds,
+    and are lost if it fails.
+    """
     key = (position.turn, position.attacks)
     attack = luck.roll(position.seed, "attack", *key, position.dice[move.source])
     defence = luck.roll(position.seed, "defence", *key, position.dice[move.target])
@@ -245,7 +255,10 @@ def _attack(position: Position, move: Attack) -> tuple[Position, Battle]:
 
 
 def _end_turn(position: Position) -> Position:
-    """Place reinforcements and pass the turn to the next surviving seat. Wrapping around starts a new round."""
+    """Place reinforcements and pass the turn to the next surviving seat.
+
+    A new round starts when the turn passes from the last seat back to the first.
+    """
     dice, stock = reinforced(position)
     seat, round_ = position.seat, position.round
     while True:
@@ -261,9 +274,9 @@ def _end_turn(position: Position) -> Position:
 
 
 def reinforced(position: Position) -> tuple[bytes, bytes]:
-    """Return the dice and reserves after the current seat has placed its reinforcements.
+    """Return the new `dice` and `stock` of a position after the current seat has been reinforced.
 
-    Each die is placed on one of the seat's territories, chosen at random from those with fewer than 8 dice.
+    Each new die is placed on one of the seat's territories, chosen at random from those with fewer than 8 dice.
     """
     seat = position.seat
     dice, stock = bytearray(position.dice), bytearray(position.stock)
@@ -281,7 +294,7 @@ def reinforced(position: Position) -> tuple[bytes, bytes]:
 
 
 def income(position: Position, seat: int) -> int:
-    """Return the number of dice a seat earns per turn, which is the size of its largest connected region."""
+    """Return how many dice a seat earns per turn: one per territory in its largest connected region."""
     return max((len(region) for region in regions(position, seat)), default=0)
 
 
@@ -305,7 +318,7 @@ def regions(position: Position, seat: int) -> list[list[int]]:
 
 
 def ranking(position: Position) -> list[int]:
-    """Return the seats from best to worst: by territories, then by dice, with ties going to the later seat."""
+    """Return the seats from best to worst, by territory count and then dice count. Later seats win ties."""
 
     def worth(seat: int) -> tuple[int, int, int]:
         dice = sum(d for d, owner in zip(position.dice, position.owners, strict=True) if owner == seat)
@@ -359,9 +372,7 @@ def position_text(position: Position) -> str:
 
 
 def parse_position(text: str) -> Position:
-    """Parse a position in the notation of `position_text`. Raises ValueError if the text is not a valid
-    position.
-    """
+    """Parse a position in the notation of `position_text`. Raises ValueError if the text is invalid."""
     match = _POSITION.fullmatch(text)
     if match is None:
         raise ValueError("the line is not a position in Hexhold notation")

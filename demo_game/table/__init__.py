@@ -1,1 +1,1 @@
-"""The table (the lobby and game state as one immutable value) and the state machine that replicates it."""
+"""The lobby and game state as one immutable value, the `Table`, and the state machine that updates it."""

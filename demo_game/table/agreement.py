@@ -1,7 +1,8 @@
 """Shows players that all replicas agree, by exchanging state digests taken at the same log indexes.
 
 The library runs its own digest check and emits `StateDiverged` on a mismatch. This module only feeds the display,
-for example `9c1e77a0 on 3 of 3`. Digests are sent as unreliable messages once a second, so a lost one is harmless.
+where `9c1e77a0 on 3 of 3` means that all three members have that digest. Digests are sent as unreliable messages.
+A lost message is harmless, because another follows a second later.
 """
 
 from __future__ import annotations
@@ -14,12 +15,15 @@ from demo_game.table.machine import DIGEST_EVERY, Applied, Observer, digest_of
 KIND = b"d"
 """First byte of a digest message, which distinguishes it from other unreliable messages."""
 DIGESTS_KEPT = 16
-"""Number of local digests to keep. A member that lags further behind is not counted until it catches up."""
+"""Number of this member's recent digests that are kept for comparison with other members' digests.
+
+A member that lags behind the oldest kept digest is left out of the comparison until it catches up.
+"""
 DIGEST_BYTES_SHOWN = 4
 """Number of digest bytes that are displayed."""
 BROADCAST_INTERVAL_S = 1.0
 FRESH_S = 4.0
-"""A member is left out of the count if its latest digest message is older than this many seconds."""
+"""Maximum age, in seconds, of another member's digest. An older digest is left out of the comparison."""
 _BODY = struct.Struct(">cQ16s")
 
 
@@ -39,7 +43,10 @@ class Agreement(Observer):
             self.record(entry.context.index, digest_of(entry.after))
 
     def record(self, index: int, digest: bytes) -> None:
-        """Record the local digest at a log index. May be called from a different thread than the other methods."""
+        """Record this member's state digest at a log index.
+
+        This method may be called from a different thread than the other methods.
+        """
         self._own.append((index, digest))
 
     def outgoing_message(self) -> bytes | None:
@@ -53,9 +60,10 @@ class Agreement(Observer):
             self._others[member] = (now, index, digest)
 
     def summary(self, now: float) -> tuple[str, int, int]:
-        """Return the latest comparable digest (8 hex digits), how many members agree, and how many were compared.
+        """Return (digest, number of members that agree, number of members compared).
 
-        Both counts include this member. Returns ("", 0, 0) until the first digest is taken.
+        The digest is the newest one that could be compared, shortened to 8 hex digits. Both counts include this
+        member. Returns ("", 0, 0) until this member has computed its first digest.
         """
         own = dict(tuple(self._own))
         if not own:
@@ -68,6 +76,9 @@ class Agreement(Observer):
         return own[index][:DIGEST_BYTES_SHOWN].hex(), agree, 1 + len(compared)
 
     def summary_text(self, now: float) -> str:
-        """Format the result for display, as in `9c1e77a0 on 3 of 3`, or return "" if there is no digest yet."""
+        """Return the summary for display, or "" if there is no digest yet.
+
+        For example, `9c1e77a0 on 3 of 3` means that all three members that were compared agree on the state.
+        """
         digest, agree, count = self.summary(now)
         return f"{digest} on {agree} of {count}" if digest else ""

@@ -45,14 +45,17 @@ class Leave:
 
 @dataclass(frozen=True, slots=True)
 class Ready:
-    """Command to mark the sender as ready and commit to a nonce by its hash. An empty hash means not ready."""
+    """Command to mark the sender as ready, or as not ready if `nonce_hash` is empty.
+
+    `nonce_hash` is the hash of a secret nonce, which the player reveals later to help seed the dice.
+    """
 
     nonce_hash: bytes
 
 
 @dataclass(frozen=True, slots=True)
 class Reveal:
-    """Command that reveals the nonce that the sender committed to with `Ready`."""
+    """Command to reveal the sender's nonce for the dice seed, whose hash was sent earlier with `Ready`."""
 
     nonce: bytes
 
@@ -88,7 +91,7 @@ class RemoveBot:
 
 @dataclass(frozen=True, slots=True)
 class Start:
-    """Command to start the game. The players then reveal their nonces, and the map is dealt."""
+    """Command to start the game. The players then reveal the nonces that seed the dice and the map."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,8 +114,9 @@ class EndTurn:
 
 @dataclass(frozen=True, slots=True)
 class Timeout:
-    """Host command: the turn timer expired. `epoch` must match the timer's, so a former host's timeout is
-    refused.
+    """Command with which the host reports that the turn timer has expired.
+
+    `epoch` must equal `Clock.epoch`, which changes with each new host, so a former host's timeout is refused.
     """
 
     turn: U32
@@ -121,7 +125,7 @@ class Timeout:
 
 @dataclass(frozen=True, slots=True)
 class Tick:
-    """Host command that commits the time used so far in this turn, in milliseconds."""
+    """Command with which the host records how many milliseconds of the current turn have been used."""
 
     turn: U32
     epoch: U32
@@ -130,14 +134,18 @@ class Tick:
 
 @dataclass(frozen=True, slots=True)
 class Away:
-    """Host command that marks a member as disconnected."""
+    """Command with which the host marks a member as disconnected."""
 
     member: bytes
 
 
 @dataclass(frozen=True, slots=True)
 class Back:
-    """Command that marks a member as reconnected. The host names the member; a player leaves `member` empty."""
+    """Command to mark a member as reconnected.
+
+    When the host sends this command, `member` is the ID of the reconnected member. Players who send it about
+    themselves leave `member` empty.
+    """
 
     member: bytes
 
@@ -161,14 +169,17 @@ class Rematch:
 
 @dataclass(frozen=True, slots=True)
 class HostChanged:
-    """Host command that records which member is the host. Every new host sends it first."""
+    """Command that records which member is the host. It is the first command that every new host sends."""
 
     member: bytes
 
 
 @dataclass(frozen=True, slots=True)
 class GiveUp:
-    """Host command, sent instead of a bot's move: the bots concede because one player is certain to win."""
+    """Command with which the host makes the bots concede, because one player is certain to win.
+
+    The host sends it in place of a bot's move.
+    """
 
     turn: U32
     step: U16
@@ -198,9 +209,9 @@ Command = (
 )
 
 VERSION: Final = 2
-"""Version of the rules; see `failover.StateMachine`.
+"""Version of the game rules, which the state machine reports as its `failover.StateMachine.version`.
 
-Version 1 has only two maps, bots that never concede, and no `Table.opened_by`.
+In version 1, there are only two maps, bots never concede, and `Table.opened_by` is not recorded.
 """
 
 
@@ -211,12 +222,15 @@ def min_version(command: Command) -> int:
 
 
 _KINDS: tuple[type[Command], ...] = Command.__args__
-"""All command types. A command's first byte is its index here, so append only and never reorder."""
+"""All command types. A command is encoded by its index here, so only ever append new types."""
 
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """A command together with the seat that issues it: seat `number` of the sending member."""
+    """A command together with the seat that it is sent for.
+
+    One member can play several seats, and `number` selects one of them. `serial` only makes each order unique.
+    """
 
     command: Command
     number: int = 0
@@ -262,8 +276,8 @@ class Accepted:
 class Refused:
     """Reply to a command that was rejected and changed nothing. `reason` is shown to the player.
 
-    The library keeps replies in its replicated state to deduplicate retries, so a reason must be identical in
-    every version.
+    The library keeps replies in its replicated state to deduplicate retries. The wording of a reason must
+    therefore be the same in every version of the game, or replicas would diverge.
     """
 
     reason: str

@@ -1,7 +1,8 @@
-"""Handlers for the commands other than moves: seats, options, seed nonces, chat and rematches.
+"""Handlers for all commands except moves: seating, options, seeding the dice, chat and rematches.
 
 The lobby is replicated like the game, so it survives a host migration. Any seated player may change options and
-start the game. Only the player who created the table may kick others, or the host while that player is absent.
+start the game. Only the player who created the table may kick others. While that player is absent, the host may do
+so instead.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ from demo_game.table.table import (
 CHAT_LINE_MS = 2_000
 """Sustained chat rate limit: each seat may send one message per this many milliseconds."""
 CHAT_BURST_MS = 8_000
-"""How far a seat may run ahead of the sustained chat rate. This allows a burst of five messages."""
+"""Burst allowance of the chat rate limiter, in milliseconds. It lets a player send five messages at once."""
 
 
 def require_seat(table: Table, sender: bytes, number: int) -> int:
@@ -54,7 +55,7 @@ def require_lobby(table: Table) -> None:
 
 
 def join(table: Table, command: Join, sender: bytes, number: int, now_ms: int) -> Table:
-    """Seat the sender. If the sender already has a seat, only mark its player as present again."""
+    """Give the sender a seat or, if the sender already has one, mark that seat's player as present again."""
     place = table.seat_of(sender, number)
     if place >= 0:
         seat = table.seats[place]
@@ -122,7 +123,7 @@ def _without(table: Table, place: int) -> Table:
 
 
 def set_option(table: Table, command: SetOption) -> Table:
-    """Change an option and clear every player's ready state, since they agreed to different settings."""
+    """Change a game option, and mark all players as not ready because they had agreed to the old options."""
     require_lobby(table)
     return replace(table, options=_changed(table, command), seats=tuple(_unready(s) for s in table.seats))
 
@@ -163,7 +164,7 @@ def remove_bot(table: Table, command: RemoveBot) -> Table:
 
 
 def ready(table: Table, command: Ready, place: int) -> Table:
-    """Mark a seat as ready by storing its nonce hash, or as not ready if the hash is empty."""
+    """Mark a seat as ready and store the hash of its nonce, or mark it as not ready if the hash is empty."""
     require_lobby(table)
     if len(command.nonce_hash) not in (0, luck.NONCE_HASH_SIZE):
         raise Refusal("the nonce commitment is not a valid hash")
@@ -171,7 +172,7 @@ def ready(table: Table, command: Ready, place: int) -> Table:
 
 
 def start(table: Table, now_ms: int) -> Table:
-    """Begin the phase in which players reveal their nonces.
+    """Start a game by entering the phase in which players reveal the nonces that seed the dice.
 
     Disconnected players need not be ready: a bot plays for them until they reconnect.
     """
@@ -187,7 +188,7 @@ def start(table: Table, now_ms: int) -> Table:
 
 
 def reveal(table: Table, command: Reveal, place: int, now_ms: int) -> Table:
-    """Record a revealed nonce, and deal the game if it was the last one outstanding."""
+    """Record a player's nonce for the dice seed, and set up the game once all nonces have been revealed."""
     if table.phase is not Phase.REVEAL:
         raise Refusal("nonces can only be revealed while a game is starting")
     seat = table.seats[place]
@@ -200,7 +201,7 @@ def reveal(table: Table, command: Reveal, place: int, now_ms: int) -> Table:
 
 
 def _unrevealed_seats(table: Table) -> list[Seat]:
-    """Return the seats that committed to a nonce but have not revealed it yet."""
+    """Return the seats whose players have sent the hash of a nonce but have not revealed the nonce yet."""
     return [s for s in table.seats if s.nonce_hash and not s.nonce and s.standing is Standing.PLAYING]
 
 
@@ -209,10 +210,10 @@ def _deal_if_revealed(table: Table, now_ms: int) -> Table:
 
 
 def deal(table: Table, now_ms: int) -> Table:
-    """Derive the seed from the revealed nonces, shuffle the turn order and deal the game.
+    """Derive the seed from the revealed nonces, shuffle the turn order and set up the starting position.
 
-    Players who did not reveal a nonce are left out of the seed and named in the chat. If no nonce was revealed,
-    the seed would be predictable, so the table returns to the lobby instead.
+    Players who did not reveal a nonce do not contribute to the seed, and the chat names them. If no nonce was
+    revealed, the seed would be predictable, so the table returns to the lobby instead.
     """
     silent = ", ".join(seat.name for seat in _unrevealed_seats(table))
     if silent:

@@ -49,21 +49,25 @@ if TYPE_CHECKING:
     import failover
 
 HostCommand = HostChanged | Timeout | Tick | Away | GiveUp
-"""Commands that only the host may issue. The host also issues bot moves and `Back` for reconnected members."""
+"""Commands that only the host may issue.
+
+The host also issues two kinds of player commands: moves on behalf of bots, and `Back` when a member reconnects.
+"""
 
 _CHUNK_SIZE = 4_096
 
 
 DIGEST_EVERY = 8
-"""Interval between digests, in log entries. A digest encodes the whole table, so only some entries get one.
+"""Number of log entries between two digests of the game state.
 
-The entries are chosen by index, so all members pick the same ones.
+Not every entry gets a digest, because computing one encodes the whole state. The entries are chosen by log index,
+so all members pick the same ones.
 """
 
 
 @dataclass(frozen=True, slots=True)
 class Applied:
-    """A log entry that was just applied, with its reply and the table before and after."""
+    """A log entry that was just applied, with its reply and the game state before and after the entry."""
 
     command: bytes
     context: failover.Context
@@ -73,8 +77,9 @@ class Applied:
 
 
 class Observer:
-    """Receives callbacks from the state machine, on the thread that applies entries and before the reply is
-    sent.
+    """Base class for objects that the state machine notifies of each change.
+
+    The callbacks run on the thread that applies log entries, before the command's reply is sent.
     """
 
     def applied(self, entry: Applied) -> None:
@@ -87,8 +92,9 @@ class Observer:
 class Hexhold:
     """The game's `failover.StateMachine`, whose state is a `Table`.
 
-    Version 2 of the rules adds commands and records which member created the table. That happens in the first
-    `HostChanged` entry, which is never part of a replay.
+    Version 2 of the rules adds commands and records which member created the table. The creator is recorded when
+    the first `HostChanged` entry is applied. That entry is never part of a replay, so replays do not need this
+    step.
     """
 
     version = VERSION
@@ -99,7 +105,7 @@ class Hexhold:
         self._observers = observers
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
-        """Apply one encoded order and return the encoded `Accepted` or `Refused` reply."""
+        """Apply one encoded `Order` and return the encoded reply, which is `Accepted` or `Refused`."""
         before = self._table
         now_ms = whole_ms(context.time)
         self._table, reply = apply_order_untrusted(before, command, context.sender, now_ms, context.version)
@@ -111,14 +117,14 @@ class Hexhold:
         return entry.reply
 
     def migrate(self, version: int) -> None:
-        """Do nothing: newer rules only add commands, so the table needs no migration."""
+        """Do nothing: newer versions of the rules only add commands, so the state needs no migration."""
 
     def view(self) -> Table:
-        """Return the current table. It is immutable, so no copy is needed."""
+        """Return the current game state. It is immutable, so no copy is needed."""
         return self._table
 
     def snapshot(self) -> Iterator[bytes]:
-        """Return the encoded table, about 5 KB, in chunks."""
+        """Return a snapshot of the game state, about 5 KB in total, as a sequence of chunks."""
         table = self._table
         return _chunks(table)
 
@@ -136,7 +142,7 @@ class Hexhold:
             observer.restored(self._table)
 
     def digest(self) -> bytes:
-        """Return a 16-byte hash of the encoded table. The interface displays the first four bytes."""
+        """Return a 16-byte hash of the game state. The user interface displays the first four bytes."""
         return digest_of(self._table)
 
 
@@ -147,22 +153,22 @@ def _chunks(table: Table) -> Iterator[bytes]:
 
 
 def digest_of(table: Table) -> bytes:
-    """Return a 16-byte hash of the table. Equal tables have equal digests."""
+    """Return a 16-byte hash of a game state. Equal states have equal hashes."""
     return hashlib.sha256(encode(table)).digest()[:16]
 
 
 def whole_ms(time: float) -> int:
-    """Convert cluster time from seconds to whole milliseconds, so that no float enters the state."""
+    """Convert a timestamp from seconds to whole milliseconds, which keeps floats out of the game state."""
     return int(time * 1_000)
 
 
 def apply_order_untrusted(
     table: Table, body: bytes, sender: bytes | None, now_ms: int, version: int = VERSION
 ) -> tuple[Table, Reply]:
-    """Decode and apply an order, and return the new table and the reply.
+    """Decode and apply an `Order`, and return the new game state and the reply.
 
-    Malformed bytes are refused. So are commands newer than `version`, because a member that runs that older
-    version would refuse them too.
+    Malformed bytes are refused. Commands that were introduced after rules version `version` are also refused,
+    because a member that runs that older version would refuse them too.
     """
     try:
         order = decode_order_untrusted(body)
@@ -174,7 +180,7 @@ def apply_order_untrusted(
 
 
 def apply_order(table: Table, order: Order, sender: bytes | None, now_ms: int) -> tuple[Table, Reply]:
-    """Apply an order, and return the new table and the reply.
+    """Apply an `Order`, and return the new game state and the reply.
 
     Args:
         table: The state before the order.
@@ -222,7 +228,7 @@ def _apply_host_command(table: Table, command: HostCommand | Back, now_ms: int) 
 
 
 def _apply_player_command(table: Table, order: Order, sender: bytes, now_ms: int) -> Table:
-    """Apply a player's command. Every command but `Join` requires a seat, and each marks the player as present."""
+    """Apply a player's command and mark the player as present. Every command but `Join` requires a seat."""
     command = order.command
     if isinstance(command, Join):
         return lobby_commands.join(table, command, sender, order.number, now_ms)
@@ -248,7 +254,7 @@ def _apply_player_command(table: Table, order: Order, sender: bytes, now_ms: int
 
 
 def _apply_table_command(table: Table, command: object, now_ms: int) -> Table:
-    """Apply a player's command that affects the whole table rather than the player's own seat."""
+    """Apply a player's command that affects all players, such as changing an option or starting the game."""
     match command:
         case SetOption():
             return lobby_commands.set_option(table, command)

@@ -1,7 +1,8 @@
-"""Validates tables that come from untrusted snapshots and replay files.
+"""Validates game states (`Table` objects) that come from untrusted snapshots and replay files.
 
-The rules trust the table they are given, so a forged table could make them fail in arbitrary ways, and its names
-could contain terminal escape codes. Every table that the state machine can produce passes these checks.
+The rules trust the state that they are given, so a forged state could make them fail in arbitrary ways, and its
+player names could contain terminal escape codes. Every state that the state machine can produce passes these
+checks.
 """
 
 from __future__ import annotations
@@ -13,13 +14,13 @@ from demo_game.rules.rules import DICE_MAX, PLAYERS_MAX, PLAYERS_MIN, ROUNDS_MAX
 from demo_game.table.table import LINES_MAX, NAME_LENGTH_MAX, Phase, Seat, Table, has_controls
 
 _LINE_LENGTH_MAX = 1_000
-"""Maximum length of a chat or event line. The longest real one lists all eight players' names."""
+"""Maximum length of a chat line, in characters. The longest real line names all eight players."""
 _MEMBER_SIZE_MAX = 32
 _FACES = range(1, 7)
 
 
 def validation_error(table: Table) -> str | None:
-    """Return a description of the first problem that makes a table invalid, or None if it passes all checks."""
+    """Check a game state, and return a description of the first problem found, or None if it is valid."""
     options, position = table.options, table.position
     if not (
         PLAYERS_MIN <= options.players <= PLAYERS_MAX
@@ -60,9 +61,9 @@ def _is_valid_seat(seat: Seat) -> bool:
 
 
 def _game_validation_error(table: Table, position: Position) -> str | None:
-    """Validate the parts of a table that exist only during a game.
+    """Validate the parts of the state that exist only during a game. Return the first problem, or None.
 
-    The map type is checked first, because the map is generated from it.
+    The map type is checked first, because an unknown type is not safe to generate a map from.
     """
     if position.size not in SIZES:
         return "the map type is unknown"

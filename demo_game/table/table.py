@@ -1,8 +1,9 @@
-"""The table: the lobby and game state as one immutable value, replicated on every member.
+"""The `Table`: the lobby and game state as one immutable value, replicated on every member.
 
-Every change creates a new table, so the same object serves as the state, the view for the interface and the source
-of a snapshot. All times are whole milliseconds of cluster time, which pauses between hosts. Nothing here
-reads a clock, generates random numbers or depends on set ordering.
+Every change creates a new table, so the same object serves as the state machine's state, as the view that the user
+interface reads, and as the source of a snapshot. All times are whole milliseconds of cluster time, a shared clock
+that pauses while there is no host. Nothing here reads a clock, generates random numbers or depends on set
+ordering.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ CHAT_LENGTH_MAX = 200
 REVEAL_MS = 2_000
 TURN_S = 45
 AWAY_MS = 30_000
-"""How long the game waits for a disconnected player on their turn before a bot finishes the turn."""
+"""Milliseconds that the game waits for a disconnected player to move before a bot finishes the turn."""
 MISSED_MAX = 2
 """After a player misses this many turns in a row, a bot plays their turns without waiting."""
 BOT_NAMES: Final = ("Alpha", "Bravo", "Charlie", "Delta", "Echo", "Foxtrot", "Golf", "Hotel")
@@ -40,7 +41,7 @@ class Phase(IntEnum):
 
     LOBBY = 0
     REVEAL = 1
-    """All players are ready and are revealing the nonces that form the seed."""
+    """All players are ready and are revealing the nonces from which the game's random seed is derived."""
     PLAY = 2
     OVER = 3
 
@@ -80,7 +81,7 @@ _DISPLAY_WORDING: Final[dict[LineKind, tuple[tuple[str, str], ...]]] = {
         (r"Another game: get ready\.", "Rematch! Get ready."),
     ),
 }
-"""Pairs of a pattern for a stored announcement and the wording that `Line.shown` displays instead."""
+"""For each kind of chat line, the (regex, replacement) pairs that reword a stored line for display."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,14 +91,14 @@ class Seat:
     member: bytes
     """ID of the member that plays this seat, or empty for a bot."""
     number: U8
-    """Distinguishes several seats played by the same member."""
+    """A number that tells seats apart when one member plays several of them."""
     name: str
     colour: U8
-    """Index (0 to 7) of the seat's color and glyph. It does not change when the seats are reordered."""
+    """Index (0 to 7) of the seat's color and symbol. It does not change when the seats are reordered."""
     skill: U8 = 0
     """The bot's `Skill` value, or 0 for a human player."""
     nonce_hash: bytes = b""
-    """The player's commitment to a nonce, or empty if the player is not ready."""
+    """Hash of the secret nonce that the player contributes to the dice seed, or empty if not ready."""
     nonce: bytes = b""
     standing: Standing = Standing.PLAYING
     away_ms: U64 = 0
@@ -107,10 +108,10 @@ class Seat:
     acted: bool = False
     """Whether the player has given any input during this turn."""
     chat_ms: U64 = 0
-    """Chat rate limiter state: the cluster time until which this seat's allowance is used up."""
+    """The cluster time (ms) up to which this seat has used its chat allowance, for rate limiting."""
     dice_thrown: U32 = 0
     pips: U32 = 0
-    """The sum of all dice that this seat has rolled. An average of 3.5 per die is neutral luck."""
+    """The sum of all dice that this seat has rolled. Dividing by `dice_thrown` gives 3.5 for average luck."""
 
     @property
     def is_person(self) -> bool:
@@ -136,17 +137,21 @@ class Options:
 
 @dataclass(frozen=True, slots=True)
 class Clock:
-    """The committed state of the turn timer. Time elapsed since `mark_ms` is discarded on a host migration."""
+    """The replicated state of the turn timer.
+
+    `mark_ms` is the cluster time of the last update. After a host migration, the time since then is not charged to
+    the player.
+    """
 
     epoch: U32 = 0
     """Incremented for each new host, so that a timeout from a former host is refused."""
     used_ms: U32 = 0
-    """Time used in the current turn as of `mark_ms`."""
+    """Milliseconds of the current turn that had been used at the cluster time `mark_ms`."""
     mark_ms: U64 = 0
     started_ms: U64 = 0
     """Cluster time at which the current turn began."""
     moved_ms: U64 = 0
-    """Cluster time of the last move. A bot's delay before its next move counts from here."""
+    """Cluster time of the last move. A bot's pause before its next move is measured from this time."""
     refunds: U8 = 0
     """Number of times that a host migration has given the player extra time during this turn."""
 
@@ -163,11 +168,12 @@ class Line:
 
     @property
     def shown(self) -> str:
-        """The line as it is displayed to players.
+        """The line's text as it is displayed to players.
 
-        `text` is part of the replicated state and of replay digests, so its wording can never change.
-        Announcements are reworded here instead. The stored claim that the previous host left is dropped, because
-        that host may only have been slow; disconnected players are marked at their seats.
+        `text` is part of the replicated state and of replay digests, so its wording can never change. This
+        property rewords announcements for display instead. It also drops the stored statement that the previous
+        host left, because that host may only have been slow. A player who really is disconnected is marked as such
+        in the list of seats.
         """
         text = self.text.partition(" left. ")[2] or self.text if self.kind is LineKind.HOST else self.text
         for pattern, wording in _DISPLAY_WORDING.get(self.kind, ()):
@@ -202,7 +208,7 @@ class Table:
 
     @property
     def turn(self) -> int:
-        """A turn number that is unique across games at this table. Moves and timeouts refer to it."""
+        """A number that identifies the current turn across all games. Moves and timeouts must carry it."""
         return self.game << 16 | (self.position.turn if self.position else 0)
 
     @property
@@ -217,8 +223,9 @@ class Table:
 
     @property
     def moderator(self) -> bytes:
-        """The member that may kick players: the table's creator, or the host if the creator is absent or
-        unseated.
+        """The ID of the member that may kick players.
+
+        This is the member that created the table, or the host if the creator is disconnected or no longer playing.
         """
         place = self.seat_of(self.opened_by, 0)
         seat = self.seats[place] if place >= 0 else None
@@ -227,27 +234,28 @@ class Table:
 
     @property
     def limit_ms(self) -> int | None:
-        """The time limit of the current turn or reveal phase in milliseconds, or None if unlimited."""
+        """The time limit in milliseconds for the current turn or for revealing nonces, or None if unlimited."""
         if self.phase is Phase.REVEAL:
             return REVEAL_MS
         return self.options.turn_s * 1_000 or None if self.phase is Phase.PLAY else None
 
     @property
     def is_alone(self) -> bool:
-        """Whether exactly one human is playing, so that no other player is kept waiting."""
+        """Whether exactly one human is playing, in which case a slow turn keeps no other human waiting."""
         return sum(seat.is_person and seat.standing is Standing.PLAYING for seat in self.seats) == 1
 
     @property
     def enforced_limit_ms(self) -> int | None:
-        """The time limit that the host enforces, or None. A solo game has none unless a non-default limit is
-        set.
+        """The time limit that the host enforces, in milliseconds, or None if there is no limit.
+
+        A game with only one human player has no turn limit, unless the limit was changed from its default.
         """
         is_usual = self.phase is Phase.PLAY and self.options.turn_s == TURN_S
         return None if is_usual and self.is_alone else self.limit_ms
 
     @property
     def seal(self) -> bytes:
-        """A fingerprint of the next attack's roll (see `luck.seal`), or empty if no game has been dealt."""
+        """A fingerprint of the next attack's roll (see `luck.seal`), or empty if no game has started."""
         return self.position.seal if self.position else b""
 
     def seat_of(self, member: bytes | None, number: int) -> int:
@@ -266,7 +274,7 @@ class Table:
         return next((s.name for s in self.seats if s.is_person and s.member == member), member.hex()[:8])
 
     def used_ms(self, now_ms: int) -> int:
-        """Return the time used in the current turn, including time that is not committed yet."""
+        """Return the milliseconds used in the current turn, including the time since the timer's last update."""
         return self.clock.used_ms + max(0, now_ms - self.clock.mark_ms)
 
 
@@ -281,8 +289,10 @@ def playing(table: Table) -> list[int]:
 
 
 def bots_give_up(table: Table) -> bool:
-    """Return True if the bots may concede: a bot is to move, one seat is certain to win, and no other human
-    remains.
+    """Return True if the bots may concede the game.
+
+    They may if a bot is playing the current turn, another seat is certain to win, and no human except that winner
+    is still in the game.
     """
     if table.position is None or table.phase is not Phase.PLAY or substitute_bot(table) is None:
         return False
@@ -291,9 +301,9 @@ def bots_give_up(table: Table) -> bool:
 
 
 def substitute_bot(table: Table) -> tuple[Skill, int] | None:
-    """Return the skill of the bot that may play the current seat and the cluster time (ms) from which it may.
+    """Return (skill, earliest cluster time in ms) for the bot that may play the current turn.
 
-    Returns None if only the human player may move. A bot plays immediately if the seat is its own, or if the
+    Returns None if only the human player may move. A bot plays immediately if the seat belongs to a bot, or if the
     player has surrendered, left or missed two turns. For a disconnected player, the bot waits 30 seconds from the
     start of the turn or from the disconnect, whichever is later.
     """
@@ -315,13 +325,16 @@ def with_seat(table: Table, place: int, seat: Seat) -> Table:
 
 
 def with_input(table: Table, place: int) -> Table:
-    """Return the table after input from a seat's player, who is marked present and takes over from any bot."""
+    """Return a copy of the table that records activity by the player in seat `place`.
+
+    The player is marked as present and takes the seat back from any bot that was standing in.
+    """
     seat = table.seats[place]
     return with_seat(table, place, replace(seat, away_ms=0, missed=0, acted=True))
 
 
 def with_line(table: Table, now_ms: int, text: str, kind: LineKind = LineKind.STORY, colour: int = 255) -> Table:
-    """Return the table with a line appended to the chat, dropping the oldest line beyond `LINES_MAX`."""
+    """Return a copy of the table with a line added to the chat, which keeps the last `LINES_MAX` lines."""
     return replace(table, lines=(*table.lines, Line(now_ms, kind, colour, text))[-LINES_MAX:])
 
 
@@ -348,7 +361,8 @@ _CONTROLS: Final = (
     (0x00, 0x1F),  # C0 controls, including line breaks and escape
     (0x7F, 0x9F),  # DEL and the C1 controls
     (0xAD, 0xAD),  # soft hyphen
-    (0x061C, 0x061C),  # this and later ranges include bidi controls, which can reverse the rest of a line
+    # This range and the following ones include bidirectional text controls, which can reverse the rest of a line.
+    (0x061C, 0x061C),
     (0x200B, 0x200F),
     (0x2028, 0x202E),
     (0x2060, 0x206F),

@@ -1,9 +1,11 @@
 """Handlers for the commands of a running game: moves, the turn timer, disconnects and host migration.
 
-The turn timer pauses between hosts. Attacks and the host's 5-second ticks commit the time used, so the
-committed timer is at most 5 seconds behind, and the player gets the uncommitted time back after a migration. A new
-host's first command leaves the current player at least 10 seconds, at most three times per turn. It also
-increments the timer's epoch, so that a late timeout from the old host is refused.
+The turn timer pauses while there is no host. The time used is written to the replicated state with every attack
+and with a `Tick` that the host sends every 5 seconds. The replicated timer is therefore at most 5 seconds behind,
+and after a host migration the player gets the unrecorded time back.
+
+A new host's first command tops up the current player's remaining time to 10 seconds, at most three times per turn.
+It also increments the timer's epoch, so that a late timeout from the old host is refused.
 """
 
 from __future__ import annotations
@@ -38,7 +40,7 @@ _WON = {
 
 
 def move(table: Table, command: Attack | EndTurn, place: int | None, now_ms: int) -> tuple[Table, Battle | None]:
-    """Apply a move, and return the new table and the battle, if any.
+    """Apply a move, and return the new game state and the battle, which is None unless the move attacks.
 
     Args:
         table: The state before the move.
@@ -65,7 +67,7 @@ def move(table: Table, command: Attack | EndTurn, place: int | None, now_ms: int
 
 
 def _apply_move(table: Table, made: rules.Move, now_ms: int) -> tuple[Table, Battle | None]:
-    """Apply a move through the rules, and update the turn timer and the dice statistics."""
+    """Apply a move according to the game rules, and update the turn timer and the dice statistics."""
     assert table.position is not None
     try:
         position, battle = rules.play(table.position, made)
@@ -108,7 +110,7 @@ def _holdings(position: Position) -> bytes:
 
 
 def _finish_if_over(table: Table, now_ms: int) -> Table:
-    """Move the table to the game-over phase and announce the winner if the position has an outcome."""
+    """If the game has been decided, switch to the game-over phase and announce the winner."""
     if table.position is None or table.position.outcome is None or table.phase is Phase.OVER:
         return table
     outcome = table.position.outcome
@@ -129,7 +131,7 @@ def give_up(table: Table, command: GiveUp, now_ms: int) -> Table:
 
 
 def begin(table: Table, position: Position, now_ms: int) -> Table:
-    """Return the table at the start of a newly dealt game."""
+    """Return a copy of the table in which a new game has started from `position`."""
     clock = Clock(table.clock.epoch, 0, now_ms, now_ms, now_ms)
     return replace(
         table,
@@ -143,7 +145,7 @@ def begin(table: Table, position: Position, now_ms: int) -> Table:
 
 
 def check_time_out(table: Table, command: Timeout, now_ms: int) -> None:
-    """Raise `Refusal` unless the timeout matches the current turn and host, and the time has really run out."""
+    """Raise `Refusal` unless a timeout is for the current turn and host, and the time limit has passed."""
     limit_ms = table.limit_ms
     if limit_ms is None or (command.turn, command.epoch) != (table.turn, table.clock.epoch):
         raise Refusal("the timer command is for a different turn or host")
@@ -157,7 +159,7 @@ def time_out(table: Table, now_ms: int) -> Table:
 
 
 def tick(table: Table, command: Tick, now_ms: int) -> Table:
-    """Commit the time used so far in the current turn."""
+    """Record in the replicated state how much of the current turn's time has been used."""
     if table.phase is not Phase.PLAY or (command.turn, command.epoch) != (table.turn, table.clock.epoch):
         raise Refusal("the timer command is for a different turn or host")
     used_ms = max(table.clock.used_ms, min(command.used_ms, _used(table, now_ms)))
@@ -165,7 +167,7 @@ def tick(table: Table, command: Tick, now_ms: int) -> Table:
 
 
 def _used(table: Table, now_ms: int) -> int:
-    """Return the time used in this turn, clamped to 32 bits, because an untimed turn can last indefinitely."""
+    """Return the milliseconds used in this turn, capped to fit 32 bits since a turn may have no limit."""
     return min(table.used_ms(now_ms), 0xFFFF_FFFF)
 
 
@@ -182,7 +184,8 @@ def away(table: Table, command: Away, now_ms: int) -> Table:
 def back(table: Table, command: Back, sender: bytes | None) -> Table:
     """Mark a member's seats as reconnected.
 
-    If the player sent the command rather than the host, the player also takes the seat back from a bot.
+    If the command comes from the player and not from the host, the player also takes the seat back from any bot
+    that was standing in.
     """
     member = command.member if sender is None else sender
     places = [p for p, s in enumerate(table.seats) if s.is_person and s.member == member]
@@ -197,10 +200,14 @@ def back(table: Table, command: Back, sender: bytes | None) -> Table:
 
 
 def host_changed(table: Table, command: HostChanged, now_ms: int) -> Table:
-    """Record a new host, start a new timer epoch and give the current player extra time if needed."""
+    """Record a new host, and give the current player extra time if the turn has almost run out.
+
+    This also increments the timer's epoch, so that timer commands from the previous host are refused.
+    """
     old, new = table.host, command.member
     if len(new) > MEMBER_SIZE_MAX:
-        raise Refusal("the member ID is invalid")  # keeps the state bounded even if the host misbehaves
+        # The length limit keeps the size of the state bounded even if the host misbehaves.
+        raise Refusal("the member ID is invalid")
     clock = replace(table.clock, epoch=table.clock.epoch + 1, mark_ms=now_ms, moved_ms=now_ms)
     limit_ms = table.limit_ms
     if table.phase is Phase.REVEAL:
