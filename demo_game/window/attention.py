@@ -7,10 +7,11 @@ import sys
 from typing import Any
 
 _URGENT = 1 << 8
-"""The X11 urgency flag in `WM_HINTS` (ICCCM 4.1.2.4). The client must clear the flag itself."""
+"""The X11 urgency flag in `WM_HINTS` (ICCCM 4.1.2.4). The window manager does not clear it for us."""
 _FLASH = 0x2 | 0xC
-"""Windows `FlashWindowEx` flags: flash the taskbar button (FLASHW_TRAY) until the window comes to the foreground
-(FLASHW_TIMERNOFG).
+"""Flags for the Windows `FlashWindowEx` function.
+
+They flash the taskbar button (FLASHW_TRAY) until the window comes to the foreground (FLASHW_TIMERNOFG).
 """
 _ONCE = 10
 """The macOS `NSInformationalRequest` constant, which bounces the dock icon once."""
@@ -29,11 +30,11 @@ class _FlashInfo(ctypes.Structure):
 
 
 def request_attention(window: Any, *, wanted: bool) -> None:
-    """Request the player's attention, or withdraw the request.
+    """Highlight the window in the taskbar or dock, or remove the highlight.
 
     Args:
         window: The pyglet window.
-        wanted: False withdraws the request, once the window is in the foreground.
+        wanted: True to highlight the window. Pass False once the window is in the foreground.
     """
     if sys.platform == "win32":
         if wanted:

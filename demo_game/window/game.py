@@ -1,7 +1,7 @@
 """The window's controller: selects the current screen, dispatches input and shows toasts.
 
-This module does not depend on pyglet. The window passes in key names, page coordinates and typed text, and
-requests a page to draw.
+This module does not depend on pyglet. The window passes in key names, mouse positions and typed text, and asks for
+a `Page`, the list of things to draw in the next frame.
 """
 
 from __future__ import annotations
@@ -32,11 +32,16 @@ OVERLAY_LAYERS = 20
 TOAST_LAYERS = 60
 REMEMBER_S = 1.0
 REMEMBER_AGAIN_S = 60.0
-"""Interval for saving an unchanged game to the menu's list, which shows when each game was last played."""
+"""Seconds after which the menu's entry for the current game is saved again, even if nothing changed.
+
+This keeps the time that the menu shows as "last played" up to date.
+"""
 
 Opener = Callable[[str | None, bool, Path | None], "tuple[SessionConfig, tuple[Command, ...]]"]
-"""A function of (ticket, solo, folder to resume) that returns an `SessionConfig` and the creator's lobby setup
-commands.
+"""A function that prepares to create, join or resume a game.
+
+It takes (ticket, solo, folder to resume). It returns a `SessionConfig` and the commands that set up the lobby of a
+newly created game.
 """
 
 _EDITING: Final = ("backspace", "delete", "left", "right", "home", "end")
@@ -47,7 +52,7 @@ class Services:
     """Callbacks that the window provides to `Game`."""
 
     wake: Callable[[], None]
-    """Schedules a poll of the game. Safe to call from any thread."""
+    """Asks the window's thread to call `Game.step` soon. Safe to call from any thread."""
     sound: Callable[[str], None]
     copy: Callable[[str], None]
     """Copies text to the clipboard."""
@@ -58,11 +63,11 @@ class Services:
 
 
 class Game:
-    """The UI state of one window: its current screen, overlays, focus, toasts and table connection.
+    """The UI state of one window: its current screen, overlays, focus, toasts and connection to a game.
 
     Args:
         saved: The player's settings and resumable games.
-        opener: Builds the options for creating, joining or resuming a table.
+        opener: Builds the options for creating, joining or resuming a game.
         services: Callbacks into the window.
         dev: Enables developer features, such as crashing the host.
     """
@@ -107,10 +112,12 @@ class Game:
             self.show(screen)
 
     def show(self, screen: Screen) -> None:
-        """Switch to `screen`. If it has a field with the same name as the focused one, keep that text and
-        focus.
+        """Switch to `screen`.
+
+        If the player is typing in a text field and the new screen has a field with the same name, the text and the
+        focus carry over.
         """
-        self.browser.stop()  # the menu starts it
+        self.browser.stop()  # only the menu needs LAN discovery, and it restarts discovery itself
         typed = self.top.fields.get(self.focus)
         self.screen, self.overlays, self.hover = screen, [], ""
         if typed is not None and self.focus in screen.fields:
@@ -145,10 +152,10 @@ class Game:
         self._services.copy(text)
 
     def open_table(self, *, ticket: str | None = None, solo: bool = False, folder: Path | None = None) -> None:
-        """Create, join or resume a table, and show the loading screen."""
+        """Create, join or resume a game, and show the loading screen."""
         from demo_game.window.member.link import Link  # noqa: PLC0415 - imports the failover library
 
-        self._close_table(for_good=False)  # a window is at only one table at a time
+        self._close_table(for_good=False)  # a window takes part in only one game at a time
         self.typed = ticket or ""
         opening, wishes = self._opener(ticket, solo, folder)
         opening = replace(opening, name=self.saved.settings.name or opening.name)
@@ -166,7 +173,10 @@ class Game:
         self.go("opening")
 
     def leave_table(self, *, for_good: bool) -> None:
-        """Return to the menu, showing any connection error. Keep the player's seat unless `for_good` is set."""
+        """Disconnect from the game and return to the menu, which shows any connection error.
+
+        The player keeps their seat and can resume the game later, unless `for_good` is True.
+        """
         error = self.link.error if self.link is not None else ""
         self._close_table(for_good=for_good)
         self.go("menu", error)
@@ -190,7 +200,7 @@ class Game:
 
     @property
     def top(self) -> Screen:
-        """The topmost overlay or screen, which receives input."""
+        """The topmost overlay, or the current screen if no overlay is open. It receives all input."""
         return self.overlays[-1] if self.overlays else self.screen
 
     @property
@@ -199,7 +209,7 @@ class Game:
         return self.focus in self.top.fields
 
     def close(self) -> None:
-        """Shut down cleanly. Blocks, with a timeout, until the background threads have finished."""
+        """Disconnect from the game, and wait (with a timeout) for the background threads to finish."""
         self.browser.stop()
         self._close_table(for_good=False)
         for link in self._links:
@@ -234,8 +244,9 @@ class Game:
                 self._remembered = (where, now)
 
     def _remember(self, link: Link) -> bool:
-        """Add the table to the menu's resumable games, even for a spectator. Return False if it has no seats
-        yet.
+        """Add the current game to the menu's list of resumable games, even if the player is only spectating.
+
+        Returns False, without adding the game, if no player has taken a seat yet.
         """
         if not link.is_known or not link.table.seats:
             return False
@@ -264,7 +275,7 @@ class Game:
         return page
 
     def _write_toasts(self, page: Page) -> None:
-        """Add the toasts on the top layer near the bottom of the page, below the overlay if one is open."""
+        """Add the toasts near the bottom of the window. If an overlay is open, they go lower to avoid it."""
         page.base = TOAST_LAYERS
         y = page.look.height - (8.0 if self.overlays else 132.0)
         for told, _ in reversed(self._toasts):
@@ -288,7 +299,7 @@ class Game:
         return moved or before != self.hover
 
     def press(self, x: float, y: float) -> None:
-        """Handle a mouse click at a point on the page."""
+        """Handle a mouse click at the point (x, y), given in layout coordinates."""
         self.shows_focus = False
         if self._page is None:
             return
@@ -311,7 +322,11 @@ class Game:
             field.type(text)
 
     def released(self) -> None:
-        """Accept typed text again after a key release. On macOS, text arrives before its key press event."""
+        """Handle a key release by accepting typed text again, which a keyboard shortcut may have suppressed.
+
+        The next key press would be too late for this, because on macOS the text arrives before the key press
+        event.
+        """
         self._suppress_text = False
 
     def key(self, key: str, *, shift: bool = False, control: bool = False) -> None:
@@ -319,7 +334,7 @@ class Game:
         cards = len(self.overlays)
         self._take_key(key, shift=shift, control=control)
         if len(self.overlays) > cards:
-            self.shows_focus = True  # show the focus, so that Enter activates the overlay's default button
+            self.shows_focus = True  # highlight the overlay's default button, so that Enter activates it
 
     def _take_key(self, key: str, *, shift: bool, control: bool) -> None:
         field = self.top.fields.get(self.focus)
@@ -329,7 +344,7 @@ class Game:
         elif key == "escape":
             self._escape()
         elif field is not None and key in _EDITING:
-            pass  # handled by `edit`, which also receives key repeats
+            pass  # `edit` handles editing keys, because it also receives key repeats
         elif field is not None and key == "enter":
             self.top.enter(self.focus)
         elif key == "tab":
@@ -382,7 +397,10 @@ class Game:
             field.clear()
 
     def edit(self, key: str) -> None:
-        """Handle a press or repeat of an editing key: `backspace`, `delete`, `left`, `right`, `home` or `end`."""
+        """Handle a press or auto-repeat of an editing key in a text field.
+
+        `key` is `backspace`, `delete`, `left`, `right`, `home` or `end`.
+        """
         field = self.top.fields.get(self.focus)
         if field is None:
             return
@@ -399,7 +417,7 @@ class Game:
                 field.end()
 
     def _move_focus(self, by: int) -> None:
-        """Move keyboard focus to the next (1) or previous (-1) target in the Tab order."""
+        """Move keyboard focus to the next (`by` = 1) or previous (`by` = -1) element in the Tab order."""
         names = [target.name for target in self._page.targets if target.in_tabs] if self._page else []
         self.shows_focus = True
         if names:

@@ -2,12 +2,13 @@
 
 pyglet passes every key to an input method, but four problems keep that from working. This module fixes them:
 
-- pyglet attaches the input method to the window, but key events arrive at the view inside it.
-- pyglet uses Xlib's built-in input method, which handles dead keys, and ignores the user's, such as IBus or Fcitx.
+- pyglet attaches the input method to the top-level window, but key events arrive at its child window (the view).
+- pyglet uses Xlib's built-in input method, which handles dead keys, and ignores the user's own input method, such
+  as IBus or Fcitx.
 - When the window is recreated for full-screen mode, the input method stays attached to the old window.
-- pyglet expects single characters, and raises TypeError when a whole word is committed at once, as in Chinese.
+- pyglet expects single characters, and raises TypeError when a whole word is entered at once, as in Chinese.
 
-The input method receives keys only while a text field has focus, because keys on the board are shortcuts.
+The input method receives keys only while a text field has focus, because all other keys are game shortcuts.
 
 Windows and macOS deliver composed characters natively (`WM_CHAR`, `NSTextView`).
 """
@@ -23,17 +24,18 @@ import pyglet
 from pyglet.window import key as keys
 
 TEXT_SIZE_MAX = 4_096
-"""Maximum bytes of text that an input method can commit at once. Any excess is dropped."""
+"""Maximum number of bytes of text accepted from an input method at once. Any excess is dropped."""
 
 
 class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
     """A `pyglet.window.Window` with X11 input method support. Other platforms are unaffected."""
 
     _is_typing: bool | None = None
-    """The focus state last set on the input context, or None if it is unknown and must be set again."""
+    """Whether the X input context was last given focus, or None if that is unknown and must be set again."""
     _built_in: Any = None
-    """The input context of Xlib's built-in input method, a fallback that keeps pyglet's `_x_ic` valid at all
-    times.
+    """The input context of Xlib's built-in input method.
+
+    It replaces the user's input method if that is unavailable, so pyglet's `_x_ic` always has a valid context.
     """
     _destroy_callback: Any = None
 
@@ -46,7 +48,7 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
                 (xlib.XSetICFocus if wanted else xlib.XUnsetICFocus)(context)
 
     def on_activate(self) -> None:
-        """Forget the input context's focus state, because pyglet sets it whenever the window is activated."""
+        """Mark the X input context's focus as unknown, because pyglet changes it when the window is activated."""
         self._is_typing = None
 
     def _create(self) -> None:
@@ -54,7 +56,9 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
             super()._create()
             return
         xlib = _xlib()
-        if self._window is None and self._x_ic:  # pyglet creates a context for a new window only if none exists
+        # The window is being recreated. Destroy the old input contexts, because pyglet creates a context for the
+        # new window only if none exists.
+        if self._window is None and self._x_ic:
             if self._x_ic is not self._built_in:
                 xlib.XDestroyIC(self._x_ic)
             xlib.XDestroyIC(self._built_in)
@@ -68,12 +72,16 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
                 self._x_ic = self._context_of_users_method(xlib) or self._built_in
 
     def _context_of_users_method(self, xlib: Any) -> Any:
-        """Return an input context for the user's input method, or None or a null pointer if it is unavailable."""
+        """Create an X input context for the user's input method, such as IBus or Fcitx.
+
+        Returns None or a null pointer if that input method is unavailable.
+        """
         xlib.XSetLocaleModifiers(b"")  # use the input method named by XMODIFIERS
         method = xlib.XOpenIM(self.display._display, None, None, None)
         if not method:
             return None
-        # Xlib frees the context when the input method's process exits, so switch to the built-in one then.
+        # Xlib frees the input context when the input method's process exits. This callback then switches to the
+        # built-in input method.
         self._destroy_callback = xlib.XIMCallback(None, xlib.XIMProc(lambda *_: self._use_built_in()))
         xlib.XSetIMValues(method, b"destroyCallback", ctypes.byref(self._destroy_callback), None)
         style = xlib.XIMPreeditNothing | xlib.XIMStatusNothing
@@ -86,10 +94,12 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
     def _event_text_symbol(self, event: Any) -> tuple[str | None, int | None]:
         """Return the text and key symbol of a key event.
 
-        Both are None if the input method consumes the event. Text that the input method commits has keycode 0.
+        Both are None if the input method consumes the event. Text produced by the input method arrives in an event
+        with keycode 0.
         """
         xlib, letters, symbol = _xlib(), ctypes.create_string_buffer(TEXT_SIZE_MAX), ctypes.c_ulong()
-        # The input method watches the view, but keys arrive at its parent while the pointer is outside the window.
+        # Name the child window (the view) explicitly. The input method is attached to the view, but key events
+        # arrive at the parent window while the mouse pointer is outside the window.
         if xlib.XFilterEvent(event, self._view):
             return None, None
         if event.type == xlib.KeyPress and self._x_ic:
@@ -105,10 +115,10 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
 
 
 def _key(symbol: int, place: int) -> int | None:
-    """Return pyglet's key symbol, or a user key based on the keycode if pyglet does not know the symbol."""
+    """Convert an X11 keysym to a pyglet key symbol. Keysyms unknown to pyglet are identified by keycode."""
     if not place or not symbol:
         return None
-    small = symbol + 32 if 65 <= symbol <= 90 else symbol  # Shift turns letter keysyms into uppercase
+    small = symbol + 32 if 65 <= symbol <= 90 else symbol  # convert to lowercase, since Shift changes the keysym
     return small if small in keys._key_names else int(keys.user_key(place))
 
 

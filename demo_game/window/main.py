@@ -1,4 +1,4 @@
-"""The pyglet window, which forwards input events to `Game` and draws the pages that it returns."""
+"""The pyglet window, which forwards input events to `Game` and draws the frames that `Game` lays out."""
 
 from __future__ import annotations
 
@@ -28,14 +28,18 @@ from demo_game.window.screens.menu import Menu
 FRAME_S = 1 / 60
 REPLY_WAIT_S = 0.008
 POLL_S = 0.1
-"""Interval between polls of the game when nothing wakes the window. On Windows, only this timer runs while the
-window is being dragged.
+"""Seconds between periodic checks for changes in the game.
+
+On Windows, this timer is the only thing that updates the game while the window is being dragged.
 """
 SIZE_MIN = 960, 540
 SIZE = 1280, 720
 
 _SHIFTED_TAB = keys.user_key(23)
-"""X11 reports Shift+Tab as ISO_Left_Tab. pyglet does not know that keysym and returns the keycode, 23."""
+"""The key symbol that pyglet reports for Shift+Tab on X11.
+
+X11 sends the keysym ISO_Left_Tab, which pyglet does not know, so pyglet falls back to the keycode, 23.
+"""
 _KEYS = {
     keys.RETURN: "enter",
     keys.NUM_ENTER: "enter",
@@ -72,7 +76,7 @@ class WindowOptions:
     opener: Opener
     saved: Saved
     first: Callable[[Game], None]
-    """Opens the first screen. If it opens none, the window shows the menu."""
+    """Called at startup to open the first screen. If it does not open one, the window shows the menu."""
     size: tuple[int, int] = SIZE
     sound: bool = True
     dev: bool = False
@@ -128,7 +132,10 @@ class GameWindow(TypingWindow):
         )
 
     def wake(self) -> None:
-        """Schedule a poll of the game. Safe to call from any thread; repeated calls are coalesced."""
+        """Ask the window's thread to check the game for changes.
+
+        Safe to call from any thread. Repeated calls are coalesced.
+        """
         if not self._awake:
             self._awake = True
             pyglet.app.platform_event_loop.post_event(self, "on_wake")
@@ -136,32 +143,33 @@ class GameWindow(TypingWindow):
     _awake = False
 
     def on_wake(self) -> None:
-        """Poll the game after a background event, and redraw without waiting for the next timer tick."""
+        """Check the game for changes after a background event, and redraw without waiting for the timer."""
         self._awake = False
         if (
             self._close_requested
-        ):  # with slow drawing, back-to-back wake events could starve the timer that closes the window
+        ):  # with slow drawing, constant wake events could starve the timer that would close the window
             self.on_poll_timer(0.0)
         elif self.context is not None and self.poll():
             self._show()
 
     def on_poll_timer(self, _: float) -> None:
-        """Run the periodic poll, and apply any pending close or full-screen change."""
+        """Handle the periodic timer: close or toggle full screen if requested, or else check for changes."""
         if self._close_requested:
             self._close_requested = False
             self.close()
         elif self.context is None:
             return  # the window has been closed
         elif self.game.saved.settings.fullscreen != self.fullscreen:
-            # Toggle here rather than in the key handler. X11 creates a new window, which misses the key release
-            # and would treat the next press as a repeat.
+            # Full screen is toggled here rather than in the key handler. On X11, toggling creates a new window,
+            # which would miss the key release and then treat the next key press as an auto-repeat.
             self._change_fullscreen()
             getattr(self, "pressed_keys", set()).clear()
         elif self.poll() or (self._shots is not None and self._shots.wanted()):
             self._show()
 
     def _change_fullscreen(self) -> None:
-        # Without a size, pyglet reads the old pixel size as points.
+        # On macOS, pass the window size explicitly when leaving full screen. Otherwise pyglet interprets the
+        # previous size, which is in pixels, as points.
         if self.fullscreen and sys.platform == "darwin":
             self.set_fullscreen(False, width=self._size[0], height=self._size[1])
         else:
@@ -182,7 +190,10 @@ class GameWindow(TypingWindow):
     _is_in_front = True
 
     def _update_title(self) -> None:
-        """Set the title to the player's name, which distinguishes windows on one computer, and flag their turn."""
+        """Show the player's name in the window title, preceded by "Your turn" when the player has to act.
+
+        The name makes it possible to tell several windows on one computer apart.
+        """
         name = self.game.saved.settings.name
         title = f"Hexhold · {name}" if name else "Hexhold"
         if self.game.screen.needs_attention:
@@ -191,7 +202,7 @@ class GameWindow(TypingWindow):
             self.set_caption(title)
 
     def on_activate(self) -> None:
-        """Withdraw the attention request when the window comes to the foreground."""
+        """Stop highlighting the window in the taskbar once it comes to the foreground."""
         super().on_activate()
         self._is_in_front = True
         request_attention(self, wanted=False)
@@ -200,7 +211,7 @@ class GameWindow(TypingWindow):
         self._is_in_front = False
 
     def close_soon(self) -> None:
-        """Close the window at the next poll. Safe to call from a signal handler."""
+        """Close the window at the next timer tick. Safe to call from a signal handler."""
         self._close_requested = True
 
     _close_requested = False
@@ -234,7 +245,7 @@ class GameWindow(TypingWindow):
         self._show()
 
     def _point(self, x: float, y: float) -> tuple[float, float]:
-        """Convert window coordinates to page coordinates."""
+        """Convert a mouse position from window coordinates to the layout coordinates that `Page` uses."""
         ratio, scale = self.get_framebuffer_size()[0] / max(1, self.get_size()[0]), self._painter.scale
         return x * ratio / scale, (self.get_size()[1] - y) * ratio / scale
 
@@ -266,7 +277,10 @@ class GameWindow(TypingWindow):
     """Path for a screenshot of the next frame, or None if the player has not requested one."""
 
     def _save_screenshot(self, path: Path) -> None:
-        """Save the back buffer as a screenshot. Call this before the flip, which leaves the buffer undefined."""
+        """Save the frame that was just drawn as a screenshot.
+
+        Call this before swapping buffers, because the swap leaves the contents of the back buffer undefined.
+        """
         self._screenshot_path = None
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -303,8 +317,9 @@ class GameWindow(TypingWindow):
             self._after_input()
 
     def on_key_press(self, symbol: int | None, modifiers: int) -> None:
-        """Handle a key press without closing on Esc, as pyglet would. On macOS, `symbol` is None for unknown
-        keys.
+        """Handle a key press. Unlike pyglet's default handler, this does not close the window on Esc.
+
+        On macOS, `symbol` is None for keys that pyglet does not know.
         """
         if symbol is None:
             return
@@ -324,7 +339,8 @@ class GameWindow(TypingWindow):
 
     def on_key_release(self, symbol: int | None, modifiers: int) -> None:
         self.game.released()
-        # Shift+Tab may be released as plain Tab, and pyglet would then treat the next press as a repeat.
+        # A key pressed as Shift+Tab may be released as plain Tab. pyglet would then consider Shift+Tab still held,
+        # and treat the next press as an auto-repeat.
         if symbol == keys.TAB:
             getattr(self, "pressed_keys", set()).discard(_SHIFTED_TAB)
 
@@ -349,7 +365,7 @@ class GameWindow(TypingWindow):
             self._after_input()
 
     def on_file_drop(self, x: int, y: int, paths: list[str]) -> None:
-        """Open a file that was dropped on the menu as a replay."""
+        """Open a dropped file as a replay. Files are accepted only while the menu is showing."""
         if self.game.screen.name == "menu" and paths:
             self.game.go("replay", paths[0])
             self._after_input()
@@ -362,7 +378,8 @@ class GameWindow(TypingWindow):
         if self.context is None:
             return  # the input closed the window
         self.poll()
-        self._show(REPLY_WAIT_S)  # wait briefly so that a fast reply appears in the same frame
+        # Delay the redraw briefly, so that a fast reply from the host appears in the same frame as the input.
+        self._show(REPLY_WAIT_S)
 
     def on_close(self) -> None:
         self.close()
@@ -381,8 +398,9 @@ def run(wish: WindowOptions) -> None:
     if settings.fullscreen:
         window.set_fullscreen(True)
     try:
-        # Redraw on demand rather than at 60 Hz. On some Macs pyglet builds a timer from this interval, and None
-        # would make that timer fire continuously.
+        # Passing None makes pyglet redraw only on demand, rather than at 60 Hz. macOS gets a real interval,
+        # because on some Macs pyglet builds a timer from this value, and None would make that timer fire
+        # continuously.
         pyglet.app.run(FRAME_S if sys.platform == "darwin" else None)
     finally:
         window.game.close()

@@ -1,5 +1,6 @@
-"""Writes a JSON description of each frame, for tests that observe the window from another process. Off by
-default.
+"""Writes a JSON description of each frame, so that tests can observe the window from another process.
+
+This is off by default.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ ANSWERS_KEPT = 50
 
 
 class Probe:
-    """Records one window's latest frame and input latencies.
+    """Writes one window's latest frame and its input latencies to a file that tests can read.
 
     Args:
         path: The JSON file that describes the latest frame.
@@ -36,7 +37,7 @@ class Probe:
         self._frames = 0
         self._input: tuple[float, Table | None] | None = None
         self._answers: deque[float] = deque(maxlen=ANSWERS_KEPT)
-        """Recent latencies in milliseconds, from an input to the first frame that shows an updated table."""
+        """Recent input latencies: milliseconds from an input to the first frame with an updated game state."""
 
     def record_input(self, game: Game) -> None:
         """Record the time of a key press or click."""
@@ -78,7 +79,7 @@ class Probe:
 
 
 def _facts(game: Game, link: Link, pixels: float) -> dict[str, Any]:
-    """Return the table and map state that tests inspect."""
+    """Return the parts of the game state and the map display that tests inspect."""
     table, now = link.table, game.now()
     position = table.position
     banner = link.host_changes.banner(now, table)
@@ -116,7 +117,7 @@ def _move(change: HostChange) -> list[object]:
 
 
 def _map(game: Game, pixels: float) -> dict[str, Any]:
-    """Return the pixel positions of the territories and hexes, the selection and the keyboard cursor."""
+    """Return the pixel positions of the territories and hexes, and the selected and focused territories."""
     chart = getattr(game.screen, "chart", None)
     if chart is None:
         return {"spots": [], "hexes": [], "chosen": -1, "cursor": -1}

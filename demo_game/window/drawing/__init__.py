@@ -1,1 +1,1 @@
-"""Shapes, text, widgets and sounds, and the painter that renders pages."""
+"""Shapes, text, widgets and sounds, and the painter that renders each frame with OpenGL."""

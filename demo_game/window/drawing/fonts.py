@@ -16,7 +16,8 @@ from pyglet.font.base import Font
 from demo_game.window.drawing.text_order import displayed
 
 _FAMILIES = {
-    "win32": ("Segoe UI", "Arial", "Liberation Sans", "DejaVu Sans", "Tahoma"),  # the last three are for Wine
+    # The last three fonts are for running under Wine.
+    "win32": ("Segoe UI", "Arial", "Liberation Sans", "DejaVu Sans", "Tahoma"),
     "darwin": ("Helvetica Neue", "Helvetica"),
 }
 _DEFAULT_FAMILIES = ("DejaVu Sans", "Noto Sans", "Liberation Sans", "FreeSans")
@@ -43,10 +44,10 @@ def families() -> tuple[str, ...]:
 
 @lru_cache(maxsize=1)
 def family() -> str:
-    """Return the best installed font.
+    """Return the name of the most preferred font family that is installed.
 
-    If none is installed, pyglet substitutes another one on Linux and macOS, but fails on Windows. That list
-    therefore ends with Tahoma, which comes with both Windows and Wine.
+    If none of the families is installed, pyglet substitutes another font on Linux and macOS, but fails on Windows.
+    The list for Windows therefore ends with Tahoma, which comes with both Windows and Wine.
     """
     return next((name for name in families() if font.have_font(name)), families()[0])
 

@@ -1,4 +1,4 @@
-"""The inputs for laying out a frame: page size, text measurement, time, hover and focus."""
+"""The inputs for laying out a frame: its size, text measurement, the time, and hover and focus state."""
 
 from __future__ import annotations
 
@@ -6,7 +6,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 Measure = Callable[[str, float, bool], float]
-"""A function of (text, font size, bold) that returns the text's width. Size and width are in page units."""
+"""A function that takes (text, font size, bold) and returns the width of the text.
+
+The size and the width are in page units, which are the pixels of a 1280x720 window.
+"""
 
 WIDTH_MIN, HEIGHT_MIN = 1280.0, 720.0
 
@@ -16,24 +19,25 @@ class FrameContext:
     """The inputs that a screen needs to lay out one frame."""
 
     width: float
-    """Page width, at least 1280. A wider window gets more space rather than larger text."""
+    """Width of the layout area, at least 1280. A wider window gets more space rather than larger text."""
     height: float
-    """Page height, at least 720."""
+    """Height of the layout area, at least 720."""
     measure: Measure
     now: float = 0.0
     """The current time in seconds on a monotonic clock, for animations."""
     focus: str = ""
-    """Name of the target that has keyboard focus."""
+    """Name of the button, field or other clickable area that has keyboard focus."""
     hover: str = ""
-    """Name of the target under the mouse pointer."""
+    """Name of the button, field or other clickable area under the mouse pointer."""
     shows_focus: bool = False
-    """True if the focus ring is visible, because the last input came from the keyboard."""
+    """True if the focused element is outlined, which is the case when the last input was a key press."""
 
 
 def page_size(width: int, height: int) -> tuple[float, float, float]:
-    """Return the page width, page height and pixels per page unit for a window size.
+    """Return the (width, height, scale) of the layout area for a window of the given size in pixels.
 
-    All 16:9 windows show the same 1280x720 page, scaled to fit.
+    The scale is the number of window pixels per unit of the layout. All 16:9 windows get a 1280x720 layout, scaled
+    to fit.
     """
     scale = max(0.0001, min(width / WIDTH_MIN, height / HEIGHT_MIN))
     return width / scale, height / scale, scale

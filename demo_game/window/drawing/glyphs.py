@@ -27,7 +27,7 @@ _PIPS: dict[int, tuple[tuple[int, int], ...]] = {
 
 @lru_cache(maxsize=4_096)
 def glyph(colour: int, x: float, y: float, size: float, shade: Ink) -> Mesh:
-    """Return the symbol for a seat color (0 to 7), `size` wide and centered on (x, y)."""
+    """Return the symbol of the seat with color index `colour` (0 to 7), `size` wide and centered on (x, y)."""
     return _DRAWN[colour](x, y, size / 2, shade)
 
 
@@ -99,7 +99,7 @@ def crown(x: float, y: float, size: float, shade: Ink) -> Mesh:
 
 @lru_cache(maxsize=1_024)
 def die(x: float, y: float, size: float, pips: int, *, warm: bool = False, alpha: int = 255) -> Mesh:
-    """Return a die with its top-left corner at (x, y). `warm` selects the defender's warmer tint."""
+    """Return a die with its top-left corner at (x, y). `warm` selects the tint used for the defender's dice."""
     face = _FACE_WARM if warm else _FACE
     middle, step, dot = size / 2, size * 0.27, size * 0.095
     dots = [

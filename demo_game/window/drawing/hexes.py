@@ -18,12 +18,15 @@ _RAILS: Colour = (96, 82, 66)
 _PLANKS: Colour = (196, 176, 146)
 
 _LIGHT = 10
-"""Strength of a hex's gradient: each color channel is this much lighter at the top and darker at the bottom."""
+"""Strength of a hex's vertical gradient: each RGB value is this much higher at the top of the hex.
+
+The values at the bottom are lower by the same amount.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class MapLayout:
-    """The position and scale of a map on a page."""
+    """The position and scale at which a map is drawn."""
 
     land: Land
     left: float
@@ -43,11 +46,11 @@ class MapLayout:
         return self.left + self.step * (column + row % 2 / 2), self.top + self.step * _ROW * row
 
     def label_at(self, territory: int) -> Point:
-        """Return the position of a territory's dice label."""
+        """Return the position of the label that shows how many dice a territory has."""
         return self.middle(self.land.centres[territory])
 
     def territory_at(self, x: float, y: float) -> int:
-        """Return the territory at a point on the page, or `SEA` if there is none."""
+        """Return the territory drawn at the point (x, y), or `SEA` if there is none."""
         size = self.land.size
         row = round((y - self.top) / (self.step * _ROW))
         best, best_distance = SEA, self.radius
@@ -138,7 +141,7 @@ def thumbnail(chart: MapLayout, colours: tuple[Colour, ...]) -> Mesh:
 
 @lru_cache(maxsize=1_024)
 def loops(chart: MapLayout, territory: int) -> list[list[Point]]:
-    """Return the closed paths that bound a territory. A territory with a lake has more than one."""
+    """Return the closed paths that outline a territory. A territory that encloses a lake has several."""
     cells = {cell for cell, here in enumerate(chart.land.cells) if here == territory}
     edges: dict[tuple[int, int], tuple[tuple[int, int], Point]] = {}
     for cell in cells:
@@ -161,7 +164,7 @@ def loops(chart: MapLayout, territory: int) -> list[list[Point]]:
 
 
 _CORNER_OFFSETS = ((0, -2), (1, -1), (1, 1), (0, 2), (-1, 1), (-1, -1))
-"""Offsets of a hex's corners from its center, in half columns and half radii."""
+"""The (x, y) offsets of a hex's corners from its center: x in half hex widths, y in half hex radii."""
 
 
 def _corner_id(land: Land, cell: int, corner: int) -> tuple[int, int]:
@@ -172,8 +175,9 @@ def _corner_id(land: Land, cell: int, corner: int) -> tuple[int, int]:
 
 
 def _neighbors_by_side(land: Land, cell: int) -> list[int]:
-    """Return the neighboring cell on each side of a hex, or -1 if off the grid. Side k joins corners k and k +
-    1.
+    """Return the neighboring cell on each of a hex's six sides, or -1 where the grid ends.
+
+    Side k is the edge between corners k and k + 1.
     """
     size = land.size
     row, column = divmod(cell, size.width)

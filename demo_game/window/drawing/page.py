@@ -1,9 +1,9 @@
 """`Page`, the display list for one frame, and the widgets that screens add to it.
 
 Layers are drawn from bottom to top. Within a layer, meshes are drawn first, in no particular order, and then text.
-An item that covers another therefore needs a higher layer: cards use 0, rows 1, buttons and badges 2, and their
-labels 3. Every line of text has a maximum width, called `room`. Longer text is truncated with an ellipsis, and a
-test checks the rendered widths against that limit.
+An item that covers another therefore needs a higher layer: cards use layer 0, rows 1, buttons and badges 2, and
+their labels 3. Every line of text has a maximum width, called `room`. Longer text is truncated with an ellipsis,
+and a test checks the rendered widths against that limit.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from demo_game.window.drawing.shapes import Ink, Mesh, ink, mixed
 RADIUS = 10.0
 BLINK_S = 0.53
 NAME_LENGTH_MIN = 4
-"""Minimum length of a shortened name, including the ellipsis."""
+"""Minimum length, in characters, to which a player's name may be shortened. The ellipsis counts as one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,7 +59,7 @@ class Box:
         return self.x + self.width / 2, self.y + self.height / 2
 
     def inset(self, by: float, down: float | None = None) -> Box:
-        """Return the box shrunk by `by` on every side. `down` overrides the vertical inset."""
+        """Return the box shrunk by `by` on every side, or by `down` at the top and bottom if that is given."""
         down = by if down is None else down
         return Box(self.x + by, self.y + down, self.width - 2 * by, self.height - 2 * down)
 
@@ -91,7 +91,7 @@ class Text:
     bold: bool
     anchor: str
     room: float
-    """Maximum width of the text, in page units."""
+    """Maximum width of the text, in the same units as `x` and `y`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,24 +102,24 @@ class Target:
     box: Box
     is_field: bool = False
     in_tabs: bool = True
-    """True if the target is part of the Tab order."""
+    """True if the player can move the focus to this area with the Tab key."""
 
 
 @dataclass(slots=True)
 class Page:
-    """The display list for one frame: shapes, text and clickable targets."""
+    """The display list for one frame: its shapes, its text and its clickable areas (targets)."""
 
     look: FrameContext
     items: list[Shape | Text] = field(default_factory=list)
     targets: list[Target] = field(default_factory=list)
-    """Clickable areas. Later targets are on top of earlier ones."""
+    """The clickable areas. Where two overlap, the one that was added later receives the click."""
     redraw_s: float | None = None
     """Seconds until an animation needs the next redraw, or None if the page is static."""
     base: int = 0
     """Offset added to the layer of each new item, so that overlays appear above existing content."""
 
     def redraw_in(self, in_s: float) -> None:
-        """Request a redraw within `in_s` seconds. Zero requests the next frame."""
+        """Request a redraw within `in_s` seconds. A value of zero requests a redraw in the very next frame."""
         self.redraw_s = in_s if self.redraw_s is None else min(self.redraw_s, in_s)
 
     # --- shapes and text ---
@@ -178,7 +178,10 @@ class Page:
     def format_to_fit(
         self, message: str, names: tuple[str, ...], size: float, room: float, *, bold: bool = False
     ) -> str:
-        """Format `message` with `names`, shortening the longest name until the result fits `room`."""
+        """Fill `names` into the format string `message`, and return a result that fits the width `room`.
+
+        The longest name is shortened repeatedly until the result fits or no name can be shortened further.
+        """
         shown = list(names)
         while self.look.measure(message.format(*shown), size, bold) > room:
             place = max(range(len(shown)), key=lambda k: len(shown[k]), default=0)
@@ -212,7 +215,10 @@ class Page:
     def paragraph(
         self, words: str, box: Box, size: float = 16.0, colour: Colour = TEXT, *, gap: float = 1.45, layer: int = 1
     ) -> float:
-        """Add wrapped text and return the y coordinate below it. Text that overflows `box` ends in an ellipsis."""
+        """Add word-wrapped text inside `box`, and return the y coordinate just below the last line.
+
+        Text that does not fit is cut off with an ellipsis.
+        """
         y = box.y
         lines = self.wrapped(words, size, box.width)
         fit = max(1, int((box.height + 1) // (size * gap)))
@@ -241,7 +247,7 @@ class Page:
         self.panel(box, layer=0)
 
     def target(self, name: str, box: Box, *, is_field: bool = False, in_tabs: bool = True) -> bool:
-        """Register a clickable area, and return True if it is hovered or has visible focus."""
+        """Register a clickable area. Return True if it should be highlighted because of hover or focus."""
         self.targets.append(Target(name, box, is_field, in_tabs))
         if self.has_focus(name):
             ring = box.inset(-3)
@@ -250,7 +256,7 @@ class Page:
         return self.look.hover == name or self.has_focus(name)
 
     def has_focus(self, name: str) -> bool:
-        """Return True if the named target has keyboard focus and the focus ring is visible."""
+        """Return True if the named clickable area has keyboard focus and the focus outline is being shown."""
         return self.look.shows_focus and self.look.focus == name
 
     def button(
@@ -278,7 +284,8 @@ class Page:
         ground = {"main": LEAF, "quiet": ROW, "danger": (128, 44, 40), "on": (30, 84, 122)}[kind]
         letters, small = (TEXT, QUIET) if kind == "quiet" else (WHITE, WHITE)
         if not enabled:
-            ground, letters, small = mixed(ROW, CARD, 50), QUIET, TEXT  # the second line gives the reason
+            # The second line stays bright, because it explains why the button is disabled.
+            ground, letters, small = mixed(ROW, CARD, 50), QUIET, TEXT
         elif self.target(name, box):
             ground = mixed(ground, (255, 255, 255), 14)
         self.panel(box, ground, layer=2)
@@ -317,7 +324,10 @@ class Page:
                 self.draw(shapes.rectangle(x, y - size * 0.7, 1.5, size * 1.4, ink(TEXT)), 4)
 
     def choice(self, name: str, box: Box, label: str, value: str, *, enabled: bool = True) -> None:
-        """Add a labeled stepper. Its left and right arrows are the targets `NAME -` and `NAME +`."""
+        """Add a labeled value with left and right arrows that step through the choices.
+
+        The arrows are clickable areas named `<name> -` and `<name> +`.
+        """
         y = box.middle[1]
         value_width = min(250.0, box.width * 0.66)
         self.write(label, box.x, y, 16.0, QUIET, room=box.width - value_width - 12)
@@ -342,15 +352,15 @@ class Page:
         self.draw(glyphs.glyph(colour, *box.middle, box.width * 0.56, ink((10, 14, 20))), 3)
 
     def dim(self, alpha: int = 170) -> None:
-        """Dim the page behind an overlay."""
+        """Darken the whole screen, as the backdrop for an overlay."""
         self.draw(shapes.rectangle(0, 0, self.look.width, self.look.height, ink((6, 8, 12), alpha)), -1)
 
     def target_at(self, x: float, y: float) -> str:
-        """Return the name of the topmost target at a point, or "" if there is none."""
+        """Return the name of the topmost clickable area at a point, or "" if there is none."""
         return next((target.name for target in reversed(self.targets) if target.box.contains(x, y)), "")
 
     def box_of(self, name: str) -> Box | None:
-        """Return the bounds of the named target, or None if it is not on the page."""
+        """Return the bounds of the named clickable area, or None if this frame has no such area."""
         return next((target.box for target in self.targets if target.name == name), None)
 
 

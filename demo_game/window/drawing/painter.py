@@ -1,4 +1,4 @@
-"""Renders pages with OpenGL, rebuilding only the items that changed since the previous page."""
+"""Renders each frame's `Page` with OpenGL, rebuilding only the items that changed since the last frame."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ _FRAGMENT = """#version 150 core
     void main() { final_color = shade; }
 """
 _BASELINE = 0.36
-"""Distance from the vertical center of lowercase letters down to the baseline, as a fraction of the font size."""
+"""Distance from the middle of a lowercase letter down to the baseline, as a fraction of the font size."""
 
 
 class _Meshes(Group):
-    """A pyglet group that draws meshes in page coordinates."""
+    """A pyglet group that sets up the shader and alpha blending for drawing meshes."""
 
     def __init__(self, program: ShaderProgram, order: int) -> None:
         super().__init__(order=order)
@@ -56,7 +56,10 @@ class _Meshes(Group):
 
 
 class Painter:
-    """Holds the vertex lists and labels of one window. The window's OpenGL context must be current."""
+    """Draws the frames of one window, and keeps pyglet's vertex lists and labels between frames.
+
+    The window's OpenGL context must be current whenever the painter is used.
+    """
 
     def __init__(self) -> None:
         self._batch = Batch()
@@ -67,12 +70,13 @@ class Painter:
         self.scale = 1.0
 
     def measure(self, words: str, size: float, bold: bool) -> float:
-        """Return the width of a line of text in page units."""
+        """Return the width of a line of text in page units, which are the pixels of a 1280x720 window."""
         return fonts.width_px(words, size * self.scale, bold) / self.scale
 
     def resize(self, width: float, height: float, scale: float) -> None:
-        """Set the page size and the pixels per page unit. A change discards all labels so that they are
-        rebuilt.
+        """Set the size of the layout area, and the scale that converts its units to pixels.
+
+        If either has changed, all text labels are discarded so that the next frame rebuilds them at the new size.
         """
         if (width, height, scale) != self._size:
             self._size, self.scale = (width, height, scale), scale
@@ -81,7 +85,7 @@ class Painter:
             self._program["page"] = (width, height)
 
     def show(self, page: Page) -> None:
-        """Update the batch to match `page`, and draw it."""
+        """Update pyglet's drawing batch to contain exactly the items of `page`, and draw the batch."""
         wanted = dict.fromkeys(page.items)
         for item in [item for item in self._shown if item not in wanted]:
             self._shown.pop(item).delete()
@@ -91,7 +95,7 @@ class Painter:
         self._batch.draw()
 
     def widths(self) -> list[tuple[Text, float]]:
-        """Return each text item with its rendered width in page units, for tests."""
+        """Return each text item with its rendered width, so that tests can check that all text fits."""
         return [
             (item, shown.content_width / self.scale)
             for item, shown in self._shown.items()
@@ -110,7 +114,8 @@ class Painter:
                 colors=("Bn", mesh.inks),
             )
         _, height, scale = self._size
-        fonts.load(item.size * scale, item.bold)  # load the font before pyglet does, to add its fallbacks
+        # Load the font before pyglet does, so that its fallback fonts are attached.
+        fonts.load(item.size * scale, item.bold)
         return pyglet.text.Label(
             displayed(item.words),
             x=round(item.x * scale),

@@ -32,8 +32,9 @@ class ScreenshotRequests:
         return any(name.endswith(".ask") for name in os.listdir(self._folder))
 
     def take(self) -> None:
-        """Save the back buffer for each pending request. Call this before the flip, which leaves the buffer
-        undefined.
+        """Save the frame that was just drawn as a screenshot for each pending request.
+
+        Call this before swapping buffers, because the swap leaves the contents of the back buffer undefined.
         """
         for question in sorted(self._folder.glob("*.ask")):
             beside = question.with_suffix(".part.png")
@@ -51,8 +52,8 @@ def save(path: Path) -> None:
 def png(width: int, height: int, pixels: bytes) -> bytes:
     """Encode an image as PNG (ISO 15948): signature, header, one compressed data chunk and end chunk.
 
-    pyglet's encoder would freeze the window for seconds. The alpha channel is dropped, because blending leaves
-    holes in it that are invisible on screen but would show in the file.
+    This replaces pyglet's own encoder, which would freeze the window for seconds. The alpha channel is dropped,
+    because blending leaves partly transparent pixels that look opaque on screen but would show in the file.
 
     Args:
         width: The image width in pixels.

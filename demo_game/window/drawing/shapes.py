@@ -1,7 +1,8 @@
-"""Builds meshes of colored triangles. The functions are pure and cached, so equal shapes are the same object.
+"""Builds meshes of colored triangles.
 
-Lengths are in page units, and the y axis points down. The window has no multisampling, so edges are antialiased by
-fading them out over about one pixel (`FEATHER`). Colors include an alpha from 0 to 255.
+The functions are pure and cached, so equal shapes are the same object. Lengths are in page units, which are the
+pixels of a 1280x720 window, and the y axis points down. The window has no multisampling, so edges are antialiased
+by fading them out over about one pixel (`FEATHER`). Colors include an alpha from 0 to 255.
 """
 
 from __future__ import annotations
@@ -15,16 +16,18 @@ from demo_game.rules.palette import Colour
 
 FEATHER = 1.0
 _CACHE_SIZE = 8_192
-"""Number of meshes that each function caches. A board uses about 700 during play."""
+"""Number of meshes that each function caches. Drawing the game board takes about 700."""
 
 Point = tuple[float, float]
 Ink = tuple[int, int, int, int]
-"""Red, green, blue, alpha."""
+"""A color as (red, green, blue, alpha), each from 0 to 255."""
 
 
 class Mesh:
-    """A list of triangles. Meshes compare by identity, which works because the functions that build them are
-    cached.
+    """A list of colored triangles.
+
+    Meshes compare by identity. That is sufficient because the functions that build them are cached, so the same
+    arguments return the same object.
     """
 
     __slots__ = ("inks", "points")
@@ -81,7 +84,8 @@ def _outwards(corners: Sequence[Point], by: float) -> list[Point]:
         n0 = _normal(x0, y0, x, y, sign)
         n1 = _normal(x, y, x1, y1, sign)
         mx, my = n0[0] + n1[0], n0[1] + n1[1]
-        scale = 2.0 / max(0.5, mx * mx + my * my)  # miter the corner, with a limit to avoid spikes
+        # This gives a mitered corner. The limit keeps sharp corners from turning into long spikes.
+        scale = 2.0 / max(0.5, mx * mx + my * my)
         moved.append((x + mx * scale * by, y + my * scale * by))
     return moved
 
@@ -93,7 +97,7 @@ def _normal(x0: float, y0: float, x1: float, y1: float, sign: float) -> Point:
 
 
 def _fill(builder: _Builder, corners: Sequence[Point], inks: Sequence[Ink], feather: float) -> None:
-    """Fill a convex polygon and feather its edge."""
+    """Fill a convex polygon, and antialias its edge by fading it out over the width `feather`."""
     inner = _outwards(corners, -feather / 2) if feather else list(corners)
     for place in range(1, len(inner) - 1):
         triple = (0, place, place + 1)
@@ -109,7 +113,7 @@ def _fill(builder: _Builder, corners: Sequence[Point], inks: Sequence[Ink], feat
 
 @lru_cache(maxsize=_CACHE_SIZE)
 def polygon(corners: tuple[Point, ...], shade: Ink, to: Ink | None = None, feather: float = FEATHER) -> Mesh:
-    """Return a filled convex polygon. With `to`, the fill is a vertical gradient from `shade` to `to`."""
+    """Return a filled convex polygon. If `to` is given, the fill fades from `shade` at the top to `to`."""
     builder = _Builder()
     _fill(builder, corners, _gradient(corners, shade, to), feather)
     return builder.mesh()

@@ -10,7 +10,7 @@ from functools import lru_cache
 RATE = 22_050
 LOUDNESS = 0.22
 
-# Each note is (frequency in Hz, start in s, length in s). A frequency of 0 means noise.
+# Each note is (frequency in Hz, start time in seconds, duration in seconds). A frequency of 0 means noise.
 _NOTES: dict[str, tuple[tuple[float, float, float], ...]] = {
     "press": ((880.0, 0.0, 0.03),),
     "choose": ((587.0, 0.0, 0.06),),

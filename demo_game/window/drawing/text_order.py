@@ -21,7 +21,10 @@ _RIGHT_TO_LEFT = (
     (0x1E800, 0x1EFFF),
 )
 _KINDS = {"L": "L", "R": "R", "AL": "R", "EN": "N", "AN": "N"}
-"""Unicode's bidirectional classes, reduced to left-to-right, right-to-left and number. The rest are neutral."""
+"""Maps Unicode bidirectional classes to L (left-to-right), R (right-to-left) or N (number).
+
+Classes that are not listed are treated as neutral.
+"""
 _MIRRORED = str.maketrans("()[]{}<>", ")(][}{><")
 
 
@@ -46,10 +49,11 @@ def displayed(words: str) -> str:
 
 
 def _reorder(line: str) -> str:
-    """Approximate the Unicode bidirectional algorithm, well enough for names and chat.
+    """Reorder a line for display with a simplified version of the Unicode bidirectional algorithm.
 
-    The first letter sets the direction of the line. Spaces and punctuation take the direction of their neighbors
-    if those agree, and otherwise that of the line. Digits keep their order. Explicit embeddings are ignored.
+    The result is good enough for names and chat. The first letter sets the direction of the line. Spaces and
+    punctuation take the direction of the text on both sides if that is the same, and otherwise the direction of
+    the line. Digits keep their order. Explicit embeddings are ignored.
     """
     kinds = [_KINDS.get(unicodedata.bidirectional(character), " ") for character in line]
     base = next((kind for kind in kinds if kind in "LR"), "L")

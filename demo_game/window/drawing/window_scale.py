@@ -10,7 +10,7 @@ import sys
 from typing import Any, Literal
 
 SCREEN_FRACTION_MAX = 0.85
-"""Largest fraction of the screen's width and height that a new window may take, leaving space for taskbars."""
+"""Largest fraction of the screen's width and height that a new window may take. The rest is for taskbars."""
 
 
 def dpi_scaling(*, in_pixels: bool = False) -> Literal["real", "scaled"]:
@@ -24,8 +24,9 @@ def dpi_scaling(*, in_pixels: bool = False) -> Literal["real", "scaled"]:
 
 
 def fitting(size: tuple[int, int], screen: Any) -> tuple[int, int]:
-    """Return `size`, shrunk proportionally if Windows display scaling would make the window too large for the
-    screen.
+    """Return the window size to request so that the window fits on the screen.
+
+    This is `size`, shrunk proportionally if display scaling on Windows would make the window too large.
     """
     scale = float(screen.get_scale()) if sys.platform == "win32" else 1.0
     if scale <= 1.0:

@@ -1,7 +1,7 @@
 """Queues attacks and end-of-turn reinforcements for animation.
 
-`Member.state` holds only the latest table, so of several moves between two frames, only the last would be visible.
-The queues are bounded: if drawing falls behind, the oldest moves are skipped.
+`Member.state` holds only the latest game state. Without these queues, only the last of several moves between two
+frames would be visible. The queues are bounded: if drawing falls behind, the oldest moves are skipped.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class AttackQueue(Observer):
     """Passes attacks and reinforcements from the member's thread to the window's thread.
 
     Args:
-        wake: Called after each change to the table. Must not block.
+        wake: Called after each change to the game state. Must not block.
     """
 
     def __init__(self, wake: Callable[[], None]) -> None:
@@ -41,7 +41,7 @@ class AttackQueue(Observer):
         self._ends: deque[NewDice] = deque(maxlen=ATTACKS_MAX)
 
     def applied(self, entry: Applied) -> None:
-        """Queue any attack or reinforcements in the entry, and wake the window if the table changed."""
+        """Queue the attack or reinforcements that a log entry caused, and wake the window on any change."""
         before, after = entry.before, entry.after
         if after.battle is not None and after.battle is not before.battle:
             self._tables.append(after)
@@ -57,7 +57,7 @@ class AttackQueue(Observer):
         self._wake()
 
     def pop_attacks(self) -> list[Table]:
-        """Remove and return the table after each queued attack, oldest first."""
+        """Empty the attack queue, and return the game state that followed each attack, oldest first."""
         return _drain(self._tables)
 
     def pop_new_dice(self) -> list[NewDice]:

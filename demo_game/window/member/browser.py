@@ -31,7 +31,9 @@ class Browser:
     def start(self) -> None:
         """Start the discovery thread if it is not running."""
         if self._thread is None:
-            self._ended = threading.Event()  # a previous thread that is still stopping keeps its own event
+            # Use a new event, because a previous thread that is still stopping must keep seeing its own event as
+            # set.
+            self._ended = threading.Event()
             self._thread = threading.Thread(target=self._search, name="hexhold browser", daemon=True)
             self._thread.start()
 

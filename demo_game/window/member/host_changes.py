@@ -1,4 +1,8 @@
-"""Tracks host migrations as seen by this member: timings, dice seals and banners. Callers supply the time."""
+"""Tracks the host migrations that this member observes, and the banners that announce them.
+
+For each migration, this records how long it took and whether the upcoming dice roll stayed the same. Callers pass
+in the current time.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from demo_game.table.table import Line, LineKind, Phase, Table
 
 BANNER_S = 6.0
 NO_HOST_BANNER_DELAY_S = 0.15
-"""Seconds without a host before a banner appears. Most host migrations finish sooner."""
+"""Seconds without a host before a warning banner appears. Most host migrations finish sooner than this."""
 MIGRATIONS_MAX = 8
 
 
@@ -24,7 +28,7 @@ class Banner:
     tone: str
     """The banner's style: `silent` (amber), `moved` (green) or `alone` (red)."""
     message: str
-    """A format string with `{}` for each name. When space is tight, only the names are shortened."""
+    """A format string with a `{}` for each of `names`. If space is tight, only the names are shortened."""
     names: tuple[str, ...] = ()
     actions: tuple[tuple[str, str], ...] = ()
     """The banner's buttons, as (action name, label) pairs."""
@@ -44,29 +48,33 @@ class HostChange:
     old_host: bytes
     target: str
     cause: str
-    """See `failover.HostChanged.cause`."""
+    """Why the host changed; see `failover.HostChanged.cause`."""
     silence_ms: float
     election_ms: float
     first_commit_ms: float | None
-    """Time from the new host's first log entry until its first command was applied here, or None until then."""
+    """Milliseconds from the new host's first log entry until this member applied its first game command.
+
+    None until that command has been applied.
+    """
     seal_before: bytes
-    """The seal (fingerprint) of the next attack's dice, as last seen before the migration."""
+    """A fingerprint of the next attack's dice roll, as last seen before the migration."""
     seal_after: bytes
-    """The seal of the same attack under the new host. Empty outside a game and until the new host's first
-    command.
+    """The fingerprint of the same roll as `seal_before`, computed again under the new host.
+
+    Empty if no game is running, or if the new host's first command has not been applied yet.
     """
     game: int
-    """The number of the table's game in which the migration happened."""
+    """The number of the game (`Table.game`) during which the migration happened."""
     new_host: bytes = b""
 
     @property
     def gap_ms(self) -> float:
-        """Time from the old host's last heartbeat to the new host's first log entry."""
+        """Milliseconds from the old host's last heartbeat to the new host's first log entry."""
         return self.silence_ms + self.election_ms
 
     @property
     def seals(self) -> tuple[bytes, bytes]:
-        """The dice seals before and after the migration."""
+        """The fingerprints of the next attack's dice roll before and after the migration."""
         return self.seal_before, self.seal_after
 
     @property
@@ -90,27 +98,27 @@ class HostChanges:
         self._awaiting_first_command = False
         """True after a host migration, until the new host's first command is applied."""
         self._chose_to_wait = False
-        """True once the player has chosen to wait for a quorum, which hides the banner's Wait button."""
+        """True once the player has chosen to wait for the quorum to return. The Wait button is then hidden."""
         self._gaps: dict[tuple[int, str], float] = {}
         self._last = Table()
         self._names: dict[bytes, str] = {}
-        """Member names by ID. Spectators have no seat, so their names are not in the table."""
+        """Member names by ID. These are needed for spectators, whose names are not part of the game state."""
         self._last_host = b""
         """The ID of the host from the most recent `HostChanged` event."""
         self._draw = (0, 0)
-        """The (turn, attack number) that `seal_before` refers to."""
+        """The (turn, attack number) of the dice roll whose fingerprint was recorded before the migration."""
 
     def record_names(self, members: Sequence[failover.MemberStatus]) -> None:
         """Record the members' current names."""
         self._names = {each.member: each.name for each in members}
 
     def name_of(self, member: bytes, table: Table) -> str:
-        """Return a member's display name: its seat's name if it has a seat, or else its member name."""
+        """Return a member's display name: its player's name if it has a seat, or else its name in the cluster."""
         name = table.name_of(member)
         return self._names.get(member, name) if name == member.hex()[:8] else name
 
     def on_event(self, event: failover.Event, table: Table, now: float) -> None:
-        """Update the migration and quorum state from a member event."""
+        """Handle an event from the member, recording any host migration, quorum change or state divergence."""
         match event:
             case failover.HostChanged():
                 self._silent_since = None
@@ -128,7 +136,8 @@ class HostChanges:
 
     def _on_host_changed(self, event: failover.HostChanged, table: Table, now: float) -> None:
         self.quorum = None
-        # Prefer the host from the last event: a short-lived host may never have written to the table.
+        # Take the old host from the previous event if possible. A short-lived host may never have recorded itself
+        # in the game state.
         old = self._last_host or self._last.host
         source = self.name_of(old, self._last) if old else "The host"
         change = HostChange(
@@ -146,13 +155,17 @@ class HostChanges:
             new_host=event.host,
         )
         if self._last.position is not None:
-            # The new host may apply an attack that was in flight, so remember which attack was sealed.
+            # Remember which attack the dice fingerprint belongs to. The new host may apply an attack that was in
+            # flight, and the next attack would then be a different one.
             self._draw = self._last.position.turn, self._last.position.attacks
         self.recent.append(change)
         self._awaiting_first_command, self._shown_until = True, now + BANNER_S
 
     def on_table(self, table: Table, now: float) -> None:
-        """Record the latest table, and complete the pending migration once the new host appears in it."""
+        """Record the latest game state.
+
+        Once the state names a new host, this also fills in the remaining measurements of the latest migration.
+        """
         if self._awaiting_first_command and table.hosts > self._last.hosts:
             self._awaiting_first_command = False
             change = replace(
@@ -170,7 +183,7 @@ class HostChanges:
         self._last = table
 
     def set_has_host(self, known: bool, now: float) -> None:
-        """Record whether the member currently knows of a host."""
+        """Record whether the cluster currently has a host, as far as this member knows."""
         if known:
             self._silent_since = None
         elif self._silent_since is None:
@@ -212,8 +225,9 @@ class HostChanges:
         return Banner("moved", f"{{}} {verb}. {message}", (change.source, *names))
 
     def format_line(self, line: Line) -> str:
-        """Return a chat log line with member IDs replaced by names, plus the migration time if it was measured
-        here.
+        """Return a chat line for display, with member IDs replaced by names.
+
+        If the line announces a host migration that this member measured, the migration's duration is appended.
         """
         gap = self._gaps.get((line.time_ms, line.text))
         text = line.shown
@@ -228,5 +242,5 @@ class HostChanges:
 
 
 def _sealed(table: Table, draw: tuple[int, int]) -> bytes:
-    """Compute the seal of the attack `draw`, a (turn, attack number) pair, from the table's seed."""
+    """Return the fingerprint of an attack's dice roll. `draw` is the (turn, attack number) of the attack."""
     return luck.seal(table.position.seed, *draw) if table.position is not None else b""

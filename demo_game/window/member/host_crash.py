@@ -6,11 +6,11 @@ import os
 import signal
 
 CRASH = b"p"
-"""The unreliable message that makes a host crash, provided that the host runs with `--dev`."""
+"""Body of the unreliable message that asks the host to crash. Only a host started with `--dev` obeys."""
 
 
 def crash() -> None:
-    """Kill this process immediately, without handing over or notifying the other members."""
+    """Kill this process immediately, with no leadership transfer and no goodbye to the other members."""
     if hasattr(signal, "SIGKILL"):
         os.kill(os.getpid(), signal.SIGKILL)
     os._exit(1)

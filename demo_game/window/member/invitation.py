@@ -1,4 +1,4 @@
-"""Manages the ways to join a table: the ticket, the short code and the listing on the local network."""
+"""Manages the ways to join a game: the ticket, the short code and the listing on the local network."""
 
 from __future__ import annotations
 
@@ -18,14 +18,15 @@ RENEW_S = 60.0
 class Invitation:
     """The ticket and short code that one window has issued.
 
-    The first host keeps its code open for as long as the lobby lasts, even after a host migration, because players
-    may already have shared it. A later host opens a code only after all earlier hosts have disconnected, taking
-    their codes with them.
+    The first host keeps its short code open for as long as the lobby lasts, even after a host migration, because
+    players may already have shared that code. A later host opens its own code only after all earlier hosts have
+    disconnected, since their codes then stop working.
 
     Args:
-        name: The player's name, used in the listing's title.
+        name: The player's name, which is used in the title of the game's listing on the local network.
         journal: Records the ticket and code, for tests.
-        watched: Makes a future wake the window when it completes, and returns that future.
+        watched: A function that takes a future, arranges for the window to wake when the future completes, and
+            returns the same future.
     """
 
     def __init__(self, name: str, journal: Journal, watched: Callable[[Future[str]], Future[str]]) -> None:
@@ -42,12 +43,12 @@ class Invitation:
         self._is_revoked = False
         """True if the ticket and code have been revoked and need replacing."""
         self._invites_to_close: set[bytes] = set()
-        """IDs of the lobby's invites, which this member must close if it is or becomes the host."""
+        """IDs of the invites issued during the lobby, which this member must close once it is the host."""
         self._lobby_hosts: set[failover.MemberId] = set()
-        """The members that have hosted this lobby and are still connected."""
+        """The members that have been the host during this lobby and are still connected."""
 
     def request(self, member: failover.MemberThread, table: Table) -> None:
-        """Request a new ticket and short code from this member."""
+        """Ask `member`, the window's own cluster member, to issue a new ticket and short code."""
         self.error, self._asked_at = "", time.monotonic()
         self._titled = self._title(table)
         self._invited = self._watched(member.invite(uses=INVITE_USES))
@@ -61,14 +62,16 @@ class Invitation:
             self.code = ""
 
     def mark_revoked(self) -> None:
-        """Mark the ticket and code as revoked after a member's removal, so that the lobby issues new ones."""
+        """Record that removing a member has revoked the ticket and short code, so that new ones are issued."""
         self._is_revoked = bool(self.ticket or self.code)
 
     def poll(
         self, member: failover.MemberThread, table: Table, status: failover.Status | None, *, solo: bool
     ) -> None:
-        """Collect finished requests, keep a code open while the lobby lasts, and keep the listing's title
-        current.
+        """Keep the ticket and short code up to date. Call this regularly.
+
+        This collects finished requests, keeps a short code open for as long as the lobby lasts, and updates the
+        seat count in the game's listing on the local network.
         """
         self._collect_results()
         self._end_lobby(member, table)

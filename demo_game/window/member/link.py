@@ -39,20 +39,20 @@ from demo_game.window.member.status_poll import StatusPoll
 T = TypeVar("T")
 
 AUTO_RETRY_S = 1.0
-"""Seconds between retries of an automatic command, such as taking a seat."""
+"""Seconds between retries of a command that the window sends by itself, such as taking a seat."""
 
 
 class Link:
-    """The window's connection to a table, which owns one cluster member from opening to closing.
+    """The window's connection to a game. It owns one cluster member, from opening to closing.
 
     Args:
-        opening: The options for creating, joining or resuming the table.
+        opening: The options for creating, joining or resuming the game.
         wake: Called from any thread when `poll` has work to do.
-        wishes: Commands that set up the lobby of a newly created table.
+        setup_commands: Commands that set up the lobby of a newly created game.
         solo: True for a game against bots, which starts automatically and creates no invites.
-        dev: True if this member, as host, should crash on request.
-        after: Links that are still closing. Opening waits for them, because they may hold the same storage or
-            port.
+        dev: True if this member, while it is the host, should crash when another player asks it to.
+        after: Earlier links that are still closing. Opening waits for them, because they may hold the same storage
+            or port.
         clock: Returns the current time in seconds.
     """
 
@@ -78,7 +78,7 @@ class Link:
         self.toasts: list[str] = []
         """Messages for the player. The window removes each one as it shows it."""
         self.spectates = False
-        """True if the player was refused a seat or lost it, and is spectating."""
+        """True if the player is only watching, because they were refused a seat or were removed from theirs."""
         self.is_paused = False
         """True to pause the bots. This applies only when there is a single human player."""
         self.solo, self._after = solo, after
@@ -124,7 +124,7 @@ class Link:
         for link in self._after:
             link.join(5.0)
         self._after = ()
-        # Member names are limited to 64 bytes. The seat keeps the player's full name.
+        # The library limits member names to 64 bytes. The game itself still shows the player's full name.
         called = opening.name.encode()[:64].decode("utf-8", "ignore") or "player"
         options = {
             "storage": opening.data / STORAGE,
@@ -144,10 +144,11 @@ class Link:
             if self.is_closed:
                 self._in_thread(member.close)
             member.start()
-        except Exception as error:  # show any error to the player, who then returns to the menu
+        except Exception as error:  # any error is shown to the player, who then returns to the menu
             was_unused = is_new and not isinstance(error, failover.StorageInUse)
             if was_unused or isinstance(error, failover.StorageMissing):
-                remove_game(opening.data)  # never joined a table, so leave the folder clean for the next attempt
+                # The member never joined a game, so leave the folder clean for the next attempt.
+                remove_game(opening.data)
             self.error = opening_error(error)
         else:
             member.run(note)
@@ -166,12 +167,15 @@ class Link:
         return self._member is not None and not self.is_closed
 
     def close(self) -> None:
-        """Close the member in the background, handing over if it is the host and keeping the seat. See `join`."""
+        """Close the member in the background. Call `join` to wait until it has closed.
+
+        The player keeps their seat. If this member is the host, it hands the role over to another member first.
+        """
         if not self.is_closed:
             self.is_closed = True
             if self.opening.save_replay is not None and self.table.phase is Phase.PLAY:
                 self._save(self.opening.save_replay)
-            # Also close a member that is still connecting, which could otherwise take a long time.
+            # Also close a member that is still connecting, because the connection attempt could take a long time.
             member = self._member or self._opening_member
             if member is not None:
                 self._in_thread(member.close)
@@ -187,7 +191,8 @@ class Link:
         self.is_closed = True
 
         def work() -> None:
-            # Close even if this is the last member or the others are unreachable.
+            # Ignore errors from leaving: the member must close even if it is the last one or the others are
+            # unreachable.
             with suppress(failover.FailoverError, TimeoutError):
                 member.leave().result(timeout=8.0)
             member.close()
@@ -210,19 +215,19 @@ class Link:
 
     @property
     def agreement(self) -> Agreement:
-        """The tracker that compares state digests with the other members."""
+        """The object that compares this member's state digests with those of the other members."""
         return self._status_poll.agreement
 
     @property
     def table(self) -> Table:
-        """The latest table. It is empty before the member opens, and stays unchanged while the member reopens."""
+        """The latest game state. It is empty until the member opens, and is kept while the member reopens."""
         if self._member is not None and isinstance(state := self._member.state, Table):
             self._last = state
         return self._last
 
     @property
     def is_known(self) -> bool:
-        """True once the replicated table has arrived and replaced the initial empty one."""
+        """True once this member has received the game state from the cluster."""
         return self.table.hosts > 0
 
     @property
@@ -242,7 +247,9 @@ class Link:
 
     @property
     def pending(self) -> Command | None:
-        """The oldest player-initiated command that is awaiting a reply, or None."""
+        """The oldest command from the player that is still awaiting a reply, or None. Automatic ones are
+        ignored.
+        """
         return self._requests.pending
 
     @property
@@ -251,10 +258,10 @@ class Link:
         return self._requests.pending_s
 
     def used_ms(self, now: float) -> int:
-        """Return the elapsed turn time for the clock bar: the committed time plus the local time since that
-        commit.
+        """Return the milliseconds used in the current turn, for display on the turn timer.
 
-        Cluster time stops while there is no host, so this clock stops too.
+        This is the value in the replicated state plus the local time since that value arrived. The displayed timer
+        stops while there is no host, just as the real turn timer does.
         """
         clock = self.table.clock
         key = (clock.epoch, clock.used_ms, clock.mark_ms)
@@ -266,7 +273,7 @@ class Link:
         return clock.used_ms + int((now - self._mark[3]) * 1_000)
 
     def battles(self) -> list[Table]:
-        """Return the table after each attack since the previous call."""
+        """Return the game state that followed each attack made since the previous call."""
         return self._attacks.pop_attacks()
 
     def new_dice(self) -> list[NewDice]:
@@ -276,19 +283,22 @@ class Link:
     # --- requests ---
 
     def ask(self, command: Command, then: Callable[[Reply], None] | None = None, *, quiet: bool = False) -> None:
-        """Send a command and pass its reply to `then`. A refusal also shows a toast, unless `quiet` is set."""
+        """Send a command, and call `then` with the reply.
+
+        If the command is refused, the reason is also shown to the player as a toast, unless `quiet` is True.
+        """
         if self._member is None or self.is_closed:
             self.toasts.append("You are not at a table.")
             return
         self._requests.ask(self._member, command, then, quiet=quiet)
 
     def ready(self) -> Command:
-        """Return the command that marks this player as ready and commits to their nonce."""
+        """Return the command that marks this player as ready and sends the hash of their dice-seed nonce."""
         assert self._player is not None
         return self._player.ready(self.table)
 
     def sit_down(self) -> None:
-        """Stop spectating, so that the next poll requests a seat."""
+        """Stop spectating, so that the next call to `poll` requests a seat for the player."""
         self.spectates = False
         self._auto_sent_at = -1e9
 
@@ -312,24 +322,26 @@ class Link:
         return self._invitation.error
 
     def invite(self) -> None:
-        """Request a new ticket and short code from this member."""
+        """Ask this window's member to issue a new ticket and short code."""
         if self._member is not None and not self.is_closed:
             self._invitation.request(self._member, self.table)
 
     def late_ticket(self) -> Future[str] | None:
-        """Request a single-use ticket, for example for a witness. This also works during a game."""
+        """Request a single-use ticket, for example to add a witness. This works even after the game has
+        started.
+        """
         if self._member is None or self.is_closed:
             return None
         return self._wake_when_done(self._member.invite(expires_s=CODE_VALID_S))
 
     def loss(self) -> Future[failover.Loss] | None:
-        """Request a report of the entries that continuing alone would lose."""
+        """Request a report of the log entries that could be lost if this member continued without a quorum."""
         return (
             self._wake_when_done(self._member.loss()) if self._member is not None and not self.is_closed else None
         )
 
     def continue_alone(self) -> None:
-        """Continue without a quorum, accepting any data loss. The caller must have warned the player."""
+        """Continue the game without a quorum, accepting any data loss. Warn the player before calling this."""
         if self._member is not None and not self.is_closed:
             self._toast_on_error(self._member.continue_alone(accept_loss=True))
 
@@ -344,7 +356,9 @@ class Link:
             self._toast_on_error(self._member.hand_over())
 
     def crash_host(self) -> None:
-        """Kill the current host's process. A remote host complies only if it runs with `--dev`."""
+        """Kill the current host's process. If the host is another member, it must have been started with
+        `--dev`.
+        """
         if self._member is not None and not self.is_closed:
             if self.is_host:
                 crash()
@@ -367,12 +381,12 @@ class Link:
     # --- polling ---
 
     def poll(self) -> bool:
-        """Process events, replies and messages since the previous call, and return True if anything changed."""
+        """Process all new events, replies and messages, and return True if anything changed."""
         now = self._clock()
         if self._member is None or self.is_closed:
             return bool(self.error)
         changed = False
-        # Read the table first, so that the events read next include every event that led to this table.
+        # Read the game state before the events, so that every event that led to this state is processed with it.
         table = self.table
         for event in self._member.poll():
             self._on_event(event, now)
@@ -413,7 +427,7 @@ class Link:
                 pass
 
     def _reopen(self) -> None:
-        """Reopen the storage in order to join the game that the other members continued."""
+        """Close and reopen the member, to rejoin a game that the other members continued without it."""
         member, self._member = self._member, None
         self.opening = replace(self.opening, create=False, ticket=None)
         self.host_changes, self._requests = HostChanges(), Requests(self.opening.journal, self._wake)
@@ -439,7 +453,7 @@ class Link:
             self.agreement.receive_untrusted(said.sender, said.body, now)
 
     def _keep_replay(self, table: Table) -> None:
-        """Save a finished game's replay to the path from the command line, if one was given."""
+        """Save the replay of a finished game, if a path for it was given on the command line."""
         path = self.opening.save_replay
         if path is None or table.phase is not Phase.OVER or table.game == self._saved_game:
             return
@@ -458,7 +472,7 @@ class Link:
             self.toasts.append(f"Could not save the replay: {one_line(error)}")
 
     def store_replay(self, store: Callable[[Replay], None]) -> None:
-        """Pass the current game's replay to `store` in a background thread."""
+        """Call `store` with the current game's replay, in a background thread."""
         self._in_thread(lambda: self._stored(store))
 
     def _send_automatic_commands(self, now: float) -> None:
@@ -466,13 +480,14 @@ class Link:
         table = self.table
         if self._setup_commands and self.place >= 0:
             wishes, self._setup_commands = self._setup_commands, ()
-            for wish in wishes if table.hosts == 1 else ():  # a resumed table keeps its existing settings
+            # Only a new game has had exactly one host. A resumed game keeps its existing settings.
+            for wish in wishes if table.hosts == 1 else ():
                 self.ask(wish, quiet=True)
         command = None
         if self._player is not None and table.host and self.opening.plays is None:
             command = automatic_command(self._player, table, wants_seat=not self.spectates, solo=self.solo)
         if self._had_seat and self.place < 0 and table.phase is Phase.LOBBY:
-            # The player was kicked, so do not take a seat again until they ask for one.
+            # The player was kicked, so do not request a seat again automatically.
             self.spectates, command = True, None
             self.toasts.append("You were removed from your seat and are now spectating.")
         self._had_seat = self.place >= 0

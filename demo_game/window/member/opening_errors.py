@@ -1,4 +1,4 @@
-"""Translates the library's errors on opening a table into messages for players."""
+"""Translates errors from creating, joining or resuming a game into messages for players."""
 
 from __future__ import annotations
 
@@ -6,7 +6,10 @@ import failover
 from demo_game.window.member.requests import one_line
 
 _NO_CODE = "no game on this network has this short code"
-"""The start of the library's error message for a short code that no member answers. Keep the two in sync."""
+"""The start of the library's error message for an unknown short code.
+
+The error is recognized by this text, so it must be updated if the library's wording changes.
+"""
 
 
 def opening_error(error: Exception) -> str:

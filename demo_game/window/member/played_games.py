@@ -1,6 +1,7 @@
 """The local game history: results for the statistics screen, and replays of recent games.
 
-Both are limited in size. Replays that the player saves explicitly are in the parent folder and are never deleted.
+Only a limited number of results and automatic replays is kept. Replays that the player saves explicitly are stored
+separately and are never deleted.
 """
 
 from __future__ import annotations
@@ -34,8 +35,9 @@ class PlayedGame:
     at: float
     """When the game ended, as a Unix timestamp."""
     rank: int
-    """The finishing position, where 1 is a win. A player who gave up ranks last, however well the bot then
-    played.
+    """The player's finishing position, where 1 is a win.
+
+    A player who gave up ranks last, no matter how well the bot that took over the seat played.
     """
     players: int
     skill: int
@@ -52,7 +54,10 @@ class Statistics:
     """The current winning streak, in games."""
     best_streak: int
     by_skill: dict[int, tuple[int, int]]
-    """(games, wins) by the strongest bot's skill level. The key 0 counts games against human opponents."""
+    """Maps the skill level of the strongest bot in a game to (games played, games won).
+
+    Games against human opponents are counted under the key 0.
+    """
     last: tuple[int, ...]
     """The player's ranks in the most recent games, oldest first."""
 
@@ -63,7 +68,7 @@ class PlayedGames:
     def __init__(self, saved: Saved) -> None:
         self._saved = saved
         self.replays = saved.folder / "replays"
-        """The folder for replays that the player saved. Automatic replays go in its `latest` subfolder."""
+        """The folder for replays that the player saved. Automatically saved ones go in its `latest` subfolder."""
 
     def games(self) -> list[PlayedGame]:
         """Return the recorded games, oldest first, skipping malformed records."""
@@ -91,8 +96,9 @@ class PlayedGames:
         self._saved.write(_FILE, [asdict(each) for each in [*games, played][-GAMES_MAX:]])
 
     def save_replay(self, replay: Replay, game: bytes) -> None:
-        """Save a finished game's replay once, and prune the oldest automatic replays. Safe to call from any
-        thread.
+        """Save a finished game's replay unless it is already saved, and delete the oldest automatic replays.
+
+        Safe to call from any thread.
 
         Args:
             replay: The whole game, or the part that this member saw.

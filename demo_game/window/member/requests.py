@@ -1,4 +1,4 @@
-"""Tracks in-flight requests, chooses automatic commands and formats errors for display."""
+"""Tracks in-flight requests, picks the commands that need no player input, and formats errors."""
 
 from __future__ import annotations
 
@@ -48,7 +48,9 @@ class Requests:
 
     @property
     def pending(self) -> Command | None:
-        """The oldest player-initiated command that is awaiting a reply, or None."""
+        """The oldest command from the player that is still awaiting a reply, or None. Automatic ones are
+        ignored.
+        """
         return next((p.order.command for p in self._pending if not p.quiet), None)
 
     @property
@@ -65,7 +67,10 @@ class Requests:
         future.add_done_callback(lambda _: self._wake())
 
     def collect_replies(self) -> list[str] | None:
-        """Process finished requests and return any messages for the player, or None if no request has finished."""
+        """Process finished requests, and return the resulting messages for the player.
+
+        Returns None if no request has finished.
+        """
         done = [pending for pending in self._pending if pending.future.done()]
         if not done:
             return None
@@ -90,9 +95,9 @@ class Requests:
 
 
 def automatic_command(player: Player, table: Table, *, wants_seat: bool, solo: bool) -> Command | None:
-    """Return the next command to send automatically, or None.
+    """Return the next command that the window should send without player input, or None.
 
-    Automatic commands take or reclaim a seat, reveal the player's nonce and start a solo game.
+    These commands take or reclaim a seat, reveal the player's nonce for the dice seed, and start a solo game.
     """
     place = table.seat_of(player.member, player.number)
     if place < 0:

@@ -41,7 +41,7 @@ class Settings:
     skill: int = 1
     map: int = 1
     learned: int = 0
-    """The player's progress through the first-game hints; see `screens.advice`."""
+    """The player's progress through the hints that are shown to beginners; see `screens.advice`."""
 
     @property
     def animation_s(self) -> float:
@@ -62,7 +62,7 @@ class SavedGame:
     solo: bool = False
     """True for a solo game against bots, which creates no invites when it is resumed."""
     people: tuple[str, ...] = ()
-    """The other human players' names. They are sorted on loading, because seat order changes with each game."""
+    """The names of the other human players, sorted so that they do not depend on the changing turn order."""
 
     @property
     def is_running(self) -> bool:
@@ -80,13 +80,15 @@ class Saved:
     def read(self, name: str) -> Any:
         """Return the parsed contents of a JSON file, or None if the file is missing or invalid."""
         try:
-            return json.loads((self.folder / name).read_bytes())  # detects a byte order mark and UTF-16
+            # Given bytes, `json` handles a byte order mark and UTF-16.
+            return json.loads((self.folder / name).read_bytes())
         except (OSError, ValueError):
             return None
 
     def write(self, name: str, content: object) -> None:
-        """Replace a JSON file atomically. Write errors, such as a full disk, are ignored so that the game
-        continues.
+        """Replace a JSON file atomically.
+
+        Write errors, such as a full disk, are ignored so that they do not interrupt the game.
         """
         beside = self.folder / f"{name}.{secrets.token_hex(4)}"
         try:
@@ -115,7 +117,7 @@ class Saved:
         self.write("settings.json", asdict(self.settings))
 
     def games(self) -> list[SavedGame]:
-        """Return the resumable games: those in progress first, and newest first within each group."""
+        """Return the resumable games, with games in progress first and otherwise the most recent first."""
         read = self.read("games.json")
         found = []
         for each in read if isinstance(read, list) else []:

@@ -1,4 +1,4 @@
-"""Polls the member's status, and broadcasts state digests so that members can compare their tables."""
+"""Polls the member's status, and broadcasts state digests so that members can compare their game states."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ STATUS_S = 0.25
 
 
 class StatusPoll:
-    """Holds one window's latest member status and digest comparison."""
+    """Holds the latest status of the window's member, and the result of comparing state digests."""
 
     def __init__(self) -> None:
         self.status: failover.Status | None = None
@@ -27,7 +27,7 @@ class StatusPoll:
         self._last_summary: object = None
 
     def forget(self) -> None:
-        """Discard the pending status request, because the member is being replaced."""
+        """Discard the pending status request. Call this when the window's member is closed and reopened."""
         self._asked = None
 
     def poll(
@@ -37,8 +37,9 @@ class StatusPoll:
         now: float,
         watched: Callable[[Future[Any]], Any],
     ) -> bool:
-        """Collect and request the status, send the digest when due, and return True if the display should
-        change.
+        """Refresh the member's status and broadcast its state digest, each when due.
+
+        Returns True if anything that the window displays has changed.
         """
         if self._asked is not None and self._asked.done():
             if self._asked.exception() is None:

@@ -21,8 +21,9 @@ def format_clock(ms: int) -> str:
 
 
 def seat_note(table: Table, seat: Seat, now_ms: int) -> str:
-    """Return a seat's status label, such as a bot's skill level or a player's time away, or "" for an active
-    player.
+    """Return the label shown next to a seat, such as a bot's skill or how long a player has been away.
+
+    Returns "" for a human who is playing normally.
     """
     if seat.skill:
         return Skill(seat.skill).name.capitalize()
@@ -50,8 +51,9 @@ def role_of(member: failover.MemberStatus) -> str:
 
 
 def network_problem(status: failover.Status) -> tuple[str, tuple[str, ...]]:
-    """Return the current network problem as a format string and the names to fill in. The string is "" if all is
-    well.
+    """Describe the current network problem as (format string, names to fill in).
+
+    The format string is "" if there is no problem.
     """
     gone = tuple(member.name for member in status.members if not member.is_connected)
     if status.storage_error:
@@ -62,7 +64,7 @@ def network_problem(status: failover.Status) -> tuple[str, tuple[str, ...]]:
 
 
 def next_host(status: failover.Status) -> tuple[str, str] | None:
-    """Return the name of the likely next host and the reasons for the choice, or None if there is no candidate."""
+    """Return (name of the likely next host, reasons for that choice), or None if there is no candidate."""
     members = {each.member: each for each in status.members}
     reachable = [members[m] for m in status.next_hosts if m in members and members[m].is_connected]
     candidates = [each for each in reachable if each.member != status.host]
@@ -79,7 +81,7 @@ def next_host(status: failover.Status) -> tuple[str, str] | None:
 
 
 def status_summary(status: failover.Status) -> tuple[object, ...]:
-    """Return the displayed parts of a status, so that the caller can compare them to decide whether to redraw."""
+    """Return the parts of a status that are displayed. The window redraws when this value changes."""
     machines = (
         (m.name, role_of(m), m.hint // 16, None if m.round_trip_ms is None else round(m.round_trip_ms))
         for m in status.members
@@ -88,12 +90,15 @@ def status_summary(status: failover.Status) -> tuple[object, ...]:
 
 
 def fitness_percent(hint: int) -> int:
-    """Convert a member's fitness score (`MemberStatus.hint`) to a percentage."""
+    """Convert a member's fitness to be the host (`MemberStatus.hint`, 0 to 255) to a percentage."""
     return round(100 * hint / FITNESS_MAX)
 
 
 def game_stage(table: Table) -> str:
-    """Return the game's stage for the list of resumable games. `SavedGame.is_running` parses this string."""
+    """Return the stage of a game, such as `lobby` or `round 7`, for the list of resumable games.
+
+    `SavedGame.is_running` parses this string, so the wording must not change.
+    """
     if table.phase is Phase.LOBBY:
         return "lobby"
     if table.position is None or table.phase is Phase.REVEAL:
