@@ -31,7 +31,11 @@ class _Commands(click.Group):
     """A command group that loads commands lazily and reports expected errors in one line, without a traceback."""
 
     def main(self, *args: Any, **options: Any) -> Any:
-        """Run the command, unless this process is the watchdog of a frozen build."""
+        """Run the command line, unless this process was started as a member's watchdog.
+
+        An executable that was packaged with PyInstaller or a similar tool starts a second copy of itself as the
+        watchdog, which reports a crash of the game to the other members.
+        """
         if getattr(sys, "frozen", False) or "__compiled__" in globals():
             from failover import freeze_support  # noqa: PLC0415 - importing it always would delay the window
 
@@ -56,7 +60,8 @@ class _Commands(click.Group):
     def parse_args(self, context: click.Context, args: list[str]) -> list[str]:
         """Default to the `menu` command when no command is given. The group's only option of its own is --help."""
         is_bare = not args or (args[0].startswith("-") and args[0] not in context.help_option_names)
-        if is_bare and not context.resilient_parsing:  # true while a shell asks for completions
+        # `resilient_parsing` is set while a shell asks for tab completions.
+        if is_bare and not context.resilient_parsing:
             args = ["menu", *args]
         return super().parse_args(context, args)
 
@@ -66,7 +71,7 @@ class _Commands(click.Group):
         except click.UsageError as error:
             raise _in_one_line(error) from None
         except BrokenPipeError:
-            raise  # the reader closed the pipe; click handles this quietly
+            raise  # the program reading our output closed the pipe; click handles this quietly
         except OSError as error:
             raise click.ClickException(_one_line(error)) from None
         except Exception as error:

@@ -1,4 +1,7 @@
-"""The `demo-game menu` command. Session code is imported only when a game starts, so the window opens quickly."""
+"""The `demo-game menu` command.
+
+The networking code is imported only when a game starts, so that the window opens quickly.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,11 @@ def menu(**options: Any) -> None:
 
 
 def _table(options: dict[str, Any]) -> tuple[SessionConfig, tuple[Command, ...]]:
-    """Return the session settings for a game started from the menu, with a new data folder and no lobby setup."""
+    """Return the settings and the lobby setup commands for a game that is started from the menu.
+
+    The settings name a new data folder. The list of commands is empty, because the player sets up the lobby in the
+    window.
+    """
     from demo_game.cli import table as cli_table  # noqa: PLC0415 - see above
 
     return cli_table.session_config(options, cli_table.open_journal(options["report"])), ()

@@ -263,8 +263,9 @@ def window_settings(options: dict[str, Any]) -> DisplayOptions:
 
 
 def given_name() -> str | None:
-    """Return the --name value if it was given explicitly. Otherwise return None, and the window uses the saved
-    name.
+    """Return the --name value, or None if the user did not pass that option.
+
+    Without a name from the command line, the window uses the name that the player saved earlier.
     """
     context = click.get_current_context()
     given = context.get_parameter_source("name") is not click.core.ParameterSource.DEFAULT

@@ -16,7 +16,10 @@ from demo_game.window import start
 from demo_game.window.showcase.window_display import NoWindow
 
 WINDOWS = 3
-"""Default number of player windows: as many as fit next to the overview. The other players run headless."""
+"""Default number of players that get a window; the others run headless.
+
+This many player windows fit on the screen next to the showcase's overview window.
+"""
 
 
 @click.command(short_help="Watch a game survive a host that quits, crashes or freezes.")

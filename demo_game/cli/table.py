@@ -84,7 +84,7 @@ def run_session(
     with open_journal(options["report"]) as journal:
         opening = session_config(options, journal, ticket=ticket, create=create)
         if options["headless"]:
-            # With `--report -`, standard output carries the journal.
+            # With `--report -`, the JSON journal goes to standard output, so do not print the ticket there.
             speaks = not alone and str(options["report"]) != "-"
             trio.run(session.headless, opening, partial(_player, options), wishes, _print_line if speaks else None)
         elif not options["terminal"] and start.has_display():
@@ -129,7 +129,10 @@ def _player(options: dict[str, Any], member: bytes) -> Player:
 
 
 def _print_line(line: str) -> None:
-    """Print a line, ignoring a closed pipe: a reader that exits once it has the ticket must not end the game."""
+    """Print a line, and ignore the error if standard output is a closed pipe.
+
+    A script may read the ticket from our output and then exit. That must not end the game.
+    """
     try:
         click.echo(line)
     except OSError as error:
@@ -150,7 +153,10 @@ def _lobby_setup(options: dict[str, Any]) -> tuple[Command, ...]:
 
 
 def open_journal(path: Path | None) -> Journal:
-    """Return a journal that appends to `path`. "-" means standard output, and None discards all records."""
+    """Return a journal that appends its records to the file at `path`.
+
+    If `path` is "-", the records go to standard output. If it is None, they are discarded.
+    """
     if path is None:
         return Journal()
     return Journal(sys.stdout if str(path) == "-" else path.open("a", encoding="utf-8"))

@@ -1,1 +1,1 @@
-"""Runs one process of a game, as a player, host or witness, and records what happens."""
+"""Runs a player, host or witness process for one game, and records the game's journal and replay."""

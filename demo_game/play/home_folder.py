@@ -1,4 +1,7 @@
-"""Locates the game's data folders. Does not import failover, because the menu opens before the library loads."""
+"""Locates the game's data folders.
+
+This module does not import `failover`, so that the main menu can open before the library has loaded.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ from typing import Final
 import platformdirs
 
 STORAGE: Final = "game.db"
-"""File name of a member's storage. Each saved game has its own folder."""
+"""Name of the member's storage file inside a saved game's folder. Each saved game has its own folder."""
 _SQLITE_SUFFIXES = ("", "-wal", "-shm", "-journal")
 """File name suffixes of the SQLite database and its auxiliary files."""
 
@@ -18,11 +21,11 @@ _SQLITE_SUFFIXES = ("", "-wal", "-shm", "-journal")
 def home() -> Path:
     """Return the root folder for all of the game's data. Raises OSError if the user has no home folder."""
     try:
-        # Earlier versions used AppData\Local\hexhold\hexhold on Windows. The list of saved games holds absolute
-        # paths, so that folder stays in use where it exists.
+        # Earlier versions stored their data in AppData\Local\hexhold\hexhold on Windows. Keep using that folder if
+        # it exists, because the list of saved games refers to it by absolute paths.
         earlier = platformdirs.user_data_path("hexhold")
         return earlier if earlier.is_dir() else platformdirs.user_data_path("hexhold", appauthor=False)
-    except RuntimeError:  # the user is unknown to the system and HOME is not set
+    except RuntimeError:  # HOME is not set, and the system has no account entry for the user
         raise OSError("cannot find your home folder: set HOME, or choose a folder with --data") from None
 
 
@@ -50,8 +53,9 @@ def latest_game(folder: Path) -> Path:
 
 
 def _modified_ns(storage: Path) -> int:
-    """Return a database's last modification time, including its write-ahead log, which changes while it is
-    open.
+    """Return the time at which a SQLite database was last modified, in nanoseconds.
+
+    The auxiliary files count too, because writes to an open database go to its write-ahead log.
     """
     times = [0]
     for name in _SQLITE_SUFFIXES:

@@ -33,7 +33,10 @@ from demo_game.table.commands import (
 from demo_game.table.table import Phase, Standing, Table, bots_give_up, playing, substitute_bot
 
 SLEEP_GAP_MS = 2_000
-"""A gap this long between polls (normally 50 ms apart) means that the computer slept or commits stalled."""
+"""If two polls of the table are this many milliseconds apart, the turn timer is rewound to the first.
+
+Polls are normally 50 ms apart, so such a gap means that the computer was asleep or that commits stalled.
+"""
 
 Present = Callable[[], frozenset[bytes] | None]
 """A callback that returns the IDs of the connected members, or None if they are not known yet."""
@@ -50,7 +53,10 @@ class Pace:
     unwatched_delay_ms: int = 20
     """Delay between bot moves once no human is left in the game, so that it finishes quickly."""
     tick_ms: int = 5_000
-    """Interval between turn timer commits. A host migration may give the player back up to this much time."""
+    """Interval at which the host commits the elapsed turn time to the replicated state.
+
+    A new host resumes the timer from the last commit, so a host migration can extend a turn by up to this much.
+    """
     poll_ms: int = 50
     """Interval at which the host polls the table for changes."""
     watch_ms: int = 1_000
@@ -95,17 +101,21 @@ def plan(table: Table, now_ms: int, pace: Pace, *, gives_up: bool = True) -> Pla
 
 
 def _is_waited_for(table: Table) -> bool:
-    """Return True if it is a connected solo player's turn. No bot takes over then, however long the turn lasts."""
+    """Return True if this is a solo game, it is the human player's turn, and that player is connected.
+
+    In that case no bot moves on the player's behalf, however long the turn lasts.
+    """
     seat = table.on_turn
     is_there = seat is not None and seat.is_person and seat.standing is Standing.PLAYING and not seat.away_ms
     return is_there and table.is_alone
 
 
 def after_sleep(table: Table, polled_ms: int, now_ms: int) -> Plan | None:
-    """After a long gap between polls, return a plan that rewinds the turn timer to the last poll; otherwise None.
+    """Return a plan that rewinds the turn timer if the host has not polled for a long time, or else None.
 
-    Cluster time keeps counting while the computer sleeps, and a solo player is still the host after waking. The
-    player could not move during the gap, so it must not count against their turn.
+    The timer is set back to its value at the last poll, `polled_ms`. Cluster time keeps counting while the
+    computer sleeps, and a solo player is still the host after waking. The player could not move during the gap, so
+    the gap must not count against their turn.
     """
     if now_ms - polled_ms < SLEEP_GAP_MS or table.enforced_limit_ms is None:
         return None
@@ -118,7 +128,11 @@ def _substitute_move(table: Table, skill: bots.Skill, gives_up: bool) -> Command
 
 
 def bot_move(table: Table, skill: bots.Skill) -> Command:
-    """Return a bot's move for the current seat, tagged with the turn and step so that a stale move is refused."""
+    """Return a bot's move for the seat whose turn it is.
+
+    The move carries the current turn and step numbers, so that the state machine refuses it if the game has moved
+    on.
+    """
     assert table.position is not None
     move = bots.decide(table.position, skill)
     if isinstance(move, rules.Attack):
@@ -127,7 +141,11 @@ def bot_move(table: Table, skill: bots.Skill) -> Command:
 
 
 def watch(table: Table, present: frozenset[bytes]) -> Command | None:
-    """Return an `Away` or `Back` command for the first seat whose connection status is out of date, or None."""
+    """Return a command that corrects the first seat whose connection status is out of date, or None.
+
+    `present` holds the IDs of the connected members. The command is `Away` for a player that has disconnected, and
+    `Back` for one that has reconnected.
+    """
     for seat in table.seats:
         if seat.is_person and seat.member not in present and not seat.away_ms:
             return Away(seat.member)
@@ -157,12 +175,12 @@ def server(
 
 
 async def _answer(request: failover.Request) -> None:
-    """Propose a player's request unchanged. The state machine checks its legality when it is applied."""
+    """Propose a player's request unchanged. The state machine checks the move when it applies the command."""
     try:
         await request.propose()
     except failover.NotHost:
-        # Either this member is no longer the host, and the request is retried with the next one, or too many
-        # proposals are waiting for a quorum, and the request is refused.
+        # NotHost has two possible causes here. If this member is no longer the host, the sender retries the
+        # request with the next host. If too many proposals are waiting for a quorum, refuse the request.
         with suppress(failover.NotHost):
             request.refuse("the host is busy; try again in a moment")
 
@@ -180,8 +198,9 @@ async def _run_timer_and_bots(host: failover.Host, pace: Pace, is_paused: IsPaus
             wait_ms = pace.poll_ms if todo.due_ms is None else min(pace.poll_ms, todo.due_ms - now_ms)
             await trio.sleep(max(1, wait_ms) / 1_000)
         elif not await _try_commit(host, todo.command):
-            # Either a player moved first, so plan again from the new table, or a member runs an older version
-            # without `GiveUp`, so the bots must keep playing.
+            # The command was not accepted. Usually a player moved first, and the next iteration plans from the new
+            # table. But if `GiveUp` failed although the table is unchanged, some member runs an older version that
+            # lacks this command, so the bots must stop conceding and play on.
             gives_up &= not (isinstance(todo.command, GiveUp) and _table(host) is table)
             await trio.sleep(pace.poll_ms / 1_000)
 
@@ -200,7 +219,9 @@ async def _try_commit(host: failover.Host, command: Command) -> bool:
     try:
         reply = await host.commit(encode_order(Order(command)))
     except (failover.NotHost, failover.OutcomeUnknown):
-        return False  # if hosting has ended, cancellation follows, and the next host proposes whatever is due
+        # If this member is no longer the host, this task is about to be canceled, and the next host will propose
+        # any command that is due.
+        return False
     return not isinstance(decode_reply_untrusted(reply), Refused)
 
 

@@ -1,4 +1,4 @@
-"""An automatic player that takes a seat, gets ready, plays like a bot and requests a rematch, indefinitely.
+"""An automatic player that takes a seat, gets ready, plays like a bot and then requests a rematch.
 
 The next request is a pure function of the current table. The loop sends the request and writes the reply to the
 journal before acting on it.
@@ -34,12 +34,15 @@ from demo_game.table.commands import (
 from demo_game.table.table import Phase, Seat, Standing, Table
 
 NONCES = 64
-"""Number of candidate nonces per game: enough for a solo player to find one that gives them the first turn."""
+"""Number of candidate nonces (a player's contributions to the random seed) to generate per game.
+
+This is enough for a solo player to find a nonce whose seed gives them the first turn.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Player:
-    """A player's identity, nonce secret and settings for automatic play."""
+    """A player's identity, the secret behind their share of the random seed, and their autoplay settings."""
 
     member: bytes
     name: str
@@ -50,7 +53,10 @@ class Player:
     heartbeat_s: float | None = None
     """If set, send a no-op request after this many idle seconds. Used to measure failover time."""
     secret: bytes = field(default_factory=lambda: secrets.token_bytes(32))
-    """The secret from which this player's nonces are derived. Each process generates a new one."""
+    """The secret from which this player's nonces (contributions to each game's random seed) are derived.
+
+    Each process generates a new secret.
+    """
     linger_s: float = 0.0
     """Delay in seconds before starting a game or a rematch, so that viewers can read the lobby or the result."""
 
@@ -59,17 +65,17 @@ class Player:
         return max(self.pace_s, self.linger_s) if isinstance(command, Start | Rematch) else self.pace_s
 
     def nonces(self, game: int) -> Iterator[bytes]:
-        """Yield this player's candidate nonces for the game with this number."""
+        """Yield the nonces that this player may contribute to the random seed of game number `game`."""
         for number in range(NONCES):
             choice = bytes([number]) if number else b""
             yield hashlib.sha256(self.secret + game.to_bytes(4, "big") + choice).digest()[: luck.NONCE_SIZE]
 
     def ready(self, table: Table) -> Ready:
-        """Return the `Ready` command that commits this player to a nonce.
+        """Return the `Ready` command, which carries the hash of the nonce that this player will reveal later.
 
-        A solo player's nonce alone determines the seed, so pick one that gives the player the first turn.
-        Otherwise they would have to wait for the bots and could lose a third of their land before their first
-        move.
+        The players' nonces determine the game's random seed. In a solo game there is only one nonce, so pick one
+        that gives the player the first turn. Otherwise the player would have to wait for the bots, and could lose
+        a third of their land before their first move.
         """
         place = table.seat_of(self.member, self.number)
         nonces = list(self.nonces(table.game))
@@ -78,7 +84,10 @@ class Player:
         return Ready(luck.nonce_hash(nonces[0], self.member, self.number))
 
     def nonce(self, table: Table) -> bytes | None:
-        """Return the nonce that this seat committed to, or None if this process has not made the commitment."""
+        """Return the nonce whose hash this player sent with `Ready`.
+
+        Returns None if the player is not ready, or if an earlier process with a different secret sent the hash.
+        """
         seat = table.seats[table.seat_of(self.member, self.number)]
         for nonce in self.nonces(table.game):
             if luck.nonce_hash(nonce, self.member, self.number) == seat.nonce_hash:
@@ -87,7 +96,7 @@ class Player:
 
 
 def _first_seat(table: Table, nonce: bytes) -> int:
-    """Return the index of the seat that would move first if this were the only nonce."""
+    """Return the index of the seat that would move first if `nonce` alone determined the random seed."""
     return rules.seating(luck.seed_of([nonce], table.game + 1), len(table.seats))[0]
 
 
@@ -113,7 +122,9 @@ def next_request(table: Table, player: Player) -> Command | None:
 
 
 def _in_lobby(table: Table, seat: Seat, player: Player) -> Command | None:
-    """Return `Ready` if the player is not ready yet, or `Start` once the table is full and all players are
+    """Return the automatic player's next command in the lobby, or None if it has to wait.
+
+    The command is `Ready` if the player is not ready yet, or `Start` once the table is full and all players are
     ready.
     """
     if player.nonce(table) is None:
@@ -124,11 +135,13 @@ def _in_lobby(table: Table, seat: Seat, player: Player) -> Command | None:
 
 
 async def play(member: failover.Member, player: Player, journal: Journal) -> None:
-    """Play until canceled. A request in flight at cancellation may still be applied, with no reply in the
-    journal.
+    """Play automatically until canceled.
+
+    A request that is in flight at cancellation may still be applied, although the journal has no reply for it.
     """
     journal.write("player", member=player.member.hex(), name=player.name)
-    serial = secrets.randbits(48)  # random start, so that a restarted player never repeats an order's bytes
+    # Start at a random serial number, so that a restarted player never sends the same bytes as before.
+    serial = secrets.randbits(48)
     replied_at = trio.current_time()
     while True:
         table = _table(member)
@@ -154,10 +167,11 @@ async def play(member: failover.Member, player: Player, journal: Journal) -> Non
 
 
 async def send_order(member: failover.Member, order: Order, journal: Journal) -> bool:
-    """Send an order, write the reply to the journal, and return True if the order was accepted.
+    """Send an order (a player's command) to the host, and return True if it was accepted.
 
-    If the host fails while a request is in flight, the next host sends the reply. If the outcome is unknown,
-    retrying is safe: a move carries its turn and step, so it cannot be applied twice.
+    The reply is written to the journal. If the host fails while the request is in flight, the next host sends the
+    reply. If the outcome is unknown, retrying is safe: a move carries its turn and step numbers, so it cannot be
+    applied twice.
     """
     body = encode_order(order)
     try:
@@ -170,7 +184,10 @@ async def send_order(member: failover.Member, order: Order, journal: Journal) ->
 
 
 async def _until_changed(member: failover.Member, table: Table, at_most_s: float) -> None:
-    """Wait for the local table to change, because a reply can arrive before its entry is applied locally."""
+    """Wait up to `at_most_s` seconds for this member's copy of the table to differ from `table`.
+
+    The host's reply to a request can arrive before this member has applied the resulting log entry.
+    """
     with trio.move_on_after(at_most_s):
         while member.state is table:  # noqa: ASYNC110 - no event signals a new view
             await trio.sleep(0.002)

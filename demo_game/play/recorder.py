@@ -25,12 +25,16 @@ from demo_game.table.machine import Applied, Observer, digest_of, whole_ms
 from demo_game.table.table import Phase, Table
 
 ORDERS_SIZE_MAX: Final = 8 * 2**20
-"""Limit on the total size of the recorded orders, in bytes.
+"""Limit on the total size of the recorded orders (the players' encoded commands), in bytes.
 
-It stops a player from filling other players' memory with long orders, and keeps the file below its size limit.
+The limit stops a player from filling other players' memory with long orders, and keeps the replay file below its
+maximum size.
 """
 ORDER_SIZE_MAX: Final = 65_535
-"""The largest order that the replay format can hold, in bytes. The library allows one byte more."""
+"""Size in bytes of the largest command that a replay file can hold.
+
+The library accepts commands of up to 65,536 bytes, so the recorder has to check this limit itself.
+"""
 
 
 @dataclass(slots=True)
@@ -59,7 +63,10 @@ class GameRecorder(Observer):
         self._recording: _Recording | None = None
 
     def applied(self, entry: Applied) -> None:
-        """Record an applied entry, unless the table stays in the lobby or the recording is full."""
+        """Add an applied log entry to the recording.
+
+        The entry is skipped if the recording is full, or if the table is in the lobby both before and after it.
+        """
         recording = self._recording
         if entry.before.phase is Phase.LOBBY:
             if entry.after.phase is Phase.LOBBY:
@@ -87,8 +94,9 @@ class GameRecorder(Observer):
             recording.orders_size, recording.chain, recording.last = size, chain, applied.after
 
     def restored(self, table: Table) -> None:
-        """Restart the recording from a snapshot: immediately if a game is in progress, otherwise with the next
-        game.
+        """Discard the recording after the state has been restored from a snapshot, and begin a new one.
+
+        If the table is in the lobby, the new recording begins with the next game. Otherwise it begins immediately.
         """
         recording = None if table.phase is Phase.LOBBY else _recording(table)
         with self._lock:

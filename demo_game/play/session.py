@@ -32,11 +32,17 @@ from demo_game.table.table import Phase, Table
 log = logging.getLogger("demo_game")
 
 SAVE_POLL_INTERVAL_S = 0.02
-"""Interval between checks for a finished game. It is short because automatic players start a rematch quickly."""
+"""Seconds between checks for a finished game whose replay should be saved.
+
+The interval is short because automatic players start a rematch soon after a game ends.
+"""
 INVITE_USES = 64
 """Number of uses per ticket or short code, enough for all players and spectators to share one."""
 CODE_VALID_S = 86_400.0
-"""Lifetime of a headless host's short code. It matches the ticket's, since no user is there to request another."""
+"""Seconds for which a headless host's short code stays valid.
+
+The code lasts as long as the ticket does, because a headless host has no user who could request a new code.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +60,10 @@ class SessionConfig:
     pace: Pace = field(default_factory=Pace)
     journal: Journal = field(default_factory=Journal)
     plays: Callable[[bytes], Player] | None = None
-    """Given the member ID, creates the automatic player that plays in a window. None means that a human plays."""
+    """Creates an automatic player from the member ID, to make the moves in this session's window.
+
+    None means that a human plays.
+    """
     save_replay: Path | None = None
     """If set, save a replay to this file after each game and when the session ends."""
 
@@ -63,12 +72,15 @@ class SessionConfig:
 async def open_session(
     opening: SessionConfig, agreement: Agreement | None = None
 ) -> AsyncIterator[failover.Member]:
-    """Open a member for a game session. On exit or cancellation, it hands over hosting but keeps its seat.
+    """Open a member for a game session.
+
+    On exit or cancellation, the member hands the host role to another member if it is the host. The player keeps
+    their seat and can resume later.
 
     Args:
-        opening: The session's settings.
-        agreement: Collects the other members' digests. This member broadcasts its own digests even if this is
-            None.
+        config: The session's settings.
+        agreement: Collects the state digests that the other members broadcast, to check that all replicas agree.
+            This member broadcasts its own digests even if this is None.
     """
     opening.data.mkdir(parents=True, exist_ok=True)
     agreement = agreement or Agreement()
@@ -104,7 +116,7 @@ async def open_session(
 async def _exchange_digests(member: failover.Member, agreement: Agreement) -> None:
     """Exchange state digests with the other members until this member closes.
 
-    The reason for closing is reported elsewhere.
+    `Closed` is suppressed here, because other tasks report why the member closed.
     """
     with suppress(failover.Closed):
         while True:
@@ -186,16 +198,18 @@ async def headless(
     """Play automatically, without an interface, until the process gets a shutdown signal.
 
     Args:
-        opening: The session's settings.
+        config: The session's settings.
         player_of: Creates the player from the member ID.
-        wishes: Lobby setup commands, sent once after the table's creator has taken a seat.
-        say: Called with each line of joining instructions, starting with `Ticket: ...`. None suppresses them.
+        setup_commands: Lobby setup commands, sent once after the table's creator has taken a seat.
+        output: Called with each line of the joining instructions, starting with `Ticket: ...`. If None, the
+            instructions are not printed.
     """
 
     async def work() -> None:
         async with open_session(opening) as member, trio.open_nursery() as nursery:
             nursery.start_soon(report_events, member, opening.journal)
-            await member.read_barrier()  # so that a returning player sees the current table, not an empty one
+            # Catch up with the host first, so that a returning player sees the current table and not an empty one.
+            await member.read_barrier()
             if opening.create:
                 ticket = await member.invite(uses=INVITE_USES)
                 opening.journal.write("ticket", ticket=ticket)
@@ -209,9 +223,14 @@ async def headless(
 
 
 async def _offer_short_code(member: failover.Member, opening: SessionConfig, say: Callable[[str], None]) -> None:
-    """Offer a short code until the game starts. If the network does not allow that, players can use the ticket."""
+    """Create and print a short code, and keep it valid until the game starts.
+
+    If no code can be created on this network, the error is only logged, because players can use the ticket
+    instead.
+    """
     if ipaddress.ip_address(opening.bind).is_loopback or table_of(member).phase is Phase.PLAY:
-        return  # the code would be unreachable (loopback) or unnecessary (game in progress)
+        # Other computers could not use a code for a loopback address, and a game in progress needs no code.
+        return
     try:
         code = await member.short_code(uses=INVITE_USES, valid_s=CODE_VALID_S)
     except (failover.OutcomeUnknown, failover.PortInUse, failover.Unreachable) as error:

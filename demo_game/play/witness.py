@@ -1,6 +1,7 @@
-"""Runs a witness for one game: a third voter that lets a two-player game survive a crash, and holds no game state.
+"""Runs a witness: a third voter that does not play, and lets a two-player game survive a crash.
 
-`failover witness` does the same as a long-running service for many games. This one is meant for a single session.
+The witness does not run the game's state machine. This module serves a single game session, whereas the `failover
+witness` command is a long-running service for many games.
 """
 
 from __future__ import annotations
@@ -56,8 +57,10 @@ async def witness(post: WitnessConfig, say: Printer) -> None:
 
 
 async def _run_once(post: WitnessConfig, say: Printer) -> bool:
-    """Run the witness until it stops. Return True if it must reopen because the players continued without a
-    quorum.
+    """Run the witness until it stops, and return True if it must be reopened.
+
+    Reopening is needed when the players have forced the game to continue without a quorum, which excludes the
+    witness until it rejoins.
     """
     async with (
         failover.open_witness(
@@ -90,8 +93,9 @@ async def _until_stopped(opened: failover.Witness, say: Printer) -> BaseExceptio
 
 
 async def _report_voting(opened: failover.Witness, say: Printer) -> NoReturn:
-    """Print a message whenever the witness gains or loses its vote, which depends on the number of voting
-    players.
+    """Print a message whenever the witness gains or loses its vote.
+
+    Whether the cluster needs the witness's vote depends on the number of voting players.
     """
     voted = False
     while True:

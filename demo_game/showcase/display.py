@@ -24,7 +24,7 @@ class Display(Protocol):
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """Close the display, leaving the event log readable."""
+        """Close the display, and leave the event log on screen for the user to read."""
 
     def announce(self, words: str) -> None:
         """Show a message as a banner for 6 seconds, and add it to the event log."""
@@ -40,8 +40,9 @@ class Display(Protocol):
 
 
 class TextDisplay:
-    """Displays the showcase in a terminal. Writes to standard error, because standard output carries the
-    results.
+    """Displays the showcase's progress in a terminal.
+
+    The display writes to standard error, because standard output is reserved for the JSON results.
     """
 
     def __init__(self, players: Players, *, plain: bool = False) -> None:

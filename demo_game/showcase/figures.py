@@ -15,7 +15,10 @@ from demo_game.showcase.verdict import Record, Verdict, judge
 from demo_game.table.commands import Accepted, Back, decode_order_untrusted, decode_reply_untrusted
 
 VERDICT_INTERVAL_S = 2.0
-"""Interval between consistency checks. Each check rereads all records and competes with the players for CPU."""
+"""Seconds between consistency checks of the players' journals while the showcase runs.
+
+Each check rereads all records, so checking more often would take CPU time from the player processes.
+"""
 
 
 class Departure(Enum):
@@ -49,7 +52,9 @@ class Figures:
     failovers: list[Failover] = field(default_factory=list)
     verdict: Verdict | None = None
     replayed: bool = False
-    """Whether replaying all orders in this process produced the same digests as the players reported."""
+    """Whether replaying all commands in the showcase's process gave the state digests that the players
+    reported.
+    """
     folder: Path | None = None
     """The folder with the players' data, if it was kept because of --keep or a failure."""
     complaints: list[str] = field(default_factory=list)
@@ -81,19 +86,23 @@ class Figures:
 
 
 def gap_at(failovers: Sequence[Failover], departure: Departure, part: float) -> float | None:
-    """Return a quantile (0 to 1) of the gaps after this kind of departure, or None if there was none."""
+    """Return the `part` quantile (0 to 1) of the downtime, in milliseconds, after one kind of host departure.
+
+    Returns None if no host departed in that way.
+    """
     gaps = sorted(each.gap_ms for each in failovers if each.departure is departure)
     return round(gaps[max(0, math.ceil(part * len(gaps)) - 1)], 1) if gaps else None
 
 
 class RunningFigures:
-    """Live statistics for a running showcase. Moves are counted incrementally, and the verdict is recomputed
-    periodically.
+    """Live statistics for a running showcase.
+
+    Moves are counted incrementally, whereas the consistency check of the journals is repeated periodically.
     """
 
     def __init__(self) -> None:
         self.moves = 0
-        """Number of requests that players saw accepted, not counting the heartbeats that measure availability."""
+        """Number of accepted player requests, excluding the no-op requests that only measure availability."""
         self.verdict: Verdict | None = None
         self._read: Counter[str] = Counter()
         self._judged_at = -math.inf
@@ -103,7 +112,7 @@ class RunningFigures:
 
         Args:
             records: All journal records, by player name.
-            looked_at: The time at which reading the journals began, on the journals' clock.
+            polled_at: The `time.perf_counter` time at which the caller began to read the journals.
         """
         for name, of_player in records.items():
             self.moves += sum(_is_move(record) for record in of_player[self._read[name] :])
@@ -114,10 +123,11 @@ class RunningFigures:
 
 
 def settled(records: Mapping[str, list[Record]], looked_at: float) -> dict[str, list[Record]]:
-    """Return the records without the replies that were written after reading began.
+    """Return the journal records, leaving out any reply that was recorded after the time `polled_at`.
 
-    The journals are read one after another, so such a reply can appear before its log entry does, if the entry
-    went to a journal that had already been read. The request would then be counted as lost.
+    The journals are read one after another, starting at that time. A later reply could be read without its log
+    entry, if the entry went to a journal that had already been read. The request would then wrongly be counted as
+    lost.
     """
     return {
         name: [record for record in of_player if record["kind"] != "answer" or record["time"] <= looked_at]

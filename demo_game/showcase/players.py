@@ -26,7 +26,11 @@ from demo_game.terminal.board_text import NetworkRow
 NAMES = ("Ada", "Björn", "Chloé", "Dmitri", "Eve", "Farid", "Grace", "Hana")
 T = TypeVar("T")
 START_S_MAX = 45.0
-"""The first start is slow: Python compiles every module, and on Windows a virus scanner reads each of them."""
+"""Seconds to wait for the first player to start, and then for the game to begin.
+
+The limit is generous because on a first run Python compiles every module, and on Windows a virus scanner reads
+each of them.
+"""
 _QUIT_S_MAX = 10.0
 
 
@@ -46,7 +50,7 @@ class Area:
 
 @dataclass(frozen=True, slots=True)
 class Speed:
-    """The pace of the showcase's games. The defaults are fast; runs with windows slow down for viewers."""
+    """The pace of the showcase's games. The defaults are fast; a showcase with windows uses slower values."""
 
     pace_s: float = 0.05
     linger_s: float = 0.0
@@ -64,7 +68,7 @@ class _Process:
     errors: Path
     running: subprocess.Popen[bytes] | None = None
     is_gone: bool = False
-    """Whether the showcase has killed it, frozen it or asked it to quit."""
+    """Whether the showcase has killed this process, suspended it or asked it to quit."""
     is_frozen: bool = False
     lines: TextIO | None = None
     rest: str = ""
@@ -81,7 +85,7 @@ def _resume(process: _Process) -> None:
 
 
 def _apply(machine: Hexhold, entry: Applied) -> None:
-    """Apply a journaled entry to a local state machine, as the player did."""
+    """Apply a log entry from a player's journal to a local state machine, just as that player applied it."""
     epoch = failover.Epoch(failover.Generation(bytes(16)), failover.Term(entry.term))
     sender = failover.MemberId(bytes.fromhex(entry.sender)) if entry.sender else None
     context = failover.Context(failover.LogIndex(entry.index), epoch, sender, entry.at, machine.version)
@@ -103,7 +107,7 @@ class Players:
     stop: threading.Event = field(default_factory=threading.Event)
     """Set this event to end the showcase early."""
     timeout_factor: int = 1
-    """Multiplies the time limit of each wait."""
+    """Factor by which the timeout of every `wait_for` call is multiplied, for slow computers."""
     looked_at: float = 0.0
     """The `time.perf_counter` time at which the latest poll of the journals began."""
     records: dict[str, list[Record]] = field(default_factory=dict)
@@ -133,7 +137,9 @@ class Players:
         )
         for name in NAMES[1 : self.count]:
             self._start_player(name, ["join", "-"], ticket)
-            if self.areas:  # open windows one at a time, or the load could trigger a host migration
+            # Open the windows one at a time, because the CPU load of opening them all could cause a host
+            # migration.
+            if self.areas:
                 words = f"{name}'s window did not open in time"
                 self.wait_for(lambda name=name: self.applied_index(name) or None, 30.0, words, show)  # type: ignore[misc]
 
@@ -164,7 +170,7 @@ class Players:
         return NAMES.index(name) < len(self.areas)
 
     def shots(self, name: str) -> Path:
-        """Return the folder through which screenshots are requested from a player's window."""
+        """Return the folder in which the showcase requests screenshots from a player's window."""
         return self.folder / name / "shots"
 
     def spawn(self, name: str) -> None:
@@ -182,9 +188,11 @@ class Players:
             )
 
     def take_down(self, name: str, departure: Departure) -> float | None:
-        """Quit, kill or suspend a player's process (but not its watchdog). Return the time on the journals' clock.
+        """Take a player's process down: ask it to quit, kill it or suspend it, depending on `departure`.
 
-        Returns None if the process cannot be asked to quit, as on Windows without a console.
+        The player's watchdog process, which reports a crash to the other members, is left running. Returns the
+        `time.perf_counter` time of the action, or None if the process cannot be asked to quit, as on Windows
+        without a console.
         """
         process = self._processes[name]
         assert process.running is not None
@@ -203,8 +211,10 @@ class Players:
         return at
 
     def bring_back(self, name: str, departure: Departure, show: Callable[[], None]) -> None:
-        """Resume a frozen player, or wait for its old process to exit and restart it with its existing storage
-        file.
+        """Bring back a player that `take_down` removed from the game.
+
+        A suspended process is resumed. Otherwise, wait for the old process to exit and start a new one with the
+        same storage file.
         """
         process = self._processes[name]
         assert process.running is not None
@@ -217,8 +227,9 @@ class Players:
         self.spawn(name)
 
     def end(self) -> None:
-        """Ask all players to quit, and kill any process that cannot be asked or does not exit within 10
-        seconds.
+        """Ask all player processes to quit, and wait for them to exit.
+
+        A process is killed if the request cannot be sent, or if it is still running after 10 seconds.
         """
         alive = [p for p in self._processes.values() if p.running and p.running.poll() is None]
         for process in alive:
@@ -264,7 +275,8 @@ class Players:
             if process.lines is None and process.report.exists():
                 process.lines = process.report.open(encoding="utf-8", errors="replace")
             if process.lines is not None:
-                os.lseek(process.lines.fileno(), 0, os.SEEK_CUR)  # Wine keeps reporting end of file until a seek
+                # Under Wine, a file that has grown keeps reporting end of file until the next seek.
+                os.lseek(process.lines.fileno(), 0, os.SEEK_CUR)
                 *whole, process.rest = (process.rest + process.lines.read()).split("\n")
                 for record in records.parsed(whole):
                     self._note(process, record)
@@ -280,8 +292,9 @@ class Players:
             self._replay(record)
 
     def _replay(self, record: Record) -> None:
-        """Apply an entry unless it was already replayed. Each journal is ordered and has no gaps, so none is
-        missed.
+        """Apply a journaled log entry to the local replica, unless it was already applied from another journal.
+
+        No entry can be skipped, because each journal lists its entries in order and without gaps.
         """
         entry = applied(record)
         if entry.index <= self.index:
@@ -295,9 +308,7 @@ class Players:
         return self._machine.view()
 
     def replay_agrees(self) -> bool:
-        """Replay all entries from the start, and return True if the digests match those that the players
-        reported.
-        """
+        """Replay all log entries from the start, and return True if the state digests match the players' own."""
         entries = {
             r["index"]: applied(r) for name in self.records for r in self.records[name] if r["kind"] == "applied"
         }
@@ -322,8 +333,9 @@ class Players:
         return tuple(NetworkRow(n, "host" if hosting and hosting[0] == n else role) for n, role in roles)
 
     def digest(self) -> str:
-        """Format the latest digest that all running players reported, with the number of players that agree on
-        it.
+        """Return a display string for the latest state digest that all running players have reported.
+
+        The string includes how many of the players agree on the digest, as in `9c1e77a0 on 3 of 3`.
         """
         living = [p.name for p in self._processes.values() if not p.is_gone]
         for index in sorted(self._digests)[-20:][::-1]:
@@ -334,7 +346,7 @@ class Players:
         return ""
 
     def playing(self) -> bool | None:
-        """Return True if a game is in progress, otherwise None, which makes `wait_for` keep waiting."""
+        """Return True if a game is in progress, or else None so that `wait_for` keeps waiting."""
         return self.table.phase is Phase.PLAY or None
 
     def applied_index(self, name: str) -> int:
@@ -348,8 +360,8 @@ class Players:
     ) -> T:
         """Poll the journals until `seen` returns a value other than None, and return that value.
 
-        Raises ShowFailed with the message `or_else` on timeout. Also raises it if a player exits unexpectedly or
-        the showcase is stopped.
+        Raises ShowcaseFailed with the message `or_else` on timeout. The same exception is raised if a player exits
+        unexpectedly or the showcase is stopped.
         """
         deadline = min(self.deadline, time.monotonic() + at_most_s * self.timeout_factor)
         while True:

@@ -1,4 +1,4 @@
-"""Starts player processes so that they can be killed instantly or asked to shut down, on every platform."""
+"""Portable helpers for starting player processes so that they can be killed or asked to shut down."""
 
 from __future__ import annotations
 
@@ -8,22 +8,25 @@ import sys
 
 
 def interpreter() -> str:
-    """Return the Python executable for players; start it with `interpreter_environment`.
+    """Return the Python executable for player processes. Run it with the variables of `interpreter_environment`.
 
-    In a virtual environment on Windows, `sys.executable` is a launcher that runs the real interpreter as a child.
-    That child outlives a killed launcher for a moment, still hosting and with its storage open, so the launcher is
-    bypassed in the same way as `multiprocessing` does it.
+    In a virtual environment on Windows, `sys.executable` is a launcher that runs the real interpreter as a child
+    process. If the launcher is killed, the child lives on for a moment, still acting as the host and holding its
+    storage file open. The launcher is therefore bypassed, as `multiprocessing` also does.
     """
     return str(getattr(sys, "_base_executable", sys.executable)) if sys.platform == "win32" else sys.executable
 
 
 def interpreter_environment() -> dict[str, str]:
-    """Return the variables that make `interpreter` use the current virtual environment."""
+    """Return the environment variables that make the `interpreter()` executable use our virtual environment."""
     return {} if interpreter() == sys.executable else {"__PYVENV_LAUNCHER__": sys.executable}
 
 
 def group_flags() -> int:
-    """Return flags for `Popen`. On Windows, Ctrl+Break goes to a process group, so each player needs its own."""
+    """Return the `creationflags` for starting a player process with `Popen`.
+
+    On Windows, each player gets its own process group, because Ctrl+Break is delivered to a whole group.
+    """
     return int(getattr(subprocess, "CREATE_NEW_PROCESS_GROUP", 0x200)) if sys.platform == "win32" else 0
 
 

@@ -1,7 +1,7 @@
-"""Checks what works on this computer and how fast, and writes a short report that the user can send to us.
+"""Runs system checks on this computer, and writes a short report that the user can send to the developers.
 
-The checks use only the loopback interface. The report contains no names, addresses or keys; these are also
-redacted from error messages.
+The checks cover the clock, storage and networking, and use only the loopback interface. The report contains no
+names, addresses or keys; these are also redacted from error messages.
 """
 
 from __future__ import annotations

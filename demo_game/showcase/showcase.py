@@ -24,16 +24,19 @@ from demo_game.table.table import Phase
 SECONDS_MAX = 110.0
 """Base time limit for the whole showcase, so that a default run always ends within two minutes."""
 _SETTLE_S = 3.0
-"""Seconds of play before the host is taken down, so that there are moves that could be lost."""
+"""Seconds of play before the host is taken down, so that a faulty migration would have moves to lose."""
 _MIGRATION_S_MAX = 20.0
 _REJOIN_S_MAX = 30.0
 _BANNER_READY_S = 0.7
-"""Seconds from the first accepted request until the other players' windows show the complete banner."""
+"""Seconds to wait after a host migration before taking the screenshot of its banner.
+
+The windows need this long after the new host's first accepted request to show the complete banner.
+"""
 _OVER_S_MAX = 60.0
-"""Maximum time to wait for the game to end in order to take the final screenshot."""
+"""Maximum number of seconds to wait for the game to end, when recording the final screenshot."""
 _WATCHED = Speed(pace_s=0.5, linger_s=2.0)
 _RECORDED = Speed(pace_s=0.4, linger_s=2.5, rounds=6)
-"""The pace for --record. The game is short, so that the screenshots include its end."""
+"""The pace of play with --record. The game has few rounds, so that a screenshot can show its end."""
 _ACTIONS = {
     Departure.QUIT: "Asked the host, {}, to quit.",
     Departure.CRASH: "Killed the host, {}, without warning.",
@@ -75,8 +78,9 @@ class ShowcaseConfig:
 
     @property
     def settle_s(self) -> float:
-        """Seconds of play before each host departure. Longer with windows, so that viewers can read the last
-        result.
+        """Seconds of play before each time that the host is taken down.
+
+        The time is doubled if there are windows, so that viewers can read the result of the previous migration.
         """
         return 2 * _SETTLE_S if self.windows else _SETTLE_S
 
@@ -165,7 +169,8 @@ def _perform(
         departure = Departure.CRASH if is_extra else planned[0]
         if departure in planned:
             planned.remove(departure)
-        if show.windows:  # wait for a game, because there is nothing to watch in the lobby
+        # Wait until a game is in progress, because a host migration in the lobby shows viewers nothing.
+        if show.windows:
             players.wait_for(players.playing, _REJOIN_S_MAX, "the next game did not start in time", display.show)
             if not figures.failovers:
                 display.take_picture("board")

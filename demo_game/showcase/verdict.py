@@ -22,13 +22,16 @@ class Verdict:
     commands: int
     """Number of distinct log entries that were applied."""
     lost: int
-    """Number of replies that a player received although no member applied that order with that reply."""
+    """Number of lost requests: a player received a reply, but no member's log has that request with that reply."""
     doubled: int
-    """Number of player orders that were applied more than once. Serial numbers make every order unique."""
+    """Number of player requests that were applied more than once.
+
+    Each request carries a unique serial number, so two identical log entries are always a duplicate.
+    """
     digests_agree: bool
-    """Whether at least one digest was compared between members, and all digests at the same index matched."""
+    """Whether the members' state digests matched at every log index, and at least one could be compared."""
     orders_agree: bool
-    """Whether all members applied the same order with the same reply at every index."""
+    """Whether all members applied the same command, with the same reply, at every log index."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,18 +91,17 @@ def judge(records: Mapping[str, Iterable[Record]]) -> Verdict:
 def gap_ms(
     records: Mapping[str, Iterable[Record]], killed: str, at: float, term: int, *, is_quit: bool = False
 ) -> float | None:
-    """Return the milliseconds from the host's departure until a surviving player gets a request accepted by a new
-    host.
+    """Return the downtime of a host migration in milliseconds, or None if the migration is not complete yet.
 
-    Returns None if no such reply has been recorded yet.
+    The downtime runs from the old host's departure until a new host accepts a request from a surviving player.
 
     Args:
         records: All journal records, by player name.
         killed: The name of the host that was taken down.
         at: The time at which the host was taken down, on the clock that all processes share.
         term: The old host's Raft term. Late replies to requests committed in that term do not count.
-        is_quit: Whether the host was only asked to quit. It keeps serving until it handles the signal, so the gap
-            starts at its last reply.
+        is_quit: Whether the host was only asked to quit. Such a host keeps serving until it handles the signal, so
+            the downtime starts at its last reply.
     """
     earlier: set[str] = set()
     later: set[str] = set()

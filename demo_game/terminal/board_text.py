@@ -44,7 +44,10 @@ class NetworkRow:
 
     name: str
     role: str
-    """`host`, `voter`, `warm` (a learner), `gone` (disconnected), or `player` if the role is unknown."""
+    """The member's role: `host`, `voter`, `warm` (a non-voting learner) or `gone` (disconnected).
+
+    The value is `player` if the role is unknown.
+    """
     rtt_ms: float | None = None
 
 
@@ -60,13 +63,16 @@ class Scene:
     machines: tuple[NetworkRow, ...] = ()
     banner: str = ""
     tone: str = "moved"
-    """Selects the banner's color: `silent` (amber), `moved` (green) or `alone` (red)."""
+    """Selects the banner's color: `silent` is amber, `moved` is green and `alone` is red.
+
+    The names stand for an unresponsive host, a completed host migration and a lost quorum.
+    """
     digest: str = ""
     """The state digest line for the side panel, such as `9c1e77a0 on 3 of 3`."""
     names: bool = False
     """Whether to label territories with their names, which players need in order to type moves."""
     story: tuple[str, ...] = ()
-    """Extra event log lines that are not replicated, such as the duration of a host migration."""
+    """Extra lines for the event log that are not part of the replicated state, such as a migration's duration."""
 
 
 def render(scene: Scene, width: int = 80, height: int = 24) -> Text:
@@ -109,7 +115,7 @@ def _style(colour: Colour, *, bold: bool = False) -> Style:
 
 
 def _board(scene: Scene) -> list[Text]:
-    """Return the rows of the map, or the rows of the lobby if no game has been dealt."""
+    """Return the rows of the map, or the rows of the lobby if no game has started."""
     table = scene.table
     position = table.position
     if position is None:
@@ -141,7 +147,8 @@ def _put(line: Text, scene: Scene, position: Position, shades: tuple[int, ...], 
         return
     ground = shaded(SEATS[colour], shades[territory])
     name = _named_here(position.land, cell) if scene.names else ""
-    # The owner's letter is invisible on a color terminal, and identifies the owner on a monochrome one.
+    # Fill the cell with its owner's letter, in the same color as the background. The letter is invisible on a
+    # color terminal, but identifies the owner on a monochrome one.
     ink = shaded(ground, 40) if name else ground
     line.append(
         name or "abcdefgh"[colour] * 2, Style(color=hex_code(ink), bgcolor=hex_code(ground), bold=bool(name))
@@ -149,9 +156,9 @@ def _put(line: Text, scene: Scene, position: Position, shades: tuple[int, ...], 
 
 
 def _named_here(land: Land, cell: int) -> str:
-    """Return the territory's name if it belongs in this cell, otherwise "".
+    """Return the name of the cell's territory if the name is drawn in this cell, and otherwise "".
 
-    The name goes to the right of the dice count, or to the left if it does not fit.
+    The name is drawn to the right of the territory's dice count, or to the left if it does not fit there.
     """
     territory, width = land.cells[cell], land.size.width
     centre = land.centres[territory]
@@ -236,8 +243,10 @@ def _dice(table: Table) -> Text:
 
 
 def _side(scene: Scene, width: int, rows: int) -> list[Text]:
-    """Return the side panel: players, network, event log, and state digest and seal. The log fills the spare
-    rows.
+    """Return the rows of the side panel: the players, the network, the event log and a footer.
+
+    The footer shows the state digest and the seal, which is a fingerprint of the next attack's dice roll. The
+    event log takes up all remaining rows.
     """
     table = scene.table
     lines = [_player(scene, place, width) for place in range(len(table.seats))]

@@ -62,8 +62,9 @@ _PLAIN: dict[str, Callable[[], Command]] = {"start": Start, "surrender": Surrend
 
 
 def parse_command(line: str, table: Table, player: Player) -> Command:
-    """Parse a line typed by the player. Raises ValueError, with a message for the player, if it is not a
-    command.
+    """Parse a line typed by the player into a game command.
+
+    Raises ValueError, with a message for the player, if the line is not a valid command.
     """
     word, _, rest = line.strip().partition(" ")
     word = word.lower()
@@ -108,7 +109,8 @@ async def play_in_terminal(opening: SessionConfig, wishes: tuple[Command, ...], 
     async def work() -> None:
         agreement = Agreement()
         async with open_session(opening, agreement) as member, trio.open_nursery() as nursery:
-            await member.read_barrier()  # so that a returning player sees the current table, not an empty one
+            # Catch up with the host first, so that a returning player sees the current table and not an empty one.
+            await member.read_barrier()
             seat = _TerminalPlayer(member, Player(member.id, opening.name), Console(highlight=False), agreement)
             if opening.create and not solo:
                 ticket = await member.invite(uses=INVITE_USES)
@@ -126,12 +128,18 @@ async def play_in_terminal(opening: SessionConfig, wishes: tuple[Command, ...], 
 
 
 def invitation_with(ticket: str) -> str:
-    """Return joining instructions. The ticket is pasted at a prompt to keep it out of the shell history."""
+    """Return the instructions that tell other players how to join with `ticket`.
+
+    They ask for the ticket to be pasted at a prompt, which keeps it out of the shell history.
+    """
     return f"To join, your friends run  demo-game join  and paste this ticket:  {ticket}"
 
 
 def _read_line() -> str:
-    """Read a line from standard input. Return "" at end of input or if it is unreadable, as under `nohup`."""
+    """Read a line from standard input.
+
+    Returns "" at the end of the input, or if standard input cannot be read, as under `nohup`.
+    """
     try:
         return sys.stdin.readline()
     except OSError:
@@ -152,14 +160,18 @@ class _TerminalPlayer:
         self.invitation = ""
         """The joining instructions, shown below the board while the table is in the lobby."""
         self.code = ""
-        """The active short code, or "". It is closed when the game starts, so that it is exposed no longer than
+        """The active short code, or "" if there is none.
+
+        The code is invalidated when the game starts, so that it can be guessed or misused for no longer than
         needed.
         """
         self._messages: deque[str] = deque(maxlen=LINES_KEPT)
         self._is_playing = False
 
     async def give_code(self) -> None:
-        """Create a short code and print it. If the network does not allow that, players can use the ticket."""
+        """Create a short code and print it. On failure, print the error; players can still join with the
+        ticket.
+        """
         try:
             self.code = await self.member.short_code(uses=INVITE_USES)
         except (failover.OutcomeUnknown, failover.PortInUse, failover.Unreachable) as error:
@@ -177,8 +189,9 @@ class _TerminalPlayer:
         self.console.print(text, markup=False, soft_wrap=True)
 
     async def send(self, command: Command) -> bool:
-        """Send a command and return True if it was accepted. Refusals and errors are always shown to the
-        player.
+        """Send a command to the host and return True if it was accepted.
+
+        If the command is refused or the request fails, the reason is shown to the player.
         """
         body = encode_order(Order(command, self.player.number, secrets.randbits(48)))
         try:
@@ -191,8 +204,9 @@ class _TerminalPlayer:
         return not isinstance(reply, Refused)
 
     async def poll_table(self, solo: bool) -> None:
-        """Perform the automatic steps, such as taking a seat and revealing the nonce, and redraw the board on
-        changes.
+        """Poll the table, redraw the board when it changes, and send the commands that need no typing.
+
+        Those commands take a seat, reveal the player's share of the random seed, and start a solo game.
         """
         await self.send(Join(self.player.name))
         shown: Table | None = None
@@ -248,7 +262,10 @@ class _TerminalPlayer:
                 )
 
     async def read_commands(self) -> None:
-        """Handle typed commands until `quit` or end of input. If the process has no input at all, keep running."""
+        """Handle typed commands until the player types `quit` or the input ends.
+
+        If the process has no interactive input at all, wait forever instead, so that the game keeps running.
+        """
         was_read = False
         while line := await trio.to_thread.run_sync(_read_line, abandon_on_cancel=True):
             was_read = True
@@ -266,6 +283,6 @@ class _TerminalPlayer:
                     await self.send(parse_command(line, table_of(self.member), self.player))
                 except ValueError as error:
                     self.notify(f"  {error}")
-        # No interactive input, as in a service, a container or `nohup`.
+        # Keep the member running if there never was any input, as in a service, in a container or under `nohup`.
         if not was_read and not stdin_is_terminal():
             await trio.sleep_forever()
