@@ -81,7 +81,7 @@ def _print(path: Path, replay: Replay, finding: Verification) -> None:
     type=click.FloatRange(0.1, 100),
     default=1.0,
     show_default=True,
-    help=f"Playback speed multiplier. At 1, each step takes {showing.STEP_S:g} seconds.",
+    help=f"Playback speed multiplier. At speed 1, each step of the replay takes {showing.STEP_S:g} seconds.",
 )
 def replay(file: Path, headless: bool, speed: float) -> None:
     """Watch the game in a replay FILE.

@@ -89,7 +89,11 @@ player_options = _combine(
     click.option("--headless", is_flag=True, help="Run without an interface and let a bot play for you."),
     click.option("--skill", type=SKILLS, default="hard", help="Skill level of the bot that plays for you."),
     click.option(
-        "--pace", type=click.FloatRange(0), metavar="SECONDS", default=0.3, help="Delay between that bot's moves."
+        "--pace",
+        type=click.FloatRange(0),
+        metavar="SECONDS",
+        default=0.3,
+        help="Delay between the moves of the bot that plays for you.",
     ),
     click.option(
         "--save-replay",

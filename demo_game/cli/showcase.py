@@ -27,7 +27,7 @@ This many player windows fit on the screen next to the showcase's overview windo
     "--players",
     type=click.IntRange(3, 8),
     default=4,
-    help="Number of player processes. Surviving a crash takes at least 3.",
+    help="Number of player processes. The game needs at least 3 to survive a crash of the host.",
 )
 @click.option("--quits", type=click.IntRange(0, 50), help="Number of times the host quits normally.")
 @click.option("--kills", type=click.IntRange(0, 50), help="Number of times the host is killed.")

@@ -28,17 +28,19 @@ from demo_game.rules.land import SIZES
 @click.option(
     "--newcomer",
     is_flag=True,
-    help="Give the first seat to a simulated beginner that attacks whenever it has more dice.",
+    help="Give the first seat to a simulated beginner, which attacks whenever it has more dice than the defender.",
 )
 @click.option(
     "--compensation",
     type=click.IntRange(0, 20),
-    help="Override the extra starting dice that each later seat gets.",
+    help="Number of extra starting dice that compensate a seat for moving later. Overrides the game's default.",
 )
 @click.option(
     "--rounds", type=click.IntRange(1, 99), default=rules.ROUNDS_DEFAULT, help="Maximum number of rounds."
 )
-@click.option("--seed", "first", type=click.IntRange(0), default=0, help="Seed number of the first game.")
+@click.option(
+    "--seed", "first", type=click.IntRange(0), default=0, help="Random seed of the first simulated game."
+)
 def sim(players: int, games: int, size: str, skills: tuple[str, ...], **rest: Any) -> None:
     """Simulate games between bots, without networking, and report how often each seat wins."""
     names = skills or ("hard",)

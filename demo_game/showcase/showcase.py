@@ -233,9 +233,9 @@ def _judge(players: Players, figures: Figures) -> None:
         (verdict.commands == 0, "no commands were applied"),
         (verdict.lost > 0, f"{verdict.lost} accepted requests were lost"),
         (verdict.doubled > 0, f"{verdict.doubled} requests took effect twice"),
-        (not verdict.digests_agree, "the players' digests differ, or none were compared"),
+        (not verdict.digests_agree, "the players' state digests differ, or none could be compared"),
         (not verdict.orders_agree, "the players applied different commands"),
-        (not figures.replayed, "replaying the commands produced a different digest"),
+        (not figures.replayed, "replaying the commands produced a different state than the players had"),
     ):
         if wrong:
             figures.complaints.append(words)
