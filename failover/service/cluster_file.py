@@ -1,5 +1,6 @@
-"""Reads and writes the cluster file: the TOML configuration that is copied unchanged to every machine of a
-service.
+"""Reads and writes the cluster file, the TOML configuration that all computers of a service share.
+
+The file is copied unchanged to every computer.
 """
 
 from __future__ import annotations
@@ -24,8 +25,8 @@ _KNOWN_KEYS = {"name", "members", "size", "secret", "token", "settings"}
 def service_settings() -> failover.Settings:
     """Return the default settings for a service, under which a one-second stall does not cause a failover.
 
-    A lease lasts 1.35 s from the last acknowledged heartbeat, and the supervisor needs the end of that time to
-    stop the command. A crash is detected after 1.7 s.
+    The host's lease lasts 1.35 s from the last acknowledged heartbeat. The supervisor process needs the last part
+    of that time to stop the user's command. The other members detect a crash of the host after 1.7 s.
     """
     steady = failover.Settings.steady()
     timing = replace(steady.timing, heartbeat_s=0.1, promise_s=1.7, promise_ceiling_first_s=1.7)
@@ -34,7 +35,7 @@ def service_settings() -> failover.Settings:
 
 @dataclass(frozen=True, slots=True)
 class ClusterFile:
-    """The configuration that all machines of a service share."""
+    """The contents of a cluster file: the configuration that all computers of a service share."""
 
     name: str
     group: failover.Group
@@ -105,8 +106,9 @@ def _decode_secret(secret: str) -> bytes:
 
 
 def _settings(table: Mapping[str, Any], environment: Mapping[str, str]) -> failover.Settings:
-    """Return the service defaults, overridden first by the file's `[settings]` table and then by the
-    environment.
+    """Return the effective settings for a service.
+
+    The file's `[settings]` table overrides the service defaults, and environment variables override both.
     """
     values = tomllib.loads(service_settings().to_toml())
     for name, value in table.items():

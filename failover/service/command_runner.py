@@ -1,4 +1,4 @@
-"""The server function of `failover run`: keeps a command running on the member that is the host."""
+"""Keeps the user's command running on whichever member is the host, for `failover run`."""
 
 from __future__ import annotations
 
@@ -21,34 +21,37 @@ from failover.service import command_supervisor
 log = logging.getLogger("failover")
 
 LEASE_UPDATE_INTERVAL_S = 0.05
-"""Seconds between lease updates to the supervisor."""
+"""Seconds between the messages that report the lease's expiry time to the supervisor process."""
 LEASE_MAX_S = 1.3
-"""Longest lease reported to the supervisor, in seconds.
+"""Upper limit on the remaining lease time that is reported to the supervisor process, in seconds.
 
-The lease of a single-member cluster never expires, so it is capped at less than the time that a restarted member
-needs to become host.
+In a single-member cluster the lease never expires, so the command could outlive a failed member. This limit is
+shorter than the time that a restarted member needs to become the host, so the old command stops first.
 """
 HEALTHY_RUN_S = 10.0
-"""A command that exits after running for at least this many seconds resets the count of consecutive failures."""
+"""If the command runs for this many seconds before it exits, its count of consecutive failures is reset."""
 RESTART_DELAY_S = 0.1
 """Initial delay before restarting the command, in seconds. The delay doubles with each consecutive failure."""
 STARTUP_GRACE_S = 60.0
 """Failed health checks are ignored for this many seconds after the command starts, or until a check passes."""
 START_LEASE_MIN_S = 0.5
-"""The command is started only if at least this many seconds of the lease remain."""
+"""The command is started only if the host's lease is valid for at least this many more seconds."""
 SHORT_LEASE_WARNING_S = 2.0
-"""Seconds that the lease may stay below `START_LEASE_MIN_S` before a warning is logged."""
+"""A warning is logged if the command cannot start for this many seconds because the lease is too short."""
 FAILURES_MAX = 5
 """After this many consecutive failures of the command, the runner gives up so that another member can try."""
 SUPERVISOR_TIMEOUT_S = 2.0
-"""Seconds to wait for the supervisor beyond the stop deadline, before killing it together with the command."""
+"""Extra seconds to wait for the supervisor process to exit after the command's time to stop has run out.
+
+After that, the supervisor is killed together with the command.
+"""
 
 Check = Callable[[], Awaitable[str]]
 """A health check. Returns a description of the problem, or an empty string if the command is healthy."""
 
 
 class CommandFails(failover.FailoverError):
-    """The command failed `FAILURES_MAX` times in a row on this machine."""
+    """The user's command failed `FAILURES_MAX` times in a row on this computer."""
 
 
 @dataclass
@@ -59,14 +62,14 @@ class CommandRunner:
     environment: Mapping[str, str]
     """The command's environment variables. `FAILOVER_EPOCH` is added at each start."""
     stop_within_s: float = 3.0
-    """Seconds that the command gets to exit after SIGTERM, if the lease lasts that long."""
+    """Seconds that the command gets to exit after SIGTERM. It is killed sooner if the host's lease expires."""
     checks: tuple[Check, ...] = ()
     check_every_s: float = 5.0
     check_failures: int = 3
-    """Number of consecutive failed health checks that restart the command."""
+    """The command is restarted after this many consecutive failed health checks."""
     _is_ending: bool = False
     _was_unhealthy: bool = False
-    """Whether the last run was stopped because of failed health checks."""
+    """Whether the command was last stopped because it failed its health checks."""
     _socket: socket.socket | None = None
     """The socket to the supervisor process, or None if no supervisor is running."""
     _idle: trio.Event = field(default_factory=trio.Event)
@@ -77,7 +80,7 @@ class CommandRunner:
         return shlex.join(self.command)[:80]
 
     async def serve(self, host: failover.Host) -> None:
-        """Run the command and propose all requests while this member is the host.
+        """Run the user's command, and propose every member's requests, while this member is the host.
 
         Raises CommandFails if the command keeps failing, so that another member takes over.
         """
@@ -103,7 +106,10 @@ class CommandRunner:
         await trio.sleep_forever()
 
     async def _wait_for_lease(self, host: failover.Host) -> None:
-        """Wait until enough of the lease remains to start the command. Losing the lease cancels this."""
+        """Wait until the host's lease has enough time left to start the command.
+
+        The wait is canceled if this member stops being the host.
+        """
         warn_at = trio.current_time() + SHORT_LEASE_WARNING_S
         while host.lease_s < START_LEASE_MIN_S:
             if trio.current_time() >= warn_at:
@@ -117,8 +123,10 @@ class CommandRunner:
             await trio.sleep(LEASE_UPDATE_INTERVAL_S)
 
     async def end(self) -> None:
-        """Stop the command and do not restart it. Call this while still the host, so that the command gets its
-        full grace period.
+        """Stop the command and do not restart it.
+
+        Call this while the member is still the host. Otherwise the lease may expire, and the command be killed,
+        before its grace period is over.
         """
         self._is_ending = True
         if self._socket is not None:
@@ -133,7 +141,9 @@ class CommandRunner:
             nursery.start_soon(self._keep_checking)
             try:
                 status = await _wait_for_exit(line)
-            except trio.Cancelled:  # this member is losing the host role; the supervisor enforces the lease
+            # This member is losing the host role. Ask the command to stop; the supervisor kills it if the lease
+            # expires first.
+            except trio.Cancelled:
                 with trio.CancelScope(shield=True), trio.move_on_after(self.stop_within_s + SUPERVISOR_TIMEOUT_S):
                     self._send(f"stop {self.stop_within_s}")
                     await _wait_for_exit(line)
@@ -143,9 +153,13 @@ class CommandRunner:
 
     @asynccontextmanager
     async def _supervised(self, host: failover.Host) -> AsyncIterator[trio.socket.SocketType]:
-        """Start the command under a supervisor and yield the socket to it. Both are gone when the block exits."""
+        """Start the command under a supervisor process, and yield a socket that is connected to the supervisor.
+
+        When the block exits, both processes have been stopped.
+        """
         mark = self.environment.get(command_supervisor.MARK)
-        while mark and (left := command_supervisor.marked(mark)):  # orphans of a killed supervisor
+        # First kill any processes of the command that were left behind when an earlier supervisor was killed.
+        while mark and (left := command_supervisor.marked(mark)):
             command_supervisor.kill(left)
             await trio.sleep(0.01)
         ours, its = socket.socketpair()
@@ -162,7 +176,7 @@ class CommandRunner:
                 yield line
         finally:
             self._socket = None
-            process.kill()  # the supervisor has exited or hangs; the command dies with it
+            process.kill()  # The supervisor has either exited or hung by now. Killing it also kills the command.
             with trio.CancelScope(shield=True):
                 await process.wait()
             self._idle.set()
@@ -171,7 +185,8 @@ class CommandRunner:
         was_over = False
         while True:
             until, is_over = _lease_deadline(host), host.lease_s == 0
-            # Delay reporting an expired lease once: cancellation is imminent, and stops the command gracefully.
+            # Skip the first report of an expired lease, which would make the supervisor kill the command at once.
+            # This task is about to be canceled, and cancellation stops the command gracefully.
             if not is_over or was_over:
                 self._send(f"until {until}")
             was_over = is_over
@@ -179,7 +194,7 @@ class CommandRunner:
 
     def _send(self, message: str) -> None:
         if self._socket is not None:
-            with suppress(OSError):  # the supervisor has exited, or hangs with a full socket buffer
+            with suppress(OSError):  # the supervisor has exited, or it is hung and its socket buffer is full
                 self._socket.send(message.encode() + b"\n")
 
     async def _keep_checking(self) -> None:
@@ -199,7 +214,10 @@ class CommandRunner:
 
 
 def check_lease(timing: failover.Timing) -> None:
-    """Raise BadSettings if a host with other voters would never have enough lease to start a command."""
+    """Raise BadSettings if these timing settings make the host's lease too short to ever start the command.
+
+    This check applies only to clusters with several voters, because the lease of a single voter never expires.
+    """
     if timing.lease_s <= START_LEASE_MIN_S:
         lease_fraction = (timing.lease_s + timing.margin_s) / timing.promise_s
         enough_s = (START_LEASE_MIN_S + timing.heartbeat_s + timing.margin_s) / lease_fraction
@@ -220,14 +238,17 @@ def _lease_deadline(host: failover.Host) -> float:
 
 
 async def propose_all(host: failover.Host) -> None:
-    """Propose every request unchecked. The state machine validates each write when it applies it."""
+    """Propose every incoming request without checking it. The state machine validates writes as it applies
+    them.
+    """
     async for request in host.requests():
         await request.propose()
 
 
 async def _wait_for_exit(line: trio.socket.SocketType) -> int | None:
-    """Wait for the supervisor to report the command's exit status. Return None if it exits without reporting
-    one.
+    """Wait for the supervisor to report the command's exit status, and return that status.
+
+    Returns None if the supervisor exits without reporting a status.
     """
     received = b""
     with suppress(OSError):

@@ -28,13 +28,19 @@ from contextlib import suppress
 from pathlib import Path
 
 POLL_INTERVAL_S = 0.02
-"""Seconds between clock checks. One long timeout would fire late if the computer were suspended meanwhile."""
+"""Seconds between checks of the lease deadline.
+
+The supervisor polls because a single long timeout would fire late if the computer were suspended during it.
+"""
 KILL_BEFORE_S = 0.04
 """SIGKILL is sent this many seconds before the lease expires."""
 TERMINATE_BEFORE_S = 0.1
 """SIGTERM is sent at least this many seconds before the lease expires."""
 GRACE_S = 5.0
-"""Seconds that the command gets to exit after the supervisor's parent has died, if the lease lasts that long."""
+"""Seconds that the command gets to exit after the member's process has died.
+
+The command is killed sooner if the lease expires first.
+"""
 SHUTDOWN_SIGNALS = [getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)]
 MARK = "FAILOVER_MARK"
 """Name of the environment variable that tags a command and its descendants, so that orphans can be found."""
@@ -51,7 +57,10 @@ def now() -> float:
 
 
 def prctl(option: int, value: int) -> None:
-    """Call prctl(2) on Linux. Other systems lack it, so there a command's children may outlive the command."""
+    """Call prctl(2) on Linux, and do nothing on other systems.
+
+    Without prctl, the supervisor cannot adopt orphaned processes, so a command's children may outlive the command.
+    """
     if sys.platform == "linux":
         ctypes.CDLL(None).prctl(option, value, 0, 0, 0)
 
@@ -71,8 +80,9 @@ def descendants() -> list[int]:
 
 
 def marked(mark: str) -> list[int]:
-    """Return the IDs of other processes whose `MARK` variable equals `mark`, such as orphans of a killed
-    supervisor.
+    """Return the IDs of all other processes whose environment has the `MARK` variable set to `mark`.
+
+    This finds the processes of a command that were left behind when its supervisor was killed.
     """
     found, line = [], f"{MARK}={mark}".encode()
     for folder in Path("/proc").glob("[0-9]*"):
@@ -83,7 +93,10 @@ def marked(mark: str) -> list[int]:
 
 
 def kill(processes: list[int]) -> None:
-    """Send SIGKILL to each process. A process that has switched to another user survives unless we run as root."""
+    """Send SIGKILL to each of the given process IDs.
+
+    Errors are ignored, so a process that runs as another user survives unless the caller is root.
+    """
     for process in processes:
         with suppress(ProcessLookupError, PermissionError):
             os.kill(process, signal.SIGKILL)
@@ -109,7 +122,8 @@ class Supervisor:
             self._wait()
         finally:
             while self._reap():
-                # Without /proc (macOS), only the process group can be found.
+                # Kill the process group as well as the descendants, because macOS has no /proc in which to find
+                # descendants.
                 with suppress(ProcessLookupError, PermissionError):
                     os.killpg(self._pid, signal.SIGKILL)
                 kill(descendants())
@@ -125,7 +139,7 @@ class Supervisor:
 
     def _receive(self) -> None:
         data = b""
-        with suppress(OSError):  # the parent was killed with unread data in its socket
+        with suppress(OSError):  # the read fails if the parent was killed while it had unread data
             data = self._socket.recv(4096)
         if not data:
             self._socket.close()
@@ -166,7 +180,10 @@ class Supervisor:
 
 
 def _prepare_child() -> None:
-    """Restore default signal handling and arrange to die with the supervisor. Runs in the child before exec."""
+    """Restore default signal handling, and have the kernel kill this process if the supervisor dies.
+
+    Runs in the child process, between fork and exec.
+    """
     for number in SHUTDOWN_SIGNALS:
         signal.signal(number, signal.SIG_DFL)
     prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
@@ -174,7 +191,8 @@ def _prepare_child() -> None:
 
 if __name__ == "__main__":
     for each in SHUTDOWN_SIGNALS:
-        # A service manager signals every process, but the supervisor must exit last.
+        # Ignore shutdown signals. A service manager such as systemd sends them to every process of the service,
+        # but the supervisor must outlive the command.
         signal.signal(each, signal.SIG_IGN)
     line = socket.socket(fileno=int(sys.argv[1]))
     try:

@@ -19,8 +19,9 @@ KEYS_MAX = 65_536
 KEY_SIZE_MAX = 128
 REPLY_SIZE_MAX = 64
 KEY_REUSED = 7
-"""Reply code for an idempotency key that was already used for a different write. Codes 0 to 6 belong to the
-built-in state machines.
+"""Reply code for an idempotency key that was already used for a different write.
+
+The value is 7 because the state machines in `failover.machines` use codes 0 to 6.
 """
 
 _FORMAT = b"answered keys 1\n"
@@ -34,9 +35,7 @@ class IdempotencyCache:
         """Create an empty cache for up to `keys_max` keys. The limit must be the same on all members."""
         self._keys_max = keys_max
         self._by_key: Tree[bytes] = Tree()
-        """Maps each idempotency key to its sequence number, the hash of its command and the reply,
-        concatenated.
-        """
+        """Maps each idempotency key to its sequence number, command hash and reply, as one byte string."""
         self._by_age: Tree[bytes] = Tree()
         """Maps each sequence number to its idempotency key, so that the oldest key can be evicted."""
         self._last = 0
@@ -110,8 +109,9 @@ def _parts(by_age: Tree[bytes], by_key: Tree[bytes]) -> Iterator[bytes]:
 
 
 def read_once_untrusted(data: bytes) -> tuple[bytes, bytes]:
-    """Parse the payload of a `ONCE` command into (idempotency key, inner command). Raises MalformedBytes if
-    invalid.
+    """Parse the payload of a `ONCE` command, and return its idempotency key and the command that it wraps.
+
+    Raises MalformedBytes if the payload is invalid.
     """
     reader = Reader(data)
     return reader.sized_untrusted(KEY_SIZE_MAX, 1), reader.rest()

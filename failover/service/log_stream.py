@@ -72,7 +72,8 @@ class LogStream(logging.Handler):
         self._lines.append(Line(self._last, record.created, _name(record.levelno), text))
         for reader in self._readers:
             reader.wake()
-        # Installing this handler disables logging's fallback to stderr, so invoke the fallback explicitly.
+        # Python prints a record to stderr if its logger has no handlers. Installing this handler turns that
+        # fallback off, so call it here if the application has no handlers of its own.
         last_resort = logging.lastResort
         if last_resort and record.levelno >= last_resort.level and not any(self._other_handlers()):
             last_resort.handle(record)
@@ -103,7 +104,10 @@ class LogStream(logging.Handler):
             self._set_levels()
 
     def _set_levels(self) -> None:
-        """Lower the logger's level for the most verbose reader, and keep the extra records from other handlers."""
+        """Lower the logger's level to suit the most verbose reader.
+
+        The levels of the application's own handlers are raised to match, which hides the extra records from them.
+        """
         for handler, level in self._raised_handlers:
             handler.setLevel(level)
         self._raised_handlers.clear()

@@ -1,4 +1,4 @@
-"""Runs a service on one machine, from startup to shutdown: its member, its HTTP server and its command."""
+"""Runs one computer's part of a service: its cluster member, its HTTP server and the user's command."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ STORAGE = "member.db"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LocalConfig:
-    """The configuration that is specific to one machine of a service."""
+    """The configuration that is specific to one computer of a service."""
 
     name: str
     port: int
@@ -43,18 +43,19 @@ class LocalConfig:
 async def run_machine(
     cluster: ClusterFile, place: LocalConfig, make_runner: Callable[[Mapping[str, str]], CommandRunner] | None
 ) -> None:
-    """Run this machine's member until a signal or `POST /stop` shuts it down.
+    """Run this computer's member until a signal or `POST /stop` shuts it down.
 
     Args:
-        cluster: The configuration that all machines share.
-        place: This machine's own configuration.
-        make_runner: Creates the command runner from the `FAILOVER_*` variables to pass to the command, or None if
-            no command is configured.
+        cluster: The configuration that all computers share.
+        local: This computer's own configuration.
+        make_runner: Creates the command runner, given the `FAILOVER_*` variables to pass to the user's command.
+            None means that there is no command to run.
 
     Raises:
         FailoverError: The member failed and cannot continue.
     """
-    if make_runner is not None and cluster.group.machines > 1:  # a single machine's lease never ends
+    # A cluster of one computer needs no check, because its host's lease never expires.
+    if make_runner is not None and cluster.group.machines > 1:
         check_lease(cluster.settings.timing)
     runner = make_runner(_command_environment(cluster, place)) if make_runner is not None else None
     ending = trio.Event()
@@ -85,7 +86,8 @@ async def _run_member(
             raise failover.StorageFailed(
                 f"cannot create {place.folder}: {error.strerror}; choose a different --folder"
             ) from None
-    # The command outlives a killed member until the lease ends, so the others must wait out their promises.
+    # Turn off fast crash detection (the exit notice) if there is a command. The command keeps running until the
+    # lease expires even if its member is killed, so the other members must not elect a new host any sooner.
     settings = cluster.settings if runner is None else replace(cluster.settings, exit_notice=False)
     async with (
         failover.open_member(
@@ -131,7 +133,8 @@ def _command_environment(cluster: ClusterFile, place: LocalConfig) -> dict[str, 
     bind, port = place.http
     here = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(bind, bind)  # noqa: S104
     here = f"[{here}]" if ":" in here else here
-    # Keyed with the secret, because another cluster on this machine may use the same member name.
+    # The mark identifies the command's processes. It is a hash keyed with the cluster's secret, because another
+    # cluster on this computer may use the same member name.
     mark = blake2s(f"{place.name}/{place.port}".encode(), key=cluster.group.secret[:32])
     return {
         command_supervisor.MARK: mark.hexdigest(),
@@ -143,7 +146,7 @@ def _command_environment(cluster: ClusterFile, place: LocalConfig) -> dict[str, 
 
 
 def _delete_storage(place: LocalConfig) -> None:
-    """Delete the storage file. Only called when the file holds no committed commands."""
+    """Delete the member's storage file. The caller must know that the file holds no committed commands."""
     if place.folder is not None:
         for path in place.folder.glob(f"{STORAGE}*"):
             path.unlink(missing_ok=True)

@@ -1,9 +1,9 @@
-"""Queue commands for HTTP clients, which receive an item for a visibility timeout measured in cluster time.
+"""Queue commands for HTTP clients, which hold each received item until a visibility timeout expires.
 
-The queue expects each consumer to belong to a member's process, but an HTTP client may use a different member for
-every request. Each received item therefore gets its own consumer, identified by a receipt that any member can
-present. Every command here applies several of the queue's own commands at a single log index, so no intermediate
-state is visible.
+The timeout is measured in cluster time. The queue expects each consumer to belong to a member's process, but an
+HTTP client may use a different member for every request. Each received item therefore gets its own consumer,
+identified by a receipt number that the client can present to any member. Every command here applies several of the
+queue's own commands at a single log index, so no intermediate state is visible.
 """
 
 from __future__ import annotations
@@ -16,9 +16,12 @@ from failover.machines.changes import DONE, NO_CONSUMER, NOT_HELD, read_reply, r
 from failover.machines.coding import Reader, number, sized
 
 POP, RECEIVE, FINISH, GIVE_BACK, KEEP = range(4, 9)
-"""Command kinds. They are stored in logs, so a number must never change its meaning."""
+"""The first byte of each kind of command. These values are stored in the Raft log and must never change."""
 _CONSUMER_PREFIX = b"http"
-"""Prefix of the 12-byte sender ID of an HTTP consumer. Member IDs have 32 bytes, so the two cannot collide."""
+"""Prefix of the synthetic 12-byte sender ID under which an HTTP client uses the queue.
+
+Real member IDs are 32 bytes long, so a synthetic ID cannot collide with one.
+"""
 
 
 def pop(topic: bytes) -> bytes:
@@ -27,7 +30,7 @@ def pop(topic: bytes) -> bytes:
 
 
 def receive(topic: bytes, hold_s: float) -> bytes:
-    """Encode a command that receives the oldest item of a topic and hides it from others for `hold_s` seconds."""
+    """Encode a command that receives a topic's oldest item and hides it from other consumers for `hold_s`."""
     return number(RECEIVE, 1) + number(round(hold_s * 1_000_000)) + sized(topic, 1)
 
 
@@ -37,14 +40,15 @@ def settle(kind: int, receipt: int, item: int) -> bytes:
 
 
 class Receipts:
-    """Applies the receipt-based commands of HTTP clients to a queue."""
+    """Applies HTTP clients' queue commands, which identify each received item by a receipt number."""
 
     def __init__(self, queue: QueueMachine) -> None:
         self._queue = queue
 
     def apply_untrusted(self, command: bytes, context: failover.Context) -> bytes:
-        """Apply one command and return the reply. Raises MalformedBytes, without changing the queue, if it is
-        invalid.
+        """Apply one command to the queue and return the reply.
+
+        Raises MalformedBytes, without changing the queue, if the command is invalid.
         """
         reader = Reader(command)
         kind = reader.number_untrusted(1)
@@ -60,7 +64,9 @@ class Receipts:
         return self._settle(kind, loan, item, context)
 
     def _receive(self, hold: bytes, topic: bytes, context: failover.Context, *, remove: bool) -> bytes:
-        receipt = number(context.index)  # the queue identifies a consumer by the log index of its registration
+        # The receipt is the consumer's ID, which the queue defines as the log index at which the consumer
+        # registers.
+        receipt = number(context.index)
         answer = self._apply_as_consumer(context, receipt, queue_machine.HELLO, hold)
         if read_reply(answer)[0] != DONE:
             return answer

@@ -40,13 +40,14 @@ from failover.service.receipts import Receipts
 
 DICTIONARY, QUEUE, TOPICS = 1, 2, 3
 ONCE, MANY = 9, 10
-"""Command kinds (the first byte of a command); `receipts` uses 4 to 8. They are stored in logs, so a number must
-never change its meaning.
+"""The first byte of each kind of command. The `receipts` module uses the values 4 to 8.
+
+These values are stored in the Raft log and must never change.
 """
 SIZE_MAX = 64 * 1024 * 1024
 """Size limit in bytes for the dictionary, and separately for the queue."""
 TOPICS_SIZE_MAX = 1024 * 1024
-"""Size limit in bytes for all topic names together, counting 100 bytes of overhead for each."""
+"""Limit on the total size of all topic names, in bytes. Each name counts as its length plus 100 bytes."""
 
 _FORMAT = b"failover service 1\n"
 _FRAME_SIZE_MAX = 1024 * 1024
@@ -107,10 +108,10 @@ class ServiceMachine:
             TOPICS: self._topics,
         }
         self._stored = (self._dictionary, self._queue, self._topics, self._idempotency)
-        """The parts of the state, in the order in which they appear in a snapshot."""
+        """The component state machines, in the order in which they appear in a snapshot."""
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
-        """Apply a command to the part that it addresses, and return the reply.
+        """Apply a command to the dictionary, the queue or the topic list, and return the reply.
 
         A command with a known idempotency key is not applied again; its cached reply is returned.
         """
@@ -120,13 +121,16 @@ class ServiceMachine:
             writes = _sized_parts_untrusted(command[1:])
             if not writes:
                 raise failover.MalformedBytes("a batch must contain at least one write")
-        except failover.MalformedBytes:  # raised before any state was changed
+        # Parsing fails before any state is changed, so the command has had no effect.
+        except failover.MalformedBytes:
             return reply(MALFORMED, context.index)
         return _sized_parts([self._apply_one_of_many(write, context) for write in writes])
 
     def _apply_one_of_many(self, command: bytes, context: failover.Context) -> bytes:
-        """Apply one write of a batch. Only dictionary writes may be batched, because the queue identifies each
-        item by its log index.
+        """Apply one write of a batch, and return its reply.
+
+        Only dictionary writes may be batched. The queue identifies each item by its log index, and all writes in a
+        batch share one index.
         """
         try:
             inner = read_once_untrusted(command[1:])[1] if command[:1] == number(ONCE, 1) else command
@@ -157,7 +161,7 @@ class ServiceMachine:
         return ServiceView(self._dictionary.view(), self._queue.view(), self._topics.view())
 
     def snapshot(self) -> Iterator[bytes]:
-        """Serialize the state as a sequence of chunks, one part after another."""
+        """Serialize the dictionary, the queue, the topics and the idempotency cache as a sequence of chunks."""
         return framed(_FORMAT, [part.snapshot() for part in self._stored])
 
     def restore(self, chunks: Iterable[bytes]) -> None:
@@ -171,7 +175,11 @@ class ServiceMachine:
         source.end()
 
     def digest(self) -> bytes:
-        """Return a 32-byte digest of the state: the first 8 bytes of the digest of each of its four parts."""
+        """Return a 32-byte digest of the state.
+
+        It consists of 8 bytes each from the digests of the dictionary, the queue, the topics and the idempotency
+        cache.
+        """
         return b"".join([part.digest()[:8] for part in self._stored])
 
 
@@ -195,12 +203,13 @@ def frames(source: ChunkReader) -> Iterator[bytes]:
         yield source.take(size)
 
 
-# --- handles ---
+# --- access to the dictionary and the queue from Python ---
 
 
 class _PartOfMember:
-    """A proxy for a member that exposes one part of the service as its whole state, and routes requests to that
-    part.
+    """A proxy that makes a member look as if it ran only the service's dictionary, or only its queue.
+
+    `state` returns the view of that component, and `request` prefixes each command with the byte that selects it.
     """
 
     def __init__(self, member: failover.Member, kind: int, name: str) -> None:
@@ -249,15 +258,17 @@ def queue_of(member: failover.Member, *, hold_s: float = HOLD_S) -> AbstractAsyn
 
 
 def once(key: bytes, command: bytes) -> bytes:
-    """Wrap a command with an idempotency key of 1 to 128 bytes, so that retries through any member apply it only
-    once.
+    """Wrap a command with an idempotency key of 1 to 128 bytes.
+
+    The wrapped command is applied only once, even if it is retried through a different member.
     """
     return number(ONCE, 1) + sized(key, 1) + command
 
 
 def many(commands: list[bytes]) -> bytes:
-    """Combine dictionary writes, with or without `once`, into one command. Each write succeeds or fails
-    separately.
+    """Combine several dictionary writes into one command, in which each write succeeds or fails separately.
+
+    The writes may be wrapped with `once`.
     """
     return number(MANY, 1) + _sized_parts(commands)
 

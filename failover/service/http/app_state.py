@@ -21,11 +21,15 @@ from failover.service.log_stream import LogStream
 from failover.service.state import DICTIONARY, TOPICS, ServiceView, once
 
 CLUSTER_TIMEOUT_S = 10.0
-"""Seconds to wait for the cluster before failing a request. Long enough for a failover, which takes a few
-seconds.
+"""Seconds to wait for the cluster before failing an HTTP request.
+
+This is long enough to cover a failover, which takes a few seconds.
 """
 WAITING_MAX = 64
-"""Maximum number of concurrent event streams and long polls. Each of them is woken by every state change."""
+"""Maximum number of concurrent event streams and long polls.
+
+The number is limited because every change to the replicated state wakes all of them.
+"""
 COALESCE_DELAY_S = 0.02
 """Seconds that a waiting request sleeps after a state change, so that a burst of changes is handled once."""
 RETRY_AFTER = ("retry-after", "1")
@@ -76,8 +80,9 @@ class AppState:
             self.waiting -= 1
 
     async def wait_for(self, hub: Listeners, condition: Callable[[], object]) -> None:
-        """Wait until `condition` is true, checking after state changes. Raises Closed if the member stops
-        first.
+        """Wait until `condition()` is true, checking it again after the replicated state changes.
+
+        Raises Closed if the member stops first.
         """
         while not condition():
             seen = self.member.state
@@ -85,8 +90,10 @@ class AppState:
             await trio.sleep(COALESCE_DELAY_S)
 
     async def read(self, request: Request) -> ServiceView:
-        """Return a view that includes every write committed before the request, or the local view with
-        `?stale`.
+        """Return a view of the state that includes every write that was committed before the request arrived.
+
+        If the request has the `stale` query parameter, return this member's local view without contacting the
+        host.
         """
         if "stale" not in request.query:
             with trio.CancelScope(deadline=trio.current_time() + CLUSTER_TIMEOUT_S) as scope:

@@ -1,9 +1,10 @@
-"""Access control for the HTTP API: a request must carry the token, or reach a server that listens only on
-loopback.
+"""Access control for the HTTP API.
+
+A request must carry the bearer token, unless the server listens only on a loopback address.
 
 Loopback alone does not prove that a request comes from the user, because any web page in the user's browser can
-send requests to 127.0.0.1. Requests without a token are therefore also checked for the headers in which a browser
-reports the page's origin and the host name that it used.
+send requests to 127.0.0.1. For a request without a token, the server therefore also checks the headers in which a
+browser reports the page's origin and the host name that it used.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ class Access(Enum):
     """The level of authorization that a route requires."""
 
     ANYBODY = "anybody"
-    """No authorization. For health probes and static pages, which reveal no data."""
+    """No authorization is required. Used for health probes and static pages, which reveal no data."""
     USERS = "users"
     """Requires the token, unless the server listens only on loopback."""
     PROVEN = "proven"
@@ -43,7 +44,10 @@ class Auth:
     """Rejects HTTP requests that lack the required authorization."""
 
     def __init__(self, bind: str, token: str | None) -> None:
-        """Raises UsageError if the token is invalid, or if it is missing and `bind` is not a loopback address."""
+        """Create the access check for a server that listens on `bind`.
+
+        Raises UsageError if the token is invalid, or if it is missing and `bind` is not a loopback address.
+        """
         self._is_local = is_loopback(bind)
         if token is not None:
             if not TOKEN_SIZE_MIN <= len(token) <= TOKEN_SIZE_MAX or not token.isascii() or " " in token:

@@ -8,25 +8,34 @@ from contextlib import contextmanager
 import trio
 
 READ_AHEAD_MAX = 65_536
-"""Reading pauses once this many bytes are unprocessed. A disconnect is not detected while reading is paused."""
+"""Reading from the client pauses once this many received bytes are waiting to be parsed.
+
+A disconnect cannot be detected while reading is paused.
+"""
 SLICE_SIZE = 8_192
-"""Bytes parsed between two checkpoints, so that a flood of tiny chunks cannot delay the member's heartbeats."""
+"""Maximum number of bytes to parse before yielding to the event loop.
+
+The member shares that loop, so a request made of many tiny chunks could otherwise delay its heartbeats.
+"""
 RESPONSE_PREFIX = b"HTTP/1.1 "
 PROBE_DELAYS_S = (0.002, 0.01, 0.04, 0.2, 0.0)
-"""The pause after each probe byte. Their sum is the longest round-trip time for which probing works."""
+"""Seconds to wait after each byte that `ClientStream.is_gone` sends to test whether the client has disconnected.
+
+A disconnect is detected only if the client's TCP reset arrives within the sum of these delays.
+"""
 
 
 class ClientStream:
     """Wraps a connection's stream and tracks whether the client is still connected."""
 
     def __init__(self, stream: trio.abc.Stream, received: bytes = b"") -> None:
-        """`received` holds bytes that were already read from the stream."""
+        """Wrap `stream`. `received` holds any bytes that the caller has already read from it."""
         self._stream = stream
         self._unread = bytearray(received)
         self._changed = trio.lowlevel.ParkingLot()
         self._waiting: trio.CancelScope | None = None
         self._probe_bytes_sent = 0
-        """Number of bytes of the next response that `is_gone` has already sent."""
+        """Number of leading bytes of the next response that `is_gone` has already sent to test the connection."""
         self._is_broken = False
         self.at_eof = False
         """Whether the client has stopped sending: it has either disconnected or half-closed the connection."""
@@ -58,16 +67,17 @@ class ClientStream:
         return data
 
     async def send(self, data: bytes) -> None:
-        """Send a response or a part of one, minus the bytes that `is_gone` sent in advance."""
+        """Send a response or a part of one, skipping any leading bytes that `is_gone` has already sent."""
         skipped, self._probe_bytes_sent = self._probe_bytes_sent, 0
         assert data.startswith(RESPONSE_PREFIX[:skipped])
         await self._stream.send_all(data[skipped:])
 
     @contextmanager
     def move_on_at_eof(self) -> Iterator[None]:
-        """Cancel the block when the client stops sending.
+        """Cancel the block when the client disconnects or half-closes the connection.
 
-        Open-ended waits need this even for a half-closed client, whose later disconnect could not be seen.
+        A wait without a time limit must also end on a half-close, because the server could not detect a disconnect
+        that follows it.
         """
         with trio.CancelScope() as self._waiting:
             if self.at_eof:
@@ -75,11 +85,12 @@ class ClientStream:
             yield
 
     async def is_gone(self) -> bool:
-        """Return whether the client is known to be unable to receive the next response.
+        """Return True if the client has certainly disconnected, and so cannot receive the next response.
 
-        A disconnect and a half-close look the same until something is sent: a closed socket then replies with a
-        reset, which makes the following send fail. All responses start with the same bytes, so after the end of
-        the stream this sends those one at a time as probes. It does so at most once per response.
+        A disconnect and a half-close look the same until the server sends data: a closed socket then replies with
+        a TCP reset, which makes the following send fail. All responses start with the same bytes, so once the
+        client has stopped sending, this method sends those bytes one at a time as probes. It probes at most once
+        per response.
         """
         if self.at_eof and not self._is_broken and not self._probe_bytes_sent:
             try:

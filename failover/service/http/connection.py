@@ -35,14 +35,17 @@ class Connection:
     """Reads HTTP requests from a stream and sends the responses that `respond` returns."""
 
     def __init__(self, stream: trio.abc.Stream, respond: Respond, received: bytes = b"") -> None:
-        """`received` holds bytes that were already read from the stream."""
+        """Wrap `stream`. `received` holds any bytes that the caller has already read from it."""
         self._stream = stream
         self._respond = respond
         self._client = ClientStream(stream, received)
         self._reader = RequestReader()
         self._takeover: ProtocolSwitch | None = None
         self._scope = trio.CancelScope()
-        """Covers every wait of the connection. Moving its deadline is cheaper than opening a scope for each."""
+        """The cancel scope that enforces all of this connection's timeouts.
+
+        Moving the deadline of one scope is cheaper than opening a new scope for each wait.
+        """
 
     async def run(self) -> None:
         """Serve requests until the connection ends, then close it."""
@@ -60,13 +63,15 @@ class Connection:
                     with suppress(*_DISCONNECTED):
                         await serve()
                     nursery.cancel_scope.cancel()
-                if self._takeover is not None:  # reading ahead has stopped, so the new protocol gets every byte
+                # Switch protocols only now that the background reader has stopped, so that it cannot consume bytes
+                # that are meant for the new protocol.
+                if self._takeover is not None:
                     await self._stream.send_all(self._takeover.response)
                     self._set_timeout(math.inf)
                     await self._takeover.run(self._stream)
 
     def _set_timeout(self, seconds: float) -> None:
-        """Close the connection after `seconds`, unless this is called again first."""
+        """Set the connection to close after `seconds`, replacing any earlier timeout."""
         self._scope.deadline = trio.current_time() + seconds
 
     async def _serve_all(self) -> None:
@@ -74,7 +79,7 @@ class Connection:
             pass
 
     async def _serve_one(self) -> bool:
-        """Serve the next request, and return whether the connection can take another."""
+        """Serve the next request, and return True if the connection should stay open for another."""
         try:
             request = await self._read()
         except HttpError as refusal:
@@ -104,7 +109,9 @@ class Connection:
 
     async def _try_to_deliver(self, data: bytes) -> bool:
         """Send a response, and return False if the client certainly did not receive all of it."""
-        self._set_timeout(2 * RESPONSE_TIMEOUT_S)  # leaves time to handle a send that timed out
+        # Extend the connection's timeout beyond that of the send, so that the caller has time to clean up if the
+        # send times out.
+        self._set_timeout(2 * RESPONSE_TIMEOUT_S)
         with trio.move_on_after(RESPONSE_TIMEOUT_S), suppress(*_DISCONNECTED):
             if not await self._client.is_gone():
                 await self._client.send(data)
@@ -129,7 +136,11 @@ class Connection:
         return request
 
     async def _end_with(self, refusal: HttpError) -> None:
-        """Send an error, then linger: closing immediately can destroy the response (RFC 9112, section 9.6)."""
+        """Send an error response, then discard the client's input for a short time before closing.
+
+        Closing immediately could reset the connection before the client has read the response (RFC 9112, section
+        9.6).
+        """
         self._set_timeout(LINGER_S)
         await self._client.send(_serialize(refusal.response, is_last=True))
         if isinstance(self._stream, trio.abc.HalfCloseableStream):
@@ -138,7 +149,10 @@ class Connection:
             pass
 
     async def _send_stream(self, stream: Stream, *, without_body: bool) -> None:
-        """Send events until either side stops. Closing the connection marks the end of the response."""
+        """Send server-sent events until the event stream ends or the client stops sending.
+
+        The response has no length, so closing the connection marks its end.
+        """
         async with aclosing(stream.chunks) as pieces:
             await self._client.send(_head(200, EVENTS, int(trio.current_time())) + b"connection: close\r\n\r\n")
             if without_body:
@@ -154,7 +168,8 @@ def _serialize(answer: Response, *, is_last: bool, without_body: bool = False) -
     """Serialize a response. Header values need no escaping, because none of them contains user input."""
     parts = [_head(answer.status, answer.content_type, int(trio.current_time()))]
     parts += [f"{name}: {value}\r\n".encode("ascii") for name, value in answer.headers]
-    # 204 and 304 never have a body, and a relayed response brings its own length.
+    # Omit Content-Length for 204 and 304, which never have a body, and for a proxied response that already has the
+    # header.
     if answer.status not in (204, 304) and "content-length" not in dict(answer.headers):
         parts.append(b"content-length: %d\r\n" % len(answer.body))
     if is_last:

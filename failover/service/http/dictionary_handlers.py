@@ -24,7 +24,10 @@ from failover.service.state import DICTIONARY
 
 LIMIT_MAX = 1_000
 LIST_SIZE_MAX = 256 * 1024
-"""Approximate limit in bytes for the values in one listing. Encoding this much JSON blocks the member for 2 ms."""
+"""Approximate limit on the total size of the values in one `GET /kv` response, in bytes.
+
+Encoding this much data as JSON blocks the member's event loop for about 2 ms.
+"""
 KEEPALIVE_INTERVAL_S = 15.0
 """Seconds between keepalive comments on an idle event stream, so that proxies do not close it."""
 ENTRIES_PER_CHUNK = 64
@@ -86,7 +89,10 @@ async def _write(app: AppState, request: Request, key: bytes, value: bytes | Non
 
 
 def _expected(request: Request) -> bytes | None:
-    """Return the hash that the request's precondition requires of the current value, or None if there is none."""
+    """Return the hash that the key's current value must have, according to `If-Match` or `If-None-Match`.
+
+    Returns None if the request has neither header.
+    """
     match, none_match = request.header(b"if-match"), request.header(b"if-none-match")
     if none_match:
         if none_match != "*" or match:
@@ -119,7 +125,11 @@ def _etag(value: bytes) -> str:
 
 
 def _entry(key: bytes, value: bytes | None) -> dict[str, Any]:
-    """Return an entry's JSON form. The value is a string if it is UTF-8, base64 if not, and null if deleted."""
+    """Return a dictionary entry as JSON data.
+
+    A UTF-8 value is returned as a string in `value`, and any other value is encoded in `base64`. For a deleted
+    key, `value` is null.
+    """
     entry: dict[str, Any] = {"key": key.decode("utf-8", "replace")}
     if value is None:
         return entry | {"value": None}
@@ -140,9 +150,11 @@ def _scan(tree: Tree[bytes], prefix: bytes, after: bytes = b"") -> Iterable[tupl
 
 
 async def _watch(app: AppState, prefix: bytes, *, with_present: bool) -> AsyncGenerator[bytes]:
-    """Yield server-sent events: the current entries if `with_present`, then a `present` event, then each change.
+    """Yield a server-sent event for each change to a key that starts with `prefix`.
 
-    Changes to a key in quick succession are coalesced into one event with the latest value.
+    If `with_present` is true, the stream begins with the existing entries. In either case, an event named
+    `present` marks the point at which the changes begin. Changes to a key in quick succession are coalesced into
+    one event with the latest value.
     """
     seen = app.view.dictionary
     entries = iter(_scan(seen.tree, prefix)) if with_present else iter(())

@@ -1,4 +1,4 @@
-"""HTTP handlers for the member itself: health probes, status, the log, and handing over, removing and stopping."""
+"""HTTP handlers for monitoring and administration: probes, status, log, handover, removal and shutdown."""
 
 from __future__ import annotations
 
@@ -77,8 +77,9 @@ async def _log(app: AppState, level: str) -> AsyncGenerator[bytes]:
 
 
 def to_json_value(value: Any) -> Any:
-    """Convert a library value, such as a status or an event, to JSON types. Bytes become hex and exceptions
-    strings.
+    """Convert a library value, such as a status or an event, to JSON-compatible types.
+
+    Bytes are converted to hex strings, and exceptions to their type name and message.
     """
     match value:
         case None | bool() | int() | float() | str():

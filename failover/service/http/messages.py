@@ -31,7 +31,7 @@ class Response:
     afterwards: Callable[[], None] | None = None
     """Called after the response has been sent."""
     if_undelivered: Callable[[], Awaitable[None]] | None = None
-    """Awaited instead of `afterwards` if the client certainly did not receive the response."""
+    """A cleanup function that is awaited, in place of `afterwards`, if the response could not be delivered."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +56,7 @@ class HttpError(Exception):
     """Raised by a handler to respond with an HTTP error status and a JSON error message."""
 
     def __init__(self, status: int, message: str, *headers: tuple[str, str]) -> None:
-        """`message` is shown to the client, and should state the problem and the fix."""
+        """Create the error. `message` is shown to the client, and should state the problem and the fix."""
         super().__init__(message)
         self.response = json_response({"success": False, "error": message}, status, *headers)
 
@@ -74,10 +74,10 @@ class Request:
     __slots__ = ("body", "client", "headers", "is_last", "method", "path", "query_text")
 
     client: ClientStream
-    """Lets a handler notice a disconnect. Set by the connection that received the request."""
+    """The client's stream, through which a handler can detect a disconnect. Set by `Connection`."""
 
     def __init__(self, method: str, target: bytes, headers: dict[bytes, bytes], body: bytes = b"") -> None:
-        """The keys of `headers` must be lowercase."""
+        """Create a request. The header names in `headers` must be lowercase."""
         path, _, self.query_text = target.partition(b"?")
         self.method = method
         self.path = path.decode("ascii", "replace")
@@ -110,8 +110,9 @@ class Request:
         return self.headers.get(name, b"").decode("latin-1").strip()
 
     def number(self, name: str, default: float, minimum: float, maximum: float) -> float:
-        """Return a numeric query parameter, or `default` if it is absent. Raises HttpError if it is out of
-        range.
+        """Return the numeric query parameter `name`, or `default` if it is absent.
+
+        Raises HttpError if the value is not a number from `minimum` to `maximum`.
         """
         text = self.query.get(name)
         if text is None:
@@ -133,7 +134,10 @@ class Request:
 
 
 def from_path(part: str, what: str) -> str:
-    """Percent-decode a path parameter. Raises HttpError, naming it as `what`, if it is empty or not UTF-8."""
+    """Percent-decode a path parameter.
+
+    Raises HttpError if the parameter is empty or not UTF-8. `what` is the parameter's name in the error message.
+    """
     try:
         text = unquote_to_bytes(part).decode()
     except UnicodeDecodeError:

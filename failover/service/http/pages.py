@@ -25,8 +25,9 @@ HEADERS = (
 
 
 def load_pages() -> dict[str, Response]:
-    """Return the response for each static page, keyed by path. The pages contain no data, so they need no
-    token.
+    """Return the HTTP response for each static page, keyed by path.
+
+    The pages contain no cluster data, so they are served without a token.
     """
     folder = files("failover.service") / "page"
     pages = {

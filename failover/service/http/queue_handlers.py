@@ -95,7 +95,8 @@ async def pop_message(app: AppState, request: Request, path: str) -> Response:
     message = rest.rest()
 
     async def requeue() -> None:
-        # The message has already been removed, so it can only be appended again as a new message.
+        # The response did not reach the consumer, but the message has already been removed from the queue. The
+        # only way to restore it is to append it as a new message.
         try:
             await app.write(_put(_topic(topic), message))
         except failover.FailoverError as error:
@@ -116,7 +117,8 @@ async def borrow_message(app: AppState, request: Request, path: str) -> Response
     item = rest.number_untrusted()
 
     async def nack() -> None:
-        with suppress(failover.FailoverError):  # the message is redelivered anyway when its timeout expires
+        # If this fails, the message is still redelivered when its visibility timeout expires.
+        with suppress(failover.FailoverError):
             await app.write(settle(GIVE_BACK, receipt, item))
 
     return _with_message({"success": True, "id": f"{receipt}-{item}", "hold": hold_s}, rest.rest(), nack)
@@ -156,9 +158,10 @@ async def requeue_expired(app: AppState) -> None:
 
 
 async def _take(app: AppState, request: Request, topic: str, command: bytes) -> tuple[int, Reader]:
-    """Receive the oldest message of a topic, waiting up to `?wait` seconds for one.
+    """Receive the oldest message of a topic, waiting for as many seconds as the `wait` query parameter allows.
 
-    Returns the receipt and a reader for the rest of the reply, which holds the item number and the message.
+    Returns the receipt, which identifies this delivery when the client acknowledges it, and a reader for the rest
+    of the reply, which holds the item number and the message.
     """
     deadline = trio.current_time() + request.number("wait", 0.0, 0.0, WAIT_MAX_S)
     if request.headers.get(b"idempotency-key"):
@@ -209,7 +212,7 @@ def _put(topic: bytes, message: bytes) -> bytes:
 def _with_message(
     start: dict[str, Any], message: bytes, if_undelivered: Callable[[], Awaitable[None]]
 ) -> Response:
-    """Build the response around `message`, which is already JSON."""
+    """Return a JSON response with the fields in `start` plus `message`, which is already encoded as JSON."""
     head = json_response(start).body.rstrip(b"}\n")
     return Response(200, head + b', "message": ' + message + b"}\n", JSON, if_undelivered=if_undelivered)
 

@@ -1,4 +1,4 @@
-"""Forwards a request to a member and returns the member's response."""
+"""The status page's reverse proxy: forwards an HTTP request to a member and returns its response."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ RESPONSE_HEADERS = ("content-length", "etag", "retry-after", "www-authenticate",
 
 
 async def relay(member: tuple[str, int], request: Request, path: str) -> Response | Stream:
-    """Send `request` to `path` on a member and return its response. Raises HttpError (502) if there is none."""
+    """Forward `request` to `path` on a member's HTTP server, and return the response.
+
+    Raises HttpError (502) if the member does not respond.
+    """
     try:
         with trio.fail_after(CONNECT_TIMEOUT_S):
             stream = await trio.open_tcp_stream(*member)
@@ -36,7 +39,8 @@ async def relay(member: tuple[str, int], request: Request, path: str) -> Respons
             with request.client.move_on_at_eof():
                 answer = await upstream.response()
             if answer is None:
-                # Pass the client's EOF on, or the member could deliver a message to a disconnected client.
+                # The client has stopped sending. Half-close the connection to the member too, so that the member
+                # stops waiting and does not hand a queue message to a client that may have disconnected.
                 if await request.client.is_gone():
                     raise HttpError(502, "the client disconnected before the member responded")
                 with suppress(trio.BrokenResourceError):  # the member may already have responded and closed
@@ -60,7 +64,7 @@ class _Upstream:
         self._body = bytearray()
 
     async def send(self, member: tuple[str, int], request: Request, path: str) -> None:
-        """Send the request, with only those of its headers that a member acts on."""
+        """Send the request to the member, forwarding only the headers that the member's API uses."""
         host = f"[{member[0]}]" if ":" in member[0] else member[0]
         headers = [
             (b"host", f"{host}:{member[1]}".encode()),
@@ -74,14 +78,16 @@ class _Upstream:
         self._http.send(h11.EndOfMessage())
 
     async def response(self) -> Response | Stream:
-        """Read the response. After a cancellation, another call resumes where this one stopped."""
+        """Read the member's response. If the call is canceled, calling it again resumes the read."""
         while self._head is None:
             if isinstance(event := await self._next_event(), h11.Response):
                 self._head = event
         headers = {name.decode(): value.decode("ascii") for name, value in self._head.headers}
         if headers.get("content-type") == EVENTS:
             events = self._events()
-            await anext(events)  # a generator that never started would not close the stream
+            # Start the generator now, because closing an unstarted generator would skip its cleanup and leak the
+            # stream.
+            await anext(events)
             return Stream(events)
         while isinstance(event := await self._next_event(), h11.Data):
             self._body += event.data

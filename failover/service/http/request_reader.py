@@ -15,12 +15,15 @@ import h11
 from failover.service.http.messages import HttpError, Request
 
 HEADERS_SIZE_MAX = 16 * 1024
-"""Limit in bytes for the target and the headers of a request together, and separately for its trailers."""
+"""Limit on the combined size of a request's URL and headers, in bytes. Trailers have their own, equal limit."""
 BODY_SIZE_MAX = 65_536
 """Limit in bytes for the body of a request."""
 
 _AMBIGUOUS_LINE_BREAK = re.compile(rb"\n(?:(?<!\r\n)|[ \t])")
-"""A bare line feed or a folded header. h11 accepts both, but a proxy in front may interpret them differently."""
+"""Matches a bare line feed or a folded header line.
+
+h11 accepts both, but the server rejects them because a reverse proxy might parse them differently.
+"""
 _ABSOLUTE_TARGET = re.compile(rb"https?://([^/?]+)/?(.*)", re.IGNORECASE)
 
 
@@ -33,7 +36,7 @@ class RequestReader:
     def _start_request(self) -> None:
         self._parser = h11.Connection(h11.SERVER, max_incomplete_event_size=HEADERS_SIZE_MAX)
         self._raw_head = b""
-        """Everything that was received for this request until its headers were parsed."""
+        """The raw bytes received for the current request, up to the point at which its headers were parsed."""
         self._request: Request | None = None
         """The request whose body is being read."""
         self._body = bytearray()
@@ -73,7 +76,7 @@ class RequestReader:
         return bool(self._raw_head)
 
     def should_send_continue(self) -> bool:
-        """Return True, once per request, if the client is waiting for `100 Continue` before it sends the body."""
+        """Return True if the client is waiting for `100 Continue`. Returns True at most once per request."""
         is_due = self._parser.they_are_waiting_for_100_continue and not self._has_sent_continue
         self._has_sent_continue |= is_due
         return is_due
@@ -110,7 +113,10 @@ class RequestReader:
 
 
 def _check_headers_size(fields: Iterable[tuple[bytes, bytes]], target_size: int = 0) -> None:
-    """h11 limits only what it must buffer, not headers that arrive complete."""
+    """Raise HttpError (431) if the headers exceed `HEADERS_SIZE_MAX`.
+
+    h11 enforces its own limit only while headers are incomplete, so it accepts oversized ones that arrive at once.
+    """
     if target_size + sum(len(name) + len(value) + 4 for name, value in fields) > HEADERS_SIZE_MAX:
         raise _headers_too_large()
 

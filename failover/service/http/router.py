@@ -20,7 +20,7 @@ METHODS = ("GET", "HEAD", "PUT", "POST", "DELETE")
 
 
 class _RouteTable:
-    """Indexes routes by the fixed parts of their paths, before and after the path parameter."""
+    """A lookup table of routes, indexed by the literal text before and after each route's path parameter."""
 
     def __init__(self, routes: tuple[Route, ...]) -> None:
         self._routes: dict[str, list[tuple[str, Route]]] = defaultdict(list)

@@ -30,7 +30,7 @@ class Route:
     """The name and description of each query parameter."""
     headers: tuple[tuple[str, str], ...] = ()
     body: str = ""
-    """An example request body. It is documented as JSON if it starts with a brace."""
+    """An example request body for the API documentation. It is labeled as JSON if it starts with `{`."""
 
     @property
     def is_safe(self) -> bool:

@@ -1,4 +1,4 @@
-"""Lets concurrent HTTP reads share one read barrier, and so one round trip to the host."""
+"""Lets concurrent HTTP reads share one `Member.read_barrier` call, which saves round trips to the host."""
 
 from __future__ import annotations
 
@@ -23,8 +23,9 @@ class SharedBarrier:
         self._ended = trio.Event()
 
     async def wait(self) -> None:
-        """Wait for a read barrier that starts after this call. If its caller is cancelled, another starts a new
-        one.
+        """Wait for the completion of a read barrier that starts after this call.
+
+        If the task that is running the barrier is canceled, one of the waiting tasks starts a new barrier.
         """
         mine = self._started + 1
         while self._passed < mine:

@@ -16,7 +16,10 @@ from failover.service.state import many, split_batch_reply
 
 BATCH_MAX = 64
 SIZE_MAX = 65_000
-"""Size limit in bytes for the writes in one batch, which keeps it below the 65,536-byte limit on commands."""
+"""Limit on the total size of the writes in one batch, in bytes.
+
+A batch is sent as a single command, and the library limits commands to 65,536 bytes.
+"""
 
 
 class _Write:
@@ -70,7 +73,9 @@ class SharedWrites:
         return writes
 
     async def _submit(self, writes: list[_Write]) -> None:
-        """Submit a batch on behalf of all its callers, and record each write's reply or error."""
+        """Submit a batch of writes as one request, and store each write's reply or error for its waiting
+        caller.
+        """
         self._is_in_flight = True
         error: failover.FailoverError = failover.OutcomeUnknown(
             "the server shut down; the write may or may not have been applied"
