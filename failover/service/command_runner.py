@@ -115,7 +115,8 @@ class CommandRunner:
             if trio.current_time() >= warn_at:
                 warn_at = math.inf
                 log.warning(
-                    "%s has not started: it needs %g s of lease, and this host has %.2f s; raise promise_s",
+                    "%s has not started: it needs a lease of at least %g s, but only %.2f s remain; "
+                    "increase the promise_s setting",
                     self.name,
                     START_LEASE_MIN_S,
                     host.lease_s,

@@ -199,8 +199,8 @@ async def _settle(app: AppState, kind: int, path: str) -> Response:
     if code == NOT_HELD:
         raise HttpError(
             409,
-            "the message is no longer held: it timed out, or was already acknowledged or returned; another "
-            "consumer may have it",
+            "this ID no longer holds the message: its visibility timeout expired, or it was already "
+            "acknowledged or returned; another consumer may have received it",
         )
     return json_response({"success": True})
 
