@@ -18,7 +18,7 @@ _KINDS: dict[str, tuple[tuple[type, ...], str]] = {
     "int": ((int,), "an integer"),
     "str": ((str,), "a string"),
 }
-"""For each parameter annotation, the Python types that a message field may have, and their name in errors."""
+"""Maps each handler parameter annotation to the Python types that it accepts and a description for errors."""
 
 Object = Mapping[str, Any]
 

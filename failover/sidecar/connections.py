@@ -22,7 +22,7 @@ RECEIVE_SIZE = 65_536
 
 
 class Connection(Protocol):
-    """A line-oriented connection to one game. Senders must hold the lock in `Game.send`."""
+    """A line-oriented connection to one game. Send only through `Game.send`, which prevents concurrent writes."""
 
     async def receive_untrusted(self) -> bytes | None:
         """Return the next nonempty line, or None if the game has disconnected.
@@ -57,7 +57,7 @@ class TcpConnection:
     """A `Connection` over plain TCP, with one message per line."""
 
     def __init__(self, stream: trio.abc.Stream, received: bytes = b"") -> None:
-        """`received` holds bytes that were already read from the stream."""
+        """Wrap `stream`. `received` holds any bytes that the caller has already read from it."""
         self._stream = stream
         self._received = received
         self._lines = _Lines()

@@ -18,25 +18,34 @@ NONCE_SIZE = 8
 IN_FLIGHT_MAX = 256
 """Maximum number of a game's messages that may be awaiting a response at the same time."""
 ANSWERED: Final = object()
-"""A handler returns this to suppress the `answer` message, when the committed `command` serves as the response."""
+"""A sentinel that a message handler returns to suppress the usual `answer` message.
+
+It is used for requests whose response is the `command` message that the game receives after the commit.
+"""
 
 
 class Game:
     """One connection from a game."""
 
     def __init__(self, connection: Connection, nonce: bytes) -> None:
-        """`nonce` is `NONCE_SIZE` random bytes that identify this connection's requests in the log."""
+        """Wrap a game's connection.
+
+        `nonce` is `NONCE_SIZE` random bytes that distinguish this connection's requests from all others in the
+        Raft log.
+        """
         self.calls: Mapping[str, Call] = {}
         """The handlers for the messages that the game may currently send, keyed by message type."""
         self.received = trio.Event()
-        """Set, and replaced with a new event, whenever a message arrives from the game."""
+        """An event that fires when the next message arrives from the game. It is then replaced with a new
+        event.
+        """
         self._nonce = nonce
         self._connection = connection
         self._sending = trio.StrictFIFOLock()
         self._in_flight = 0
 
     async def send(self, *messages: Object) -> None:
-        """Send messages to the game, blocking if it is not reading. Does nothing if the game has disconnected."""
+        """Send messages to the game, waiting if the game is slow to read. Does nothing if it has disconnected."""
         if messages:
             lines = [json_text.encode(message) for message in messages]
             with suppress(trio.BrokenResourceError, trio.ClosedResourceError):
@@ -44,7 +53,9 @@ class Game:
                     await self._connection.send(lines)
 
     def tag(self, number: int) -> bytes:
-        """Return the tag that identifies this game's request with ID `number` in the log."""
+        """Return the tag to store with a command, from which `id_of` can recover the game's request ID
+        `number`.
+        """
         return self._nonce + number.to_bytes(8, "big")
 
     def id_of(self, tag: bytes) -> int | None:
@@ -94,8 +105,10 @@ class Game:
             await self.send({"type": "answer", "id": message["id"], "value": value})
 
     async def send_error(self, message: Any, error: failover.FailoverError) -> None:
-        """Report an error to the game: as the `answer` to `message` if that has an ID, and otherwise as an
-        `error`.
+        """Report an error that `message` caused to the game.
+
+        If `message` has an ID, the error is sent as its `answer`. Otherwise it is sent as a separate `error`
+        message.
         """
         fields = {"error": type(error).__name__, "words": str(error)}
         number = message.get("id") if isinstance(message, dict) else None

@@ -22,7 +22,7 @@ FIRST_CONNECT_TIMEOUT_S = 60.0
 
 
 class GameWatch:
-    """Tracks whether a game is connected, and requests shutdown when none has been for too long."""
+    """Tracks whether a game is connected, and requests shutdown if the sidecar is without a game for too long."""
 
     def __init__(self) -> None:
         self.ending = trio.Event()
@@ -52,8 +52,9 @@ class GameWatch:
     def _timeout_s(self) -> float:
         """Seconds to wait for a game to connect before shutting down.
 
-        Standard input may be closed from the start, if the sidecar inherited it from the game's own launcher. The
-        first game therefore gets a grace period even if the parent process seems to be gone.
+        The end of standard input normally means that the parent process has exited. However, the sidecar may have
+        inherited an already closed input from the game's launcher. The first game therefore gets a grace period to
+        connect even if the parent seems to be gone.
         """
         if self._had_game:
             return GRACE_S if self._has_parent else 0.0
@@ -64,7 +65,7 @@ class GameWatch:
         self._changed = trio.Event()
 
     async def watch(self) -> None:
-        """Request shutdown once no game has been connected for too long."""
+        """Wait until the sidecar has been without a connected game for too long, then request shutdown."""
         while True:
             changed = self._changed
             if self._has_game:
@@ -77,8 +78,9 @@ class GameWatch:
             return
 
     async def watch_parent(self) -> None:
-        """Detect that the parent process has exited by waiting for EOF, if standard input is a pipe or a
-        socket.
+        """Wait for the end of standard input, and take it as a sign that the parent process has exited.
+
+        Does nothing unless standard input is a pipe or a socket.
         """
         try:
             is_pipe = stat.S_ISFIFO(os.fstat(0).st_mode) or stat.S_ISSOCK(os.fstat(0).st_mode)
@@ -90,8 +92,9 @@ class GameWatch:
             self._change()
 
     async def handle_signals(self, task_status: trio.TaskStatus[None]) -> None:
-        """Request a graceful shutdown on a termination signal. Reports `started` once the handlers are
-        installed.
+        """Request a graceful shutdown when the process receives a termination signal.
+
+        Calls `task_status.started()` once the signal handlers are installed.
         """
         with trio.open_signal_receiver(*shutdown_signals()) as signals:
             task_status.started()

@@ -1,5 +1,7 @@
-"""The sidecar's server function. Proposes requests as they arrive, or forwards them to a game that set
-`decides`.
+"""The code that a sidecar runs while its member is the host (its server function).
+
+By default, requests are proposed as they arrive. If the game set `decides` in its `hello` message, each request is
+forwarded to the game instead, which then proposes or refuses it.
 """
 
 from __future__ import annotations
@@ -16,15 +18,16 @@ from failover.sidecar.session import epoch_text
 from failover.sidecar.state_streamer import BATCH_INTERVAL_S, unreliable_message, value_of
 
 PING_INTERVAL_S = 0.5
-"""Seconds between pings to a game that set `decides`. Without a reply within `Settings.alive_s`, the host
-migrates.
+"""Seconds between pings to a host's game that approves requests itself (the `decides` option).
+
+If the game does not reply within `Settings.alive_s`, another member becomes the host.
 """
 LOG_SIZE_MAX = 64 * 1024 * 1024
-"""The host refuses new commands once those since the game's last snapshot reach this many bytes."""
+"""The host refuses new commands once the commands since the game's last snapshot total this many bytes."""
 
 
 class Hosting:
-    """Handles the host's duties for a sidecar. One instance serves all of the member's periods as host."""
+    """Performs the host's duties for a sidecar. The same instance is reused each time the member becomes host."""
 
     def __init__(self) -> None:
         self.host: failover.Host | None = None
@@ -32,18 +35,20 @@ class Hosting:
         self._game: Game | None = None
         self._decides = False
         self._first_connected = trio.Event()
-        """Set once the first game has connected, and so has declared whether it decides requests."""
+        """Set once the first game has connected. Only then is it known whether the game approves requests
+        itself.
+        """
         self._pending: dict[int, failover.Request] = {}
-        """Requests awaiting the game's decision, keyed by the number that was sent to the game."""
+        """Requests that the game has yet to propose or refuse, keyed by the number in their `request` message."""
         self._last = 0
 
     def on_connect(self, game: Game, *, decides: bool) -> None:
-        """Record a newly connected game, and whether it decides requests itself."""
+        """Record a newly connected game. `decides` is true if the game proposes or refuses each request itself."""
         self._game, self._decides = game, decides
         self._first_connected.set()
 
     async def resend_pending(self) -> None:
-        """Send the connected game the requests that a previous connection left undecided."""
+        """Send the newly connected game all requests that were still undecided when the last game disconnected."""
         for number in list(self._pending):
             await self._forward_request(number)
 
@@ -55,7 +60,9 @@ class Hosting:
         """Handle requests while this member is the host. This is the member's server function."""
         self.host = host
         try:
-            await self._first_connected.wait()  # do not propose requests that the game may want to decide
+            # Wait for the game before proposing anything, because the game may want to approve each request
+            # itself.
+            await self._first_connected.wait()
             async with open_unwrapping_nursery() as nursery:
                 if self._decides:
                     nursery.start_soon(self._ping, host)
@@ -78,15 +85,18 @@ class Hosting:
             self._pending.clear()
 
     def on_pong(self) -> None:
-        """Report to the member that the game is responsive. Called when the game replies to a ping."""
+        """Handle the game's reply to a ping by reporting it as responsive, so that this member stays the host."""
         if self.host is not None and self._decides and self.host.is_running():
             self.host.alive()
 
     def propose(self, epoch: str, body: bytes, number: int | None, tag: bytes) -> None:
-        """Propose a command from the host's game: for the pending request `number`, or else on its own with `tag`.
+        """Propose a command from the host's game.
 
-        Raises NotHost if the epoch has ended, or UsageError if an argument is invalid. Nothing is proposed in
-        either case.
+        If `number` is given, the command is the response to that pending request. Otherwise it is the game's own
+        command, and `tag` lets the game recognize it once it is committed.
+
+        Raises NotHost if this member is no longer the host in `epoch`, or UsageError if an argument is invalid.
+        Nothing is proposed in either case.
         """
         host, request = self._find(epoch, number)
         if request is not None:
@@ -95,8 +105,9 @@ class Hosting:
         self._pending.pop(number or 0, None)
 
     def refuse(self, epoch: str, number: int, why: str) -> None:
-        """Refuse a pending request. Raises NotHost if the epoch has ended, or UsageError if the request is
-        unknown.
+        """Refuse the pending request with the given number.
+
+        Raises NotHost if this member is no longer the host in `epoch`, or UsageError if the request is unknown.
         """
         _, request = self._find(epoch, number)
         assert request is not None
@@ -104,12 +115,13 @@ class Hosting:
         del self._pending[number]
 
     def send_unreliable(self, epoch: str, body: bytes, to: Any) -> None:
-        """Send an unreliable message as the host. Raises NotHost if the epoch has ended."""
+        """Send an unreliable message as the host. Raises NotHost if this member is not the host in `epoch`."""
         self._find(epoch, None)[0].send_unreliable(body, to)
 
     def _find(self, epoch: str, number: int | None) -> tuple[failover.Host, failover.Request | None]:
-        """Return the host handle and the pending request `number`, if given. Raises NotHost for an outdated
-        epoch.
+        """Return the `Host` handle, and the pending request with the given number (None if `number` is None).
+
+        Raises NotHost if this member is not the host in `epoch`, or UsageError if the request is unknown.
         """
         if self.host is None or epoch != epoch_text(self.host.epoch):
             raise failover.NotHost("this member is not the host in the given epoch; the message had no effect")

@@ -12,7 +12,7 @@ from typing import Any, NoReturn
 from failover import MalformedBytes
 
 EXACT_MAX = 2**53
-"""Floats above this value cannot represent every integer, so they are not converted to integers."""
+"""The largest float that is normalized to an integer. Above 2**53, floats cannot represent every integer."""
 
 
 def read_untrusted(text: bytes) -> Any:

@@ -28,7 +28,10 @@ CONNECTIONS_MAX = 64
 HELLO_TIMEOUT_S = 10.0
 """Seconds that a new connection has to present the token."""
 PING_TIMEOUT_S = 1.5
-"""A connected game that does not respond to a ping within this many seconds is replaced by a new connection."""
+"""Seconds that the connected game has to answer a ping when another game tries to connect.
+
+If it does not answer in time, the new connection replaces it.
+"""
 LINGER_S = 1.0
 """Seconds to keep reading from a connection after a fatal error, so that the game receives the error message."""
 RECEIVE_SIZE = 65_536
@@ -40,10 +43,10 @@ class Listener:
     def __init__(
         self, token: str, on_connect: Callable[[Game, bool], Awaitable[None]], on_disconnect: Callable[[], None]
     ) -> None:
-        """Create a listener that admits games that present `token`.
+        """Create a listener that accepts a game only if it presents `token`.
 
-        `on_connect` is called with each authenticated game and its `decides` flag, and `on_disconnect` when that
-        game's connection ends.
+        `on_connect` is called with each authenticated game and its `decides` flag, which is true if the game
+        approves requests itself while it is the host. `on_disconnect` is called when that game's connection ends.
         """
         self._token = token
         self._on_connect, self._on_disconnect = on_connect, on_disconnect
@@ -106,7 +109,9 @@ class Listener:
                 await game.send_error(None, error)
                 with trio.move_on_after(LINGER_S):
                     while await stream.receive_some(RECEIVE_SIZE):
-                        pass  # closing with unread data could reset the connection and discard the error
+                        # Discard the input, because closing a socket with unread data could reset the connection
+                        # before the game has read the error message.
+                        pass
             finally:
                 if self.game is game:
                     self.game = None
@@ -149,7 +154,11 @@ class _Handshake:
         self._listener, self._game, self._hello_scope = listener, game, hello_scope
 
     async def hello(self, token: str, protocol: int = PROTOCOL, decides: bool = False) -> Any:
-        """Authenticate the game. If the command line specifies a cluster, respond only once the member is open."""
+        """Authenticate the game with its token.
+
+        If the sidecar's command line specifies a cluster to open, the response is delayed until the member is
+        open.
+        """
         if protocol != PROTOCOL:
             raise failover.Refused(
                 f"this sidecar uses protocol version {PROTOCOL}, but the client uses {protocol}; update "

@@ -1,7 +1,8 @@
-"""The sidecar's state machine: a service's state, plus a log of game commands that the sidecar does not interpret.
+"""The sidecar's state machine: a `ServiceMachine`, plus a log of game commands that are opaque to the sidecar.
 
-Each member keeps the latest snapshot from its own game and the commands after it. Members may therefore hold
-different suffixes of the same history, so their digests use a hash chain over all commands since the beginning.
+Each member keeps the latest snapshot from its own game and the commands after it. Games take their snapshots at
+different points, so members may hold different suffixes of the same history. To stay comparable, their digests use
+a hash chain over all commands since the beginning.
 """
 
 from __future__ import annotations
@@ -18,8 +19,9 @@ from failover.machines.coding import Reader, number, sized
 from failover.service.state import ServiceMachine, ServiceView, framed, frames
 
 COMMAND, DIGEST = 20, 21
-"""Command kinds (first bytes) in addition to those of `failover.service.state`. They are stored in logs, so a
-number must never change its meaning.
+"""The first byte of the two kinds of command that the sidecar adds to those of `failover.service.state`.
+
+These values are stored in the Raft log and must never change.
 """
 TAG_SIZE_MAX = 16
 BODY_SIZE_MAX = 65_000
@@ -40,7 +42,7 @@ class GameCommand:
     sender: bytes
     """ID of the member that requested the command, or empty if the host proposed it on its own."""
     tag: bytes
-    """Lets the game that sent the command match it to its request."""
+    """An opaque ID with which the game that sent this command matches it to its pending request."""
     body: bytes
     """The game's payload, encoded as JSON."""
 
@@ -83,12 +85,15 @@ class GameLog:
         self.state_index = 0
         """Log index of the last command that the game's snapshot includes."""
         self.restores = 0
-        """Number of times that `restore` has replaced this log. A change means that the game must restore too."""
+        """Number of times that `restore` has replaced this log.
+
+        When this number changes, the game must be sent the new snapshot so that it can reload its own state.
+        """
         self._chain = bytes(_HASH_SIZE)
 
     @property
     def end(self) -> int:
-        """Total number of commands since the beginning, including compacted ones."""
+        """Total number of game commands ever applied, including those that a snapshot has since replaced."""
         return self.first + len(self.records)
 
     def apply(self, data: bytes, context: failover.Context) -> bytes:
@@ -107,7 +112,10 @@ class GameLog:
         self._chain = hashlib.blake2b(self._chain + record, digest_size=_HASH_SIZE).digest()
 
     def compact(self, upto: int, index: int, state: tuple[bytes, ...]) -> None:
-        """Replace the first `upto` commands with the game's snapshot. The last of them has log index `index`."""
+        """Replace the first `upto` commands of the history with the game's snapshot `state`.
+
+        `index` is the Raft log index of the last command that the snapshot includes.
+        """
         dropped = self.records[: upto - self.first]
         self.size -= sum(map(len, dropped)) + ENTRY_COST * len(dropped)
         del self.records[: len(dropped)]
@@ -132,7 +140,7 @@ class GameLog:
         self.restores += 1
 
     def digest(self) -> bytes:
-        """Return the hash chain over all commands since the beginning, which compaction does not change."""
+        """Return a running hash of all game commands ever applied. Compacting the log does not change it."""
         return self._chain
 
 
@@ -166,7 +174,10 @@ class DigestComparison:
 
     @property
     def differing(self) -> tuple[failover.MemberId, ...]:
-        """The members whose digest differs from the most common one. In a tie, the digest reported first wins."""
+        """The members whose game reported a different digest than most games did.
+
+        If several digests are equally common, the one that was reported first is taken as correct.
+        """
         if len(set(self._digests.values())) < 2:
             return ()
         usual = Counter(self._digests.values()).most_common(1)[0][0]
@@ -174,8 +185,9 @@ class DigestComparison:
 
 
 class SidecarMachine:
-    """The `failover.StateMachine` of `failover sidecar`. Its view is a `ServiceView`, so the HTTP API works with
-    it.
+    """The `failover.StateMachine` of `failover sidecar`.
+
+    Its `view` method returns a `ServiceView`, so that the sidecar can serve the same HTTP API as a service.
     """
 
     def __init__(self) -> None:
@@ -192,7 +204,10 @@ class SidecarMachine:
         return self._service.apply(command, context)
 
     def view(self) -> ServiceView:
-        """Return the service's view. Creating it also wakes the tasks that are waiting for game commands."""
+        """Return a view of the embedded service's state.
+
+        As a side effect, creating the view wakes the tasks that are waiting for new game commands.
+        """
         return self._service.view()
 
     def snapshot(self) -> Iterator[bytes]:

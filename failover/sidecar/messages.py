@@ -33,35 +33,44 @@ class Messages:
     # --- replicated state ---
 
     async def request(self, id: int, body: Any) -> object:  # noqa: A002 - the field's name in the protocol
-        """Submit a command for every game to apply. The resulting `command` message serves as the response."""
+        """Submit a command for every game to apply.
+
+        No `answer` is sent on success. Instead, the game receives the committed `command` message with the same
+        ID.
+        """
         await self._member.request(command(self._game.tag(id), _encode_body(body, BODY_SIZE_MAX)))
         return ANSWERED
 
     def snapshot(self, index: int, part: str, more: bool = False) -> None:
-        """Accept one part of the snapshot that the sidecar requested at `index`. `more` is false for the last
-        part.
+        """Accept one part of the game's snapshot, which the sidecar requested at log index `index`.
+
+        `more` is false for the last part.
         """
         self._streamer.snapshot_part(index, part, more=more)
 
     async def digest(self, index: int, digest: str) -> None:
-        """Report a digest of the game's state after the command at `index`. Equal states must have equal
-        digests.
+        """Accept the digest of the game's state after log index `index`, to compare it with the other games'.
+
+        Games with equal states must report equal digests.
         """
         short = hashlib.blake2b(json_text.encode(digest), digest_size=16).digest()
         await self._member.request(number(DIGEST, 1) + number(index) + short)
 
     async def write(self, write: Object, expect: Object | None = None) -> bool:
-        """Atomically set the keys in `write` if all keys in `expect` have the given values, and return whether
-        they did.
+        """Atomically write the keys in `write`, provided that all keys in `expect` have the given values.
 
-        A null value deletes the key in `write`, and requires the key to be absent in `expect`.
+        Returns whether the write took place. In `write`, a null value deletes the key. In `expect`, a null value
+        requires the key to be absent.
         """
         return await self._session.dictionary.transact(_values(expect or {}), _values(write))
 
     # --- host only ---
 
     def propose(self, epoch: str, body: Any, request: int | None = None, id: int | None = None) -> object:  # noqa: A002
-        """Propose a command for every game to apply, optionally in response to the pending request `request`."""
+        """As the host, propose a command for every game to apply.
+
+        If the command is the response to a player's pending request, `request` is that request's number.
+        """
         tag = b"" if id is None else self._game.tag(id)
         self._hosting.propose(epoch, _encode_body(body, BODY_SIZE_MAX), request, tag)
         return ANSWERED
@@ -73,8 +82,9 @@ class Messages:
     # --- unreliable messages ---
 
     def send(self, body: Any, to: str = "all", epoch: str | None = None) -> None:
-        """Send an unreliable message to "all" others, the "host" or a member ID. With `epoch`, send it as the
-        host.
+        """Send an unreliable message. `to` is "all" (every other member), "host" or a member ID.
+
+        If `epoch` is given, the message is sent in this member's role as the host.
         """
         text = json_text.encode(body)
         receiver: Any = to if to in ("all", "host") else _parse_member_id(to)
@@ -90,8 +100,10 @@ class Messages:
         return await self._member.invite(uses=uses, expires_s=expires_s)
 
     async def short_code(self, uses: int = 1, valid_s: float = 600.0, listed: str = "") -> str:
-        """Create a short code for joining on this LAN. If `listed` is set, `games` shows the game under that
-        title.
+        """Create and return a short code with which players on this LAN can join.
+
+        If `listed` is not empty, the game is also advertised under that title, so that the `games` message finds
+        it.
         """
         return await self._member.short_code(uses=uses, valid_s=valid_s, listed=listed)
 
@@ -120,16 +132,19 @@ class Messages:
         await self._member.leave()
 
     async def hand_over(self, to: str | None = None) -> None:
-        """Transfer the host role to another member, or to the member `to` if given."""
+        """Transfer the host role to the member `to`, or to a member that the cluster chooses if `to` is
+        omitted.
+        """
         await self._member.hand_over(_parse_member_id(to) if to else None)
 
     def loss(self) -> Mapping[str, Any]:
-        """Report what `continue_alone` might lose."""
+        """Report which commands might be lost if this member continued without a quorum (`continue_alone`)."""
         return _loss(self._member.loss())
 
     async def continue_alone(self, accept_loss: bool = False) -> Mapping[str, Any]:
-        """Force this member to continue without the others after quorum loss, and report what may have been
-        lost.
+        """Force this member to continue without the others after the quorum has been lost.
+
+        Returns a report of the commands that may have been lost.
         """
         return _loss(await self._member.continue_alone(accept_loss=accept_loss))
 

@@ -1,4 +1,4 @@
-"""The state that the sidecar's modules share while a member is open, and the conversion of events to messages."""
+"""The objects that the sidecar's modules share while a member is open, and helpers for event messages."""
 
 from __future__ import annotations
 
@@ -46,12 +46,15 @@ class Session:
 
 
 def epoch_text(epoch: failover.Epoch) -> str:
-    """Encode an epoch as an opaque string, which games only compare and send back."""
+    """Encode an epoch (the ID of one period as host) as an opaque string for games to compare and send back."""
     return f"{epoch.generation.hex()}/{epoch.term}"
 
 
 def event_message(event: failover.Event) -> dict[str, Any]:
-    """Convert a library event to a message with the same fields. `HostChanged` gets the type `host_changed`."""
+    """Convert a library event to a protocol message with the same fields.
+
+    The message type is the event's class name in snake case: `HostChanged` becomes `host_changed`.
+    """
     name = "".join(f"_{letter.lower()}" if letter.isupper() else letter for letter in type(event).__name__)
     message: dict[str, Any] = {"type": name.lstrip("_")}
     for each in dataclasses.fields(event):

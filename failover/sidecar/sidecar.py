@@ -72,13 +72,13 @@ class Sidecar:
         self._is_open = False
         """Whether a member has been opened or is being opened."""
         self._settled = trio.Event()
-        """Set once opening the member at startup has succeeded, failed or been skipped."""
+        """Set once the attempt to open the member at startup has finished, or if no such attempt is needed."""
         self._failure: failover.FailoverError | None = None
         """The error that prevented opening the member at startup, if any."""
         self._failure_reported = trio.Event()
         """Set once `_failure` has been reported to a game."""
         self._streaming = trio.CancelScope()
-        """Covers the task that streams state to the game. Cancelled when the game disconnects."""
+        """The cancel scope of the task that streams the state to the game. It is canceled on disconnect."""
         self._nursery: trio.Nursery
 
     async def run(self, ready: Callable[[int], None]) -> None:
@@ -102,15 +102,18 @@ class Sidecar:
             self._nursery.cancel_scope.cancel()
 
     async def _open_from_options(self) -> None:
-        """Open the member if the options identify a cluster. On failure, report the error to the game before
-        raising.
+        """Open the member at startup if the command-line options identify a cluster.
+
+        If that fails, wait briefly for a game to connect and receive the error, and then raise it.
         """
         options = self._options
         try:
             if options.opens_at_startup:
                 await self.open(options.ticket, options.name, create=options.create)
         except failover.StorageMissing:
-            pass  # the file is left over from a failed attempt, so wait for the game's `open`
+            # The storage file is left over from a failed attempt to join and contains no cluster, so wait for the
+            # game to send an `open` message.
+            pass
         except failover.FailoverError as error:
             self._failure = error
             self._settled.set()
@@ -132,7 +135,7 @@ class Sidecar:
             raise
 
     def end(self) -> None:
-        """Shut the sidecar down, handing over first if its member is the host."""
+        """Shut the sidecar down. If its member is the host, the host role first passes to another member."""
         self._watch.end("the game requested it")
 
     # --- the member ---
@@ -145,7 +148,11 @@ class Sidecar:
         create: bool,
         task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED,
     ) -> None:
-        """Run the member, and reopen it to rejoin whenever a forced recovery elsewhere supersedes its history."""
+        """Open the member and run it until it leaves the cluster.
+
+        If another member has forced the cluster to continue without this one (`Superseded`), reopen the member so
+        that it rejoins.
+        """
         with open_log() as logs:
             while True:
                 machine = SidecarMachine()
@@ -172,8 +179,9 @@ class Sidecar:
         self._watch.end("the member is no longer in the cluster")
 
     async def _serve(self, session: Session, logs: LogStream, task_status: trio.TaskStatus[None]) -> None:
-        """Forward the member's events to the game until it leaves the cluster. Raises any error that stops the
-        member.
+        """Forward the member's events to the game until the member stops.
+
+        If an error stopped the member, raise that error.
         """
         served = AppState(session.member, logs, self.end)
         self._listener.router = Router(served, Auth("0.0.0.0", self._options.token))  # noqa: S104 - always require the token
@@ -255,5 +263,5 @@ class Lobby:
         self._sidecar.hosting.on_pong()
 
     def close(self) -> None:
-        """Shut the sidecar down, handing over first if its member is the host."""
+        """Shut the sidecar down. If its member is the host, the host role first passes to another member."""
         self._sidecar.end()

@@ -1,5 +1,7 @@
-"""Streams the replicated state to a game: its last snapshot, later commands, keys, events and unreliable
-messages.
+"""Streams the replicated state to the connected game.
+
+The game receives its last snapshot and the commands after it, changes to the shared key-value store, cluster
+events and unreliable messages.
 """
 
 from __future__ import annotations
@@ -23,9 +25,15 @@ from failover.sidecar.session import Session, epoch_text
 COMMAND_BATCH_MAX = 64
 """Maximum number of commands sent to the game in one batch. The member's other tasks run between batches."""
 KEYS_BATCH_SIZE = 64 * 1024
-"""Target size in bytes of the keys and values in one `keys` message. The last entry may exceed it."""
+"""Approximate size limit for the keys and values in one `keys` message, in bytes.
+
+Entries are added until the limit is reached, so the last entry may take the message over it.
+"""
 SNAPSHOT_AFTER, SNAPSHOT_AFTER_SIZE = 4_096, 1024 * 1024
-"""The game is asked for a new snapshot once this many commands, or bytes of commands, follow its last one."""
+"""Thresholds for asking the game for a new snapshot: a number of commands, and their total size in bytes.
+
+Both are counted since the game's last snapshot, and reaching either one triggers the request.
+"""
 COMPARE_EVERY = 256
 """Number of commands between two comparisons of the games' state digests."""
 STATE_SIZE_MAX = 64 * 1024 * 1024
@@ -45,11 +53,13 @@ class StateStreamer:
         self._wakeup = trio.Event()
         self._restores = -1
         self._sent_count = 0
-        """Number of commands that the game has, counted from the start of the history."""
+        """Number of commands that the game has received, including those covered by the snapshot that it
+        loaded.
+        """
         self._index = 0
-        """Log index of the last command that the game has."""
+        """Raft log index of the last command that the game has received."""
         self._tree: Tree[bytes] = Tree()
-        """The dictionary as the game will know it once all of `_changes` has been sent."""
+        """The contents that the game's copy of the dictionary will have once all of `_changes` has been sent."""
         self._changes: Iterator[tuple[bytes, bytes | None, bytes | None]] = iter(())
         self._differing: tuple[failover.MemberId, ...] = ()
         self._is_current = False
@@ -103,7 +113,11 @@ class StateStreamer:
                 yield {"type": "diverged", "index": index, "members": to_json_value(differing)}
 
     def _restored(self) -> Iterator[Object]:
-        """Yield `restore` messages with the last snapshot, if the game is new or the state has been replaced."""
+        """Yield the `restore` messages that carry the last snapshot, if the game needs to load it.
+
+        That is the case when the game has just connected, or when this member has installed a snapshot from the
+        host.
+        """
         log = self._log
         if self._restores == log.restores:
             return
@@ -171,7 +185,8 @@ class StateStreamer:
             self._pending_snapshot = None
 
     async def _wait_until_current(self) -> None:
-        # If the member stops meanwhile, its `Stopped` event decides what happens next, such as a rejoin.
+        # Ignore `Closed`: if the member stops during the wait, the sidecar handles its `Stopped` event, for
+        # example by rejoining.
         with suppress(failover.Closed):
             await self._session.member.read_barrier()
             self._is_current = True
@@ -213,7 +228,10 @@ def unreliable_message(item: failover.Unreliable) -> Object:
 
 
 def value_of(text: bytes) -> Any:
-    """Decode a value as JSON. Data that is not JSON, which other programs may write, is returned as a string."""
+    """Decode a stored value as JSON, or return it as a string if it is not valid JSON.
+
+    Programs other than the game, such as HTTP clients, may write values that are not JSON.
+    """
     try:
         return json_text.read_untrusted(text)
     except failover.MalformedBytes:

@@ -17,10 +17,14 @@ Message = dict[str, Any]
 
 
 class SidecarError(Exception):
-    """A failed operation. It had no effect, unless `error` is "OutcomeUnknown", in which case it may have."""
+    """Raised when a sidecar operation fails.
+
+    If `error` is "OutcomeUnknown", the operation may still have taken effect. With any other error, it had no
+    effect.
+    """
 
     def __init__(self, error: str, words: str) -> None:
-        """`error` is the error name from docs/reference/sidecar.md, and `words` is the message."""
+        """Create the exception from an error name (see docs/reference/sidecar.md) and a readable message."""
         super().__init__(words)
         self.error = error
 
@@ -28,10 +32,13 @@ class SidecarError(Exception):
 class SidecarGame:
     """The base class for your game. Override the methods in the first section and call those in the second."""
 
-    # --- Methods to override. Every player's game calls `restore` and `apply` in the same order ---
+    # --- Methods to override. `restore` and `apply` are called in the same order in every player's game ---
 
     def restore(self, state: Any) -> None:
-        """Load a state that `snapshot` returned in any player's game, or the initial state if given None."""
+        """Replace the game state with `state`, which `snapshot` returned in this or another player's game.
+
+        If `state` is None, reset the game to its initial state.
+        """
 
     def apply(self, command: Message) -> Any:
         """Apply `command["body"]`, sent by member `command["from"]`, and return the result for the sender.
@@ -40,18 +47,25 @@ class SidecarGame:
         """
 
     def snapshot(self) -> Any:
-        """Return the whole game state as JSON data. Optional for games of up to a few thousand commands."""
+        """Return the whole game state as JSON data, so that the sidecar can discard older commands.
+
+        A game that has no more than a few thousand commands does not need to override this method.
+        """
         return NotImplemented
 
     def digest(self) -> str | None:
-        """Return a string that is equal for equal states. Optional; a mismatch triggers a `diverged` message."""
+        """Return a checksum of the game state, as a string that is the same in all games with the same state.
+
+        Overriding this method is optional. If the players' checksums differ, the sidecar sends a `diverged`
+        message.
+        """
         return None
 
     def decide(self, request: Message) -> None:
-        """On the host, after `start(..., decides=True)`: propose or refuse a player's request."""
+        """Propose or refuse a player's request. Called on the host only, if `start` was given `decides=True`."""
 
     def on_message(self, message: Message) -> None:
-        """Handle any other message: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ..."""
+        """Handle a sidecar message that has no method of its own, such as `ready`, `host_changed` or `closed`."""
         self.hear(message)
 
     def hear(self, message: Message) -> None:
@@ -65,9 +79,12 @@ class SidecarGame:
         self.name = ""
         self.members: list[Message] = []
         self.keys: Message = {}
-        """Keys and values shared by all players. `await ask("write", write={"key": value})` updates them."""
+        """A local copy of the key-value store that all players share.
+
+        To change a key, call `await ask("write", write={"key": value})`.
+        """
         self.epoch: str | None = None
-        """The current epoch while this player is the host, and None otherwise."""
+        """The ID of this player's current period as host (its epoch), or None if this player is not the host."""
         self._process: asyncio.subprocess.Process | None = None
         self._writer: asyncio.StreamWriter | None = None
         self._pending_responses: dict[int, asyncio.Future[Any]] = {}
@@ -93,7 +110,7 @@ class SidecarGame:
         await self.ask("hello", token=token, decides=decides)
 
     async def request(self, body: Any) -> Any:
-        """Submit a command for every player's game to apply, and return this game's result for it."""
+        """Submit a command for every player's game to apply, and return what this game's `apply` returned."""
         return await self.ask("request", body=body)
 
     async def ask(self, kind: str, **fields: Any) -> Any:
@@ -108,7 +125,10 @@ class SidecarGame:
             del self._pending_responses[number]
 
     def notify(self, kind: str, **fields: Any) -> None:
-        """Send a message without waiting for a response, such as `notify("send", body=[x, y])` in every frame."""
+        """Send a message to the sidecar without waiting for a response.
+
+        For example, a game can call `notify("send", body=[x, y])` in every frame to broadcast a position.
+        """
         if self._writer is None or self._writer.is_closing():
             raise SidecarError("Closed", "not connected to a sidecar; nothing was sent")
         self._writer.write(json.dumps({"type": kind, **fields}).encode() + b"\n")
@@ -118,7 +138,7 @@ class SidecarGame:
         self.notify(kind, **fields)
 
     async def close(self) -> None:
-        """Shut down the sidecar, which hands over first if this player is the host."""
+        """Shut down the sidecar. If this player is the host, the host role first passes to another player."""
         if self._writer is not None and not self._writer.is_closing():
             self.notify("close")
             await self._listening
@@ -168,7 +188,11 @@ class SidecarGame:
             self.on_message(message)
 
     def _apply(self, message: Message) -> None:
-        """Apply a command. An exception occurs in every game, so all continue and the sender gets the error."""
+        """Call `apply` for a command, and pass the result to the request that is waiting for it, if any.
+
+        `apply` is deterministic, so an exception occurs in every player's game alike. All games therefore
+        continue, and the sender's request fails with the error.
+        """
         value = None
         try:
             value = self.apply(message)
