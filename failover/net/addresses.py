@@ -12,9 +12,12 @@ from failover.ids import MemberId
 _FAMILY_NONE, _FAMILY_IPV4, _FAMILY_IPV6 = 0, 4, 6
 PACKED_SIZE_MAX = 19
 ADDRESSES_MAX = 8
-"""The most addresses that one member may advertise. This limits its power to direct traffic at third parties."""
+"""The most addresses that one member may advertise.
+
+This limits how much traffic a malicious member can direct at third parties by advertising their addresses.
+"""
 SHORT_ID_SIZE = 12
-"""The length of the member ID prefix in RELAY frames, chosen so that a relayed datagram fits in 1,200 bytes."""
+"""How many bytes of a member ID a RELAY frame carries. A relayed datagram then fits in 1,200 bytes."""
 LOW_PORT = 1024
 _BROADCAST = ipaddress.ip_address("255.255.255.255")
 
@@ -82,7 +85,10 @@ def pack_list(addresses: tuple[Address, ...]) -> bytes:
 
 
 def unpack_untrusted(data: bytes, offset: int) -> tuple[Address | None, int]:
-    """Decode the address at `offset`, and return it with the next offset. Raises MalformedBytes if invalid."""
+    """Decode the address at `offset`, and return it with the offset of the byte after it.
+
+    Raises MalformedBytes if the encoding is invalid.
+    """
     family = data[offset] if offset < len(data) else -1
     if family == _FAMILY_NONE:
         return None, offset + 1
@@ -95,8 +101,9 @@ def unpack_untrusted(data: bytes, offset: int) -> tuple[Address | None, int]:
 
 
 def unpack_list_untrusted(data: bytes, offset: int) -> tuple[tuple[Address, ...], int]:
-    """Decode the address list at `offset`, and return it with the next offset. Raises MalformedBytes if
-    invalid.
+    """Decode the address list at `offset`, and return it with the offset of the byte after it.
+
+    Raises MalformedBytes if the encoding is invalid.
     """
     if offset >= len(data) or data[offset] > ADDRESSES_MAX:
         raise MalformedBytes("address count")
@@ -111,7 +118,10 @@ def unpack_list_untrusted(data: bytes, offset: int) -> tuple[tuple[Address, ...]
 
 
 def short_id(member: MemberId) -> bytes:
-    """Return the prefix of a member ID. Finding another key with the same prefix takes 2**96 attempts."""
+    """Return the 12-byte prefix of a member ID, which identifies the member in RELAY frames.
+
+    Finding another public key with the same prefix takes 2**96 attempts.
+    """
     return member[:SHORT_ID_SIZE]
 
 
@@ -130,7 +140,7 @@ AnyAddress = Address | RelayedAddress
 
 
 def has_wrong_relay_sender(source: AnyAddress, member: MemberId) -> bool:
-    """Return whether a datagram from `member` arrived through a relay that names a different sender."""
+    """Return whether a datagram from `member` came through a relay that attributed it to another member."""
     return type(source) is RelayedAddress and source.member != short_id(member)
 
 

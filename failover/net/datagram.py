@@ -6,12 +6,21 @@ TYPE_DATA = 4
 TYPE_EXIT_NOTICE = 5
 VERSION = 1
 EXIT_NOTICE_HEADER = bytes([TYPE_EXIT_NOTICE, VERSION, 0, 0])
-"""Followed by a 32-byte secret, in the clear: the member that held the channel keys is dead by then."""
+"""The header of an exit notice, the datagram with which a watchdog reports that a member's process has died.
+
+A 32-byte secret follows. It is not encrypted, because the channel keys were lost with the process.
+"""
 EXIT_NOTICE_SIZE = len(EXIT_NOTICE_HEADER) + 32
 DATAGRAM_SIZE_MAX = 1152
-"""The largest end-to-end datagram. Relaying adds 48 bytes, for a total of 1,200, which avoids IP fragmentation."""
+"""The size limit of a datagram between two members, in bytes.
+
+A relay adds 48 bytes. The total of 1,200 is small enough to avoid IP fragmentation.
+"""
 HEADER_SIZE = 16
 TAG_SIZE = 16
 FRAMES_SIZE_MAX = DATAGRAM_SIZE_MAX - HEADER_SIZE - TAG_SIZE
 RELAYING_SIZE_MAX = 1200
-"""The largest datagram on the socket. Only one that carries a relayed datagram exceeds `DATAGRAM_SIZE_MAX`."""
+"""The size limit of any datagram on the socket, in bytes.
+
+Only a datagram that wraps a relayed datagram may exceed `DATAGRAM_SIZE_MAX`.
+"""

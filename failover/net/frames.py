@@ -22,7 +22,7 @@ ADDRESSES, JOIN = 9, 10
 RELAY, RELAY_REFUSED, SECRETS, UNRELIABLE, CLOSE = 11, 12, 13, 14, 15
 """SECRETS and CLOSE are reserved frame types. A version that does not implement them drops them."""
 PASS_ON, PASSED_ON = 0, 1
-"""The directions of a RELAY frame: to the relay for forwarding, or from the relay after forwarding."""
+"""The two directions of a RELAY frame: from the sender to the relay, and from the relay to the final receiver."""
 
 _U16, _U32, _U64 = Struct("<H"), Struct("<I"), Struct("<Q")
 _OPEN = Struct("<BIBQB")
@@ -33,19 +33,24 @@ _BODY = Struct("<BH")
 _UNRELIABLE = Struct("<BB16sQH")
 
 MESSAGE_SIZE_MAX = FRAMES_SIZE_MAX - _BODY.size
-"""The largest encoded message that fits in one datagram, in bytes. Larger ones are sent as transfers."""
+"""The largest encoded message that fits in one datagram, in bytes. A larger one is split into chunks."""
 HEADER_SIZE_MAX = 1024
 """The size limit of the encoded message that announces a snapshot, in bytes."""
 BITMAP_SIZE_MAX = 512
-"""The size limit of an ACK bitmap, in bytes. It covers 4,096 chunks after the first missing one."""
+"""The size limit of an ACK bitmap, in bytes. A full bitmap covers the 4,096 chunks after the first missing one."""
 DIGEST_SIZE = 32
 """The size of a snapshot's SHA-256 digest, in bytes."""
 CHUNK_SIZE = 1088
-"""The size of every chunk except the last, chosen so that a batch's OPEN and one chunk fit in a datagram."""
+"""The size of every chunk except the last, in bytes.
+
+It leaves room in the datagram for the OPEN frame that accompanies the first chunks of a large message.
+"""
 UNRELIABLE_SIZE_MAX = 1024
 """The largest application payload of an UNRELIABLE frame, in bytes. It is never split across datagrams."""
 PING_PADDING = bytes(addresses.PACKED_SIZE_MAX)
-"""PAD frames that make a PING as large as the largest PONG, so that it cannot be used for amplification."""
+"""Padding that makes a PING as large as the largest PONG, so that PINGs cannot be used for amplification
+attacks.
+"""
 
 
 class Ping(NamedTuple):
@@ -55,7 +60,7 @@ class Ping(NamedTuple):
 
 
 class Pong(NamedTuple):
-    """Answers a PING, and reports the source address that the PING came from."""
+    """The reply to a PING. It reports the source address that the PING came from."""
 
     token: int
     observed: Address | None
@@ -68,28 +73,29 @@ class Message(NamedTuple):
 
 
 class Join(NamedTuple):
-    """Carries one encoded message to or from a joiner, whose channel accepts no MESSAGE frames."""
+    """Carries one encoded message to or from a joiner, which may not use MESSAGE frames until it is a member."""
 
     body: bytes
 
 
 class Open(NamedTuple):
-    """Starts the transfer of a batch or a snapshot."""
+    """Starts the chunked transfer of a snapshot or a batch (a message too large for one datagram)."""
 
     transfer: int
     is_snapshot: bool
     size: int
     """The content size in bytes. It is untrusted, so no memory is allocated based on it."""
     digest: bytes
-    """The SHA-256 of a snapshot, which also identifies an interrupted transfer to resume. Empty for a batch."""
+    """The SHA-256 digest of a snapshot, or empty if the content is a large message.
+
+    The receiver also uses the digest to find an interrupted transfer of the same snapshot and resume it.
+    """
     header: bytes
-    """The encoded message that announces a snapshot. Empty for a batch."""
+    """The encoded message that announces a snapshot, or empty if the content is a large message."""
 
 
 class Accept(NamedTuple):
-    """Accepts a snapshot transfer, and lists the chunks that the receiver already has in the same form as an
-    ACK.
-    """
+    """Accepts a snapshot transfer, and lists the chunks that the receiver already has, as an ACK does."""
 
     transfer: int
     below: int
@@ -97,7 +103,7 @@ class Accept(NamedTuple):
 
 
 class Chunk(NamedTuple):
-    """Carries one numbered chunk of a transfer."""
+    """Carries one numbered chunk of a snapshot or a large message."""
 
     transfer: int
     number: int
@@ -105,7 +111,10 @@ class Chunk(NamedTuple):
 
 
 class Ack(NamedTuple):
-    """Acknowledges all chunks before `below`, and selectively those in `bitmap`, whose bit 0 is `below` + 1."""
+    """Acknowledges all chunks numbered less than `below`, and the later chunks whose bits are set in `bitmap`.
+
+    Bit 0 of `bitmap` stands for chunk `below` + 1.
+    """
 
     transfer: int
     below: int
@@ -113,7 +122,7 @@ class Ack(NamedTuple):
 
 
 class End(NamedTuple):
-    """Aborts a transfer. Either end may send it."""
+    """Aborts the transfer of a snapshot or a large message. Either side may send this frame."""
 
     transfer: int
     by_sender: bool
@@ -126,18 +135,22 @@ class Addresses(NamedTuple):
 
 
 class Direction(IntEnum):
-    """The kinds of sender and receiver of an unreliable message."""
+    """The direction of an unreliable message: between two members, to the host, or from the host."""
 
     MEMBER = 0
     """From one member to another."""
     TO_HOST = 1
-    """From a member to the server function of the host identified by the frame's generation and term."""
+    """From a member to the host's server function. The frame's generation and term fields identify the host."""
     FROM_HOST = 2
-    """From the server function of the host identified by the frame's generation and term to a member."""
+    """From the host's server function to a member. The frame's generation and term fields identify the host."""
 
 
 class Unreliable(NamedTuple):
-    """Carries an unreliable application message, with the generation and term of the sender's current host."""
+    """Carries an unreliable application message.
+
+    `generation` (the branch of the cluster's history) and `term` identify the host that the sender currently
+    follows.
+    """
 
     way: Direction
     generation: bytes
@@ -149,7 +162,9 @@ class Relay(NamedTuple):
     """Carries a whole datagram to or from a relay."""
 
     direction: int
-    """`PASS_ON` asks the relay to forward the datagram to `member`. `PASSED_ON` means it came from `member`."""
+    """`PASS_ON` asks the relay to forward the datagram to `member`. `PASSED_ON` delivers a datagram from
+    `member`.
+    """
     member: bytes
     """The `addresses.short_id` of the member at the far end of the route."""
     datagram: bytes
@@ -199,7 +214,7 @@ def join(body: bytes) -> bytes:
 
 
 def open_batch(transfer: int, size: int) -> bytes:
-    """Encode the OPEN frame of a batch."""
+    """Encode the OPEN frame that starts sending a batch (a message too large for one datagram)."""
     return _OPEN.pack(OPEN, transfer, False, size, 0) + _U16.pack(0)
 
 
@@ -254,7 +269,10 @@ def relay_refused(member: bytes) -> bytes:
 
 
 def sole_message(data: bytes) -> bytes | None:
-    """Return the body if `data` is exactly one MESSAGE frame. Anything else needs `parse_untrusted`."""
+    """Return the message body if `data` is exactly one MESSAGE frame, or else None.
+
+    This is a fast path. If it returns None, the caller must use `parse_untrusted`.
+    """
     size = len(data) - 3
     if size >= 0 and data[0] == MESSAGE and data[1] + (data[2] << 8) == size:
         return data[3:]

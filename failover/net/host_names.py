@@ -11,9 +11,11 @@ from failover.net import addresses
 from failover.net.addresses import Address
 
 HOST_SIZE_MAX = 100
-"""The length limit of a host name, in characters. DNS allows 253, but cloud providers' names have about 60."""
+"""The length limit of a host name, in characters. DNS allows 253, but even long cloud host names have about 60."""
 NAMES_MAX = 2
-"""The most host names per member. Every other member may have to resolve each of them periodically."""
+"""The most host names that a member may advertise. It is low because every other member may have to resolve
+them.
+"""
 TEXT_SIZE_MAX = HOST_SIZE_MAX + 6
 _LABEL = re.compile(r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?")
 
@@ -43,7 +45,7 @@ def parse(text: str) -> Address | HostName:
 
 
 def _is_host(host: str) -> bool:
-    """Return whether `host` is meant as a name. Unlike an IPv4 address, a name does not end in a numeric label."""
+    """Return whether `host` is meant as a DNS name, which unlike an IPv4 address does not end in a number."""
     return bool(host) and not host.rstrip(".").rpartition(".")[2].isdigit()
 
 
@@ -86,7 +88,10 @@ def pack_list(names: tuple[HostName, ...]) -> bytes:
 
 
 def unpack_list_untrusted(data: bytes, offset: int) -> tuple[tuple[HostName, ...], int]:
-    """Decode the name list at `offset`, and return it with the next offset. Raises MalformedBytes if invalid."""
+    """Decode the host name list at `offset`, and return it with the offset of the byte after it.
+
+    Raises MalformedBytes if the encoding is invalid.
+    """
     if offset >= len(data) or data[offset] > NAMES_MAX:
         raise MalformedBytes("name count")
     count, offset = data[offset], offset + 1

@@ -16,12 +16,17 @@ class Episodes:
     """When a recurring disturbance happens, and how long it lasts."""
 
     every_s: float
-    """The period if `is_periodic`; otherwise the mean of an exponentially distributed pause between episodes."""
+    """The time between disturbances, in seconds.
+
+    It is a fixed period if `is_periodic` is true, and otherwise the mean of an exponentially distributed pause.
+    """
     length_s: tuple[float, float]
-    """Each length is drawn uniformly from this range."""
+    """The range from which the duration of each disturbance is drawn uniformly, in seconds."""
     is_periodic: bool = False
     burst: int = 1
-    """Episodes come in groups of this many, `gap_s` apart. A Wi-Fi scan stalls once for each channel."""
+    """How many disturbances occur in a row, `gap_s` apart. For example, a Wi-Fi scan stalls once per radio
+    channel.
+    """
     gap_s: float = 0.0
 
 
@@ -33,13 +38,15 @@ class LinkProfile:
     """
 
     delay_s: tuple[float, float] = (0.0, 0.0)
-    """The delay of each crossing is drawn uniformly from this range."""
+    """The range from which each datagram's one-way delay on this link is drawn uniformly, in seconds."""
     loss: float = 0.0
-    """The probability that one crossing loses the datagram."""
+    """The probability that a datagram is lost on this link."""
     stalls: tuple[Episodes, ...] = ()
-    """During a stall the link holds datagrams in both directions. It then releases them in order."""
+    """When the link stalls. It holds the datagrams of both directions during a stall, and then releases them in
+    order.
+    """
     congestion: tuple[Episodes, ...] = ()
-    """During congestion datagrams keep flowing, but each crossing takes `queue_delay_s` longer."""
+    """When the link is congested. Datagrams keep flowing then, but each is delayed by an extra `queue_delay_s`."""
     queue_delay_s: float = 0.0
 
 
@@ -55,7 +62,7 @@ PROFILES = {
         delay_s=_WIFI_DELAY_S,
         loss=_WIFI_LOSS,
         stalls=(
-            Episodes(every_s=0.5, length_s=(0.08, 0.09), is_periodic=True),  # AWDL, which AirDrop uses
+            Episodes(every_s=0.5, length_s=(0.08, 0.09), is_periodic=True),  # Apple's peer-to-peer Wi-Fi (AirDrop)
             Episodes(every_s=30, length_s=(0.2, 0.25), is_periodic=True),
         ),
     ),
@@ -64,7 +71,7 @@ PROFILES = {
         loss=_WIFI_LOSS,
         stalls=(Episodes(every_s=60, length_s=(0.11, 0.13), is_periodic=True, burst=10, gap_s=0.18),),
     ),
-    # Fitted to round trips of 20 ms at the median, 100 ms at p90 and 250 ms at p99.
+    # These values were fitted to round-trip times of 20 ms (median), 100 ms (90th percentile) and 250 ms (99th).
     "crowded": LinkProfile(
         delay_s=(0.002, 0.007),
         loss=0.005,
@@ -87,7 +94,7 @@ def find_profile(name: str) -> LinkProfile:
     """Return the profile with this name, ignoring case.
 
     Raises:
-        BadSettings: there is no such profile.
+        BadSettings: If there is no such profile.
     """
     if not isinstance(name, str) or name.lower() not in PROFILES:
         raise BadSettings(f"unknown link profile {name!r}; choose one of {', '.join(PROFILES)}")

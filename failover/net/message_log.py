@@ -14,7 +14,7 @@ SIZE_MAX = 300
 
 
 def sent(to: MemberId, message: object) -> None:
-    """Log an outgoing message. This takes about 0.1 us when trace logging is disabled."""
+    """Log an outgoing message. This takes about 0.1 microseconds when trace logging is disabled."""
     if log.isEnabledFor(TRACE):
         log.log(TRACE, "to %s: %s", short(to), str(message)[:SIZE_MAX])
 

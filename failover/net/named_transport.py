@@ -21,22 +21,30 @@ log = logging.getLogger("failover")
 
 NAME_SIZE_MAX = 16
 WAITING_MAX = 1024
-"""The most received datagrams that may wait for the member. The oldest are dropped, since senders retransmit."""
+"""The most received datagrams that may be queued until the member reads them.
+
+When the queue is full, the oldest are dropped. That is safe because senders retransmit.
+"""
 _PREFIX = 0xFD
 _SHORT, _FULL = 0xF000, 0xE000
-"""The port bases that encode a name's tail: `_SHORT` plus the length up to 15 bytes, or `_FULL` plus byte 16."""
+"""The base port numbers for addresses that encode a player's name.
+
+The IP address holds only 15 bytes of the name. For a name of up to 15 bytes, the port is `_SHORT` plus the name's
+length. For a 16-byte name, it is `_FULL` plus the last byte.
+"""
 
 
 def address_of(name: bytes) -> Address:
-    """Return the address that encodes a name. The encoding is the same on every computer."""
-    # Reverse the bytes: numeric IDs differ at the end, and rate limits treat an IPv6 /64 as a single source.
+    """Encode a player's name as an IPv6 address and port. The result is the same on every computer."""
+    # Reverse the bytes, so that different names fall into different /64 prefixes. Numeric IDs differ only at the
+    # end, and rate limits treat a whole IPv6 /64 as one source.
     raw = name[:15][::-1].ljust(15, b"\0")
     port = _SHORT + len(name) if len(name) <= 15 else _FULL + name[15]
     return Address(str(ipaddress.ip_address(bytes([_PREFIX]) + raw)), port)
 
 
 def name_of(address: Address) -> bytes | None:
-    """Return the name that an address encodes, or None if it is an ordinary address."""
+    """Return the player name that `address_of` encoded in an address, or None for an ordinary address."""
     raw, port = ipaddress.ip_address(address.ip).packed, address.port
     if len(raw) != 16 or raw[0] != _PREFIX:
         return None
@@ -71,8 +79,8 @@ class NamedTransport:
             raise UsageError(f"the name of a NamedTransport must be a bytes object of length 1 to {NAME_SIZE_MAX}")
         self.name = name
         self.counters: Counter[str] = Counter()
-        """The number of datagrams dropped by this transport, by reason. `Member.status().dropped` includes
-        them.
+        """The number of datagrams that this transport dropped, by reason. They also appear in
+        `Member.status().dropped`.
         """
         self._send = send
         self._close = close

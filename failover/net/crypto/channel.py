@@ -25,14 +25,17 @@ if TYPE_CHECKING:
     from failover.net.crypto.handshake import InitiationPayload
 
 COUNTER_MAX = 2**60
-"""The hard limit on datagrams per key. A rekey starts much earlier, at 2**40 at the latest (WireGuard, 6.1)."""
+"""The most datagrams that may be encrypted with one key.
+
+A rekey starts much earlier, after 2**40 datagrams at the latest (WireGuard paper, section 6.1).
+"""
 REKEY_AFTER_DATAGRAMS = 2**40
 
 _NONCE_START = bytes(4)
 
 
 class Channel:
-    """The send and receive keys from one handshake, with the metadata that determines when they expire."""
+    """An encrypted session with a peer: the keys from one handshake, and when they expire."""
 
     __slots__ = (
         "_head",
@@ -79,22 +82,29 @@ class Channel:
         """Traffic totals. The byte counts cover frames only; `peer.traffic` adds the headers and tags."""
         self.local_index = local_index
         self.initiated = initiated
-        """Whether this side sent the initiation."""
+        """Whether this side started the handshake that created the channel."""
         self.confirmed = confirmed
-        """Whether the peer has proved that it holds the keys. The channel must not send before then."""
+        """Whether the peer has proved that it holds the channel's keys. Nothing may be sent before then."""
         self.created = created
         self.retire_at = float("inf")
-        """When the channel stops receiving. It is infinite until a newer channel takes over."""
+        """The time at which the channel stops accepting datagrams, or infinity until a newer channel replaces
+        it.
+        """
         self.peer_incarnation = peer_incarnation
         self.generation = generation
-        """The generation that the peer was in at the time of the handshake."""
+        """The peer's generation (its branch of the cluster's history) at the time of the handshake."""
         self.address = address
         """The source address of the peer's handshake datagram."""
         self.claims = claims
-        """The payload of the peer's initiation. It is trusted only once the channel is confirmed."""
+        """What the peer stated about itself when it started the handshake. It is trusted only once `confirmed` is
+        true.
+        """
 
     def seal(self, frames: bytes) -> bytes:
-        """Encrypt `frames` into a DATA datagram. The limit is `FRAMES_SIZE_MAX` bytes, or 48 more for a RELAY."""
+        """Encrypt `frames` into a DATA datagram.
+
+        `frames` must be at most `FRAMES_SIZE_MAX` bytes, or 48 bytes more if it is a RELAY frame.
+        """
         counter = self.counter
         assert self.confirmed and counter < COUNTER_MAX and len(frames) <= RELAYING_SIZE_MAX - 32
         self.counter = counter + 1
@@ -122,5 +132,5 @@ class Channel:
         return frames
 
     def delivery_counts(self) -> tuple[int, int]:
-        """Return how many of the peer's last thousand or so datagrams arrived, and how many it sent."""
+        """Return (received, sent) counts for the peer's last thousand or so datagrams, to estimate loss."""
         return self._replay.delivery_counts()

@@ -31,9 +31,12 @@ COOKIE_SIZE = 16
 MAKER_SEED_SIZE = 48
 """The number of random bytes that `CookieMaker.renew` needs."""
 COOKIE_LIFE_S = 120.0
-"""How often the cookie secret is rotated, and how long a received cookie is used (WireGuard, 6.1)."""
+"""How often the cookie secret is rotated, and how long a received cookie stays usable, in seconds.
+
+The value is from section 6.1 of the WireGuard paper.
+"""
 KEPT_MAX = 16
-"""The most addresses of one peer for which received cookies are stored."""
+"""The most cookies that are stored for one peer. Each address of the peer has its own cookie."""
 
 _HEAD = bytes([TYPE_COOKIE, VERSION, 0, 0])
 _WORDS = Struct("<16I")
@@ -57,12 +60,18 @@ def hchacha20(key: bytes, nonce: bytes) -> bytes:
 
 
 def xchacha20poly1305(key: bytes, nonce: bytes) -> tuple[ChaCha20Poly1305, bytes]:
-    """Return the cipher and the 12-byte nonce for a 32-byte key and a 24-byte nonce (XChaCha draft, 2.3)."""
+    """Set up XChaCha20-Poly1305 for a 32-byte key and a 24-byte nonce (XChaCha draft, section 2.3).
+
+    Return the equivalent ChaCha20-Poly1305 cipher and the 12-byte nonce to use with it.
+    """
     return ChaCha20Poly1305(hchacha20(key, nonce[:16])), bytes(4) + nonce[16:]
 
 
 def cookie_key(responder_static: bytes, entry_key: bytes) -> bytes:
-    """Derive the key that encrypts a responder's cookies. It depends on the entry key, so outsiders lack it."""
+    """Derive the key with which a handshake responder encrypts its cookies.
+
+    Outsiders cannot derive it, because only members and ticket holders know `entry_key`.
+    """
     return blake2s(b"failover cookie" + responder_static + entry_key).digest()
 
 
@@ -81,7 +90,10 @@ class CookieSealer:
         self._counter = 0
 
     def datagram(self, *, receiver_index: int, cookie: bytes, mac1: bytes) -> bytes:
-        """Build the COOKIE datagram that answers the initiation with this sender index and `mac1`."""
+        """Build the COOKIE datagram to send in reply to a handshake initiation.
+
+        `receiver_index` is the initiation's sender index, and `mac1` is the initiation's first MAC.
+        """
         nonce_end = self._counter.to_bytes(8, "little")
         self._counter += 1
         sealed = self._cipher.encrypt(bytes(4) + nonce_end, cookie, mac1)
@@ -89,9 +101,10 @@ class CookieSealer:
 
 
 def open_cookie_untrusted(key: bytes, datagram: bytes, mac1: bytes) -> bytes:
-    """Decrypt the COOKIE that answers the initiation with `mac1`. The caller has checked its type and size.
+    """Decrypt a COOKIE datagram and return the cookie. The caller has checked its type and size.
 
-    Raises MalformedBytes if authentication fails.
+    `mac1` is the first MAC of the handshake initiation that the datagram replies to. Raises MalformedBytes if
+    authentication fails.
     """
     cipher, short_nonce = xchacha20poly1305(key, datagram[8:32])
     try:
@@ -109,7 +122,9 @@ class CookieMaker:
         self._secret = self._nonce_start = b""
         self._made_at = 0.0
         self._sealers: dict[bytes, CookieSealer] = {}
-        """The sealers by cookie key: one for each entry key that has been used since the secret was rotated."""
+        """The `CookieSealer` for each cookie encryption key that has been used since the secret was last
+        rotated.
+        """
 
     def renew(self, now: float, fresh: bytes) -> None:
         """Rotate the secret and the nonce prefix, taking both from the 48 random bytes in `fresh`."""
@@ -117,7 +132,7 @@ class CookieMaker:
         self._sealers.clear()
 
     def sealer(self, key: bytes) -> CookieSealer:
-        """Return the sealer for a `cookie_key`, creating it on first use."""
+        """Return the `CookieSealer` that encrypts cookies with `key`, creating it on first use."""
         found = self._sealers.get(key)
         if found is None:
             found = self._sealers[key] = CookieSealer(key, self._nonce_start)
@@ -134,12 +149,15 @@ class CookieMaker:
 
 
 def mac2(cookie: bytes, digest: bytes, mac1: bytes) -> bytes:
-    """Compute the 16-byte mac2 of a handshake datagram. `digest` is the hash of the bytes before its mac1."""
+    """Compute mac2, the 16-byte MAC that proves that the sender of a handshake datagram has the cookie.
+
+    `digest` is the hash of the bytes that precede the datagram's first MAC, `mac1`.
+    """
     return blake2s(digest + mac1, key=cookie, digest_size=16).digest()
 
 
 def is_valid_mac2(cookie: bytes, digest: bytes, mac1: bytes, found: bytes) -> bool:
-    """Check the received mac2, `found`, in constant time."""
+    """Return whether `found` is the correct cookie MAC (mac2) for a datagram, comparing in constant time."""
     return hmac.compare_digest(mac2(cookie, digest, mac1), found)
 
 
@@ -152,7 +170,7 @@ class ReceivedCookies:
         self._kept: dict[AnyAddress, tuple[bytes, float]] = {}
 
     def keep(self, cookie: bytes, source: AnyAddress, now: float) -> None:
-        """Store a cookie from `source`, for use in later initiations to that address."""
+        """Store a cookie from `source`, so that later handshake attempts to that address can include it."""
         self._kept = {place: kept for place, kept in self._kept.items() if now < kept[1]}
         self._kept.pop(source, None)
         if len(self._kept) >= KEPT_MAX:

@@ -21,15 +21,21 @@ from failover.ids import MemberId, immutable
 NONCE_SIZE, MAC_SIZE = 8, 16
 SEAL_SIZE = NONCE_SIZE + MAC_SIZE
 MET_MAX = 256
-"""The most members whose newest incarnation is remembered. The least recently updated one is evicted first."""
+"""The most peers whose latest process start (incarnation) is remembered.
+
+The peer whose entry was updated least recently is evicted first.
+"""
 
 
 @immutable
 class SealedIncarnation:
-    """One start of a member's process: its incarnation number and the seal that authenticates it."""
+    """Identifies one start of a member's process (an incarnation) by a number and a seal.
+
+    The seal is a random nonce plus a MAC that only that member can compute.
+    """
 
     incarnation: int
-    """The incarnation number, or 0 for none."""
+    """A number that increases with each start of the member's process, or 0 if no start is known."""
     seal: bytes
 
 
@@ -37,20 +43,25 @@ NO_RUN = SealedIncarnation(0, bytes(SEAL_SIZE))
 
 
 def sealed_run(private_key: bytes, incarnation: int, nonce: bytes) -> SealedIncarnation:
-    """Seal an incarnation number with a MAC that only the owner of `private_key` can compute."""
+    """Add a seal (a nonce and a MAC) to `incarnation`, the number that identifies one start of a process.
+
+    Only the owner of `private_key` can compute the MAC.
+    """
     packed = incarnation.to_bytes(8, "little") + nonce
     mac = blake2s(packed, key=private_key, person=b"fo run 1", digest_size=MAC_SIZE).digest()
     return SealedIncarnation(incarnation, nonce + mac)
 
 
 class CopyDetector:
-    """Tracks this member's own incarnation and the newest known incarnation of each peer.
+    """Detects copied or restored storage by tracking the process starts (incarnations) of members.
+
+    It holds this member's own incarnation and the newest known incarnation of each peer.
 
     Args:
         private_key: This member's private key.
         own: This member's current incarnation.
         previous: The number of the previous incarnation according to the storage, or 0 for none.
-        met: The value of the `met` attribute that an earlier incarnation saved.
+        met: The newest known incarnation of each peer, as saved before this member last stopped.
         counters: The counters of dropped datagrams, by reason.
     """
 
@@ -64,25 +75,34 @@ class CopyDetector:
     ) -> None:
         self.own = own
         self.met = dict(met)
-        """The newest authenticated incarnation of each peer. It is persisted, to detect copies after a restart."""
+        """The latest authenticated process start (incarnation) of each peer.
+
+        It is persisted, so that a peer that runs from copied storage is still detected after this member restarts.
+        """
         self.later: SealedIncarnation | None = None
-        """An incarnation of this member that its storage does not know, which proves that the storage is a copy or
-        a backup. Peers that know that incarnation refuse this process, so it must stop.
+        """A process start (incarnation) of this member that a peer reported but the storage has no record of.
+
+        It proves that the storage is a copy or a backup. Peers that know that incarnation refuse this process, so
+        the process must stop.
         """
         self.on_met: Callable[[], None] = lambda: None
-        """Called when `met` has changed."""
+        """Called when `met`, the table of each peer's latest process start, has changed and should be saved."""
         self.on_later: Callable[[], None] = lambda: None
-        """Called when `later` is set."""
+        """Called when `later` is set, which means that this member's storage has proved to be a copy or a
+        backup.
+        """
         self._private_key = private_key
         self._previous = previous
         self._counters = counters
 
     def of(self, member: MemberId) -> SealedIncarnation:
-        """Return the newest known incarnation of a member, or `NO_RUN`."""
+        """Return the latest known process start (incarnation) of a member, or `NO_INCARNATION` if none is
+        known.
+        """
         return self.met.get(member, NO_RUN)
 
     def record_incarnation(self, member: MemberId, run: SealedIncarnation) -> None:
-        """Record an incarnation that a member has authenticated, if it is the newest so far."""
+        """Record an authenticated process start (incarnation) of a member, if it is the newest so far."""
         if run.incarnation > self.of(member).incarnation:
             self.met.pop(member, None)
             self.met[member] = run
@@ -91,7 +111,9 @@ class CopyDetector:
             self.on_met()
 
     def on_own_incarnation_reported(self, run: SealedIncarnation) -> None:
-        """Handle a peer's report of another incarnation of this member. The seal is trusted, not the peer.
+        """Handle a peer's report that it has seen another process start (incarnation) of this member.
+
+        The peer is not trusted. The report counts only if its seal, a MAC under this member's own key, is valid.
 
         If the storage was never copied, no incarnation is later than the current one, and none lies between the
         previous one and the current one. Incarnations up to the previous one are the storage's own history, and

@@ -62,27 +62,38 @@ class InitiationPayload:
     """The initiator's description of itself, encrypted inside an INITIATION."""
 
     incarnation: int
-    """Increases with every start of the member's process, and is persisted before the first datagram is sent."""
+    """A number that increases with every start of the member's process. It is persisted before anything is
+    sent.
+    """
     previous_incarnation: int
-    """The preceding incarnation. A peer that knows a later one can tell that the storage was restored or
-    copied.
+    """The `incarnation` number that the initiator had on its previous start, according to its storage.
+
+    A peer that has seen a start between the two can tell that the storage was restored or copied.
     """
     attempt: int
-    """Increases with every initiation within one incarnation."""
+    """A counter that increases with every INITIATION that this process sends, so that replays can be rejected."""
     version_min: int
     version_max: int
     secrets_version: int
-    """The version of the cluster secrets whose PSK this handshake uses. It is ignored if there is an invite."""
+    """Which version of the cluster's secrets supplies the pre-shared key. It is ignored if `invite_id` is set."""
     invite_id: bytes
-    """The 16-byte ID of a joiner's invite, whose secret is then the PSK. It is all zeros for a member."""
+    """The 16-byte ID of the invite that a joiner is using, or all zeros if the initiator is a member.
+
+    For a joiner, the invite's secret is the handshake's pre-shared key.
+    """
     name: str
     """The initiator's display name, at most 64 bytes of UTF-8."""
     addresses: tuple[Address, ...] = ()
     """Candidate addresses at which the initiator claims to be reachable. They are unverified."""
     seal: bytes = NO_RUN.seal
-    """The seal of this incarnation, which only the initiator can verify (see `copy_detection`)."""
+    """A nonce and a MAC that authenticate `incarnation`. Only the initiator can verify them (see
+    `copy_detection`).
+    """
     generation: Generation = NO_GENERATION
-    """The initiator's generation. Members of different generations get a channel, but only for JOIN frames."""
+    """The initiator's generation, which identifies its branch of the cluster's history.
+
+    Members of different generations can complete a handshake, but may then exchange only JOIN frames.
+    """
 
     def pack(self) -> bytes:
         """Encode the payload, zero-padded to 1,016 bytes."""
@@ -125,7 +136,7 @@ class InitiationPayload:
 
     @property
     def run(self) -> SealedIncarnation:
-        """The initiator's incarnation number and seal."""
+        """The number that identifies this start of the initiator's process, with the MAC that authenticates it."""
         return SealedIncarnation(self.incarnation, self.seal)
 
 
@@ -135,22 +146,29 @@ class ResponsePayload:
 
     incarnation: int
     previous_incarnation: int
-    """The responder's preceding incarnation, used to detect a restored or copied storage file."""
+    """The `incarnation` number that the responder had on its previous start, according to its storage.
+
+    The initiator uses it to detect that the responder's storage was restored or copied.
+    """
     version: int
-    """The protocol version, chosen from the initiator's range."""
+    """The protocol version that the responder chose from the range that the initiator supports."""
     observed: Address | None
-    """The source address of the initiation, or None if it was relayed. Behind a NAT, this is the public
-    address.
+    """The address that the INITIATION came from, or None if it was relayed.
+
+    This tells an initiator behind a NAT its public address.
     """
     seal: bytes = NO_RUN.seal
-    """The seal of the responder's incarnation (see `copy_detection`)."""
+    """A nonce and a MAC that authenticate `incarnation`. Only the responder can verify them (see
+    `copy_detection`).
+    """
     met: SealedIncarnation = NO_RUN
-    """An incarnation of the initiator that the initiator's storage does not know. If this is set, the RESPONSE is
-    a rejection and creates no channel.
+    """A process start of the initiator that the responder has seen, but the initiator's storage has no record of.
+
+    If this is set, that storage is a copy or a backup, and the RESPONSE is a rejection that creates no channel.
     """
 
     generation: Generation = NO_GENERATION
-    """The generation that the responder is in."""
+    """The responder's generation, which identifies its branch of the cluster's history."""
 
     def pack(self) -> bytes:
         """Encode the payload, zero-padded to 1,060 bytes."""
@@ -180,7 +198,7 @@ class ResponsePayload:
 
     @property
     def run(self) -> SealedIncarnation:
-        """The responder's incarnation number and seal."""
+        """The number that identifies this start of the responder's process, with the MAC that authenticates it."""
         return SealedIncarnation(self.incarnation, self.seal)
 
 
@@ -190,40 +208,50 @@ def prologue(cluster: ClusterId) -> bytes:
 
 
 def mac1_key(receiver_static: bytes, entry_key: bytes) -> bytes:
-    """Derive the mac1 key for datagrams to the owner of the public key `receiver_static`."""
+    """Derive the key for mac1, the first MAC on handshake datagrams that are sent to `receiver_static`.
+
+    `receiver_static` is the receiver's public key, and `entry_key` is a secret that only members and ticket
+    holders know.
+    """
     return blake2s(b"failover mac1" + receiver_static + entry_key).digest()
 
 
 def body_digest(datagram: bytes) -> bytes:
-    """Hash the bytes before mac1. Both MACs use this digest, so trying four entry keys costs one long hash."""
+    """Hash the part of a handshake datagram that precedes its two MACs, mac1 and mac2.
+
+    Both MACs are computed over this digest, so the datagram is hashed only once even if four MAC keys are tried.
+    """
     return blake2s(datagram[:MAC1_OFFSET]).digest()
 
 
 def mac1(key: bytes, digest: bytes) -> bytes:
-    """Compute the 16-byte mac1 of a datagram from its `body_digest`."""
+    """Compute mac1, the 16-byte MAC that filters out handshakes from outsiders, from a `body_digest`."""
     return blake2s(digest, key=key, digest_size=16).digest()
 
 
 def has_valid_mac1(key: bytes, datagram: bytes) -> bool:
-    """Check the mac1 of a handshake datagram in constant time."""
+    """Return whether a handshake datagram's first MAC (mac1) is valid, comparing in constant time."""
     return hmac.compare_digest(mac1(key, body_digest(datagram)), datagram[MAC1_OFFSET:MAC2_OFFSET])
 
 
 def with_cookie(datagram: bytes, cookie: bytes) -> bytes:
-    """Return a copy of a handshake datagram with its mac2 computed from `cookie`."""
+    """Return a copy of a handshake datagram whose second MAC (mac2) is computed from `cookie`."""
     found = datagram[MAC1_OFFSET:MAC2_OFFSET]
     return datagram[:MAC2_OFFSET] + cookies.mac2(cookie, body_digest(datagram), found)
 
 
 def initiation(*, sender_index: int, noise_message: bytes, key: bytes) -> bytes:
-    """Build an INITIATION datagram. `key` is the receiver's mac1 key."""
+    """Build an INITIATION datagram. `key` is the result of `mac1_key` for the receiver."""
     body = bytes([TYPE_INITIATION, VERSION, 0, 0]) + sender_index.to_bytes(4, "little") + noise_message
     assert len(body) == MAC1_OFFSET
     return body + mac1(key, body_digest(body)) + NO_MAC2
 
 
 def response(*, sender_index: int, receiver_index: int, noise_message: bytes, key: bytes) -> bytes:
-    """Build a RESPONSE datagram. `key` is the receiver's mac1 key, derived from the initiation's entry key."""
+    """Build a RESPONSE datagram.
+
+    `key` is the result of `mac1_key` for the initiator, using the same `entry_key` as the INITIATION did.
+    """
     indices = sender_index.to_bytes(4, "little") + receiver_index.to_bytes(4, "little")
     body = bytes([TYPE_RESPONSE, VERSION, 0, 0]) + indices + noise_message
     assert len(body) == MAC1_OFFSET

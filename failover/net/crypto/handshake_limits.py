@@ -14,18 +14,26 @@ from failover.net.addresses import AnyAddress, RelayedAddress
 from failover.net.rate_limit import TokenBucket
 
 LOAD_PER_S = 20
-"""The responder is under load when more new initiations with a valid mac1 than this arrive in one second."""
+"""The responder is under load if more than this many new handshake initiations arrive within one second.
+
+Initiations whose first MAC (mac1) is invalid are not counted.
+"""
 RATE_ALL, BURST_ALL = 100.0, 200.0
-"""The limit on initiations per second that reach the key exchange, which takes about 200 us each."""
+"""The rate limit (per second, and burst) on handshake initiations from all sources together.
+
+Each initiation that passes the limit costs a key exchange, which takes about 200 microseconds.
+"""
 RATE_SOURCE, BURST_SOURCE = 20.0, 60.0
-"""The limit per source. A rate below `LOAD_PER_S` would let spoofed datagrams exhaust a member's allowance before
-cookies are required.
+"""The rate limit (per second, and burst) on handshake initiations from one source.
+
+The rate must not be below `LOAD_PER_S`. Otherwise, an attacker could spoof a member's address and use up its
+allowance without sending enough to make the responder require cookies.
 """
 SOURCES_MAX = 256
 
 
 class LoadDetector:
-    """Detects whether more than `LOAD_PER_S` initiations arrived within the last second."""
+    """Detects whether more than `LOAD_PER_S` handshake initiations arrived within the last second."""
 
     __slots__ = ("_moments",)
 
@@ -33,8 +41,9 @@ class LoadDetector:
         self._moments: deque[float] = deque(maxlen=LOAD_PER_S)
 
     def record(self, now: float) -> bool:
-        """Count an initiation and return True if under load. Excess ones count too, so load lasts the whole
-        flood.
+        """Count a handshake initiation, and return True if the responder is under load.
+
+        Initiations over the threshold are counted too, so the responder stays under load until a flood ends.
         """
         moments = self._moments
         is_load = len(moments) == LOAD_PER_S and now - moments[0] < 1.0
@@ -43,7 +52,7 @@ class LoadDetector:
 
 
 class HandshakeLimits:
-    """The token buckets for initiations: one shared bucket, and one for each of the most recent sources."""
+    """Rate limits handshake initiations, with one shared token bucket and one for each recent source."""
 
     __slots__ = ("_all", "_sources")
 
@@ -69,9 +78,10 @@ class HandshakeLimits:
 
 
 def network_of(address: AnyAddress) -> bytes:
-    """Return the rate-limiting key of a source: its IPv4 address, or its IPv6 /64, since a household has one.
+    """Return the key under which a source is rate limited: its IPv4 address, or its IPv6 /64 prefix.
 
-    A relayed datagram is charged to the relay, because the sender that the relay names is unverified.
+    The prefix is used because a household usually has a whole /64. A relayed datagram is charged to the relay,
+    because the sender that the relay names is unverified.
     """
     if isinstance(address, RelayedAddress):
         return address.relay

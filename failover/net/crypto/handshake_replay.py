@@ -1,8 +1,10 @@
-"""Replay protection for initiations, based on incarnation and attempt numbers rather than on a clock.
+"""Replay protection for handshake initiations, based on counters rather than on a clock.
 
-The numbers advance only when the peer authenticates them, with DATA on the new channel or with a RESPONSE. An
-initiation alone is not enough: an attacker who has stolen our static key can forge one from any peer (key
-compromise impersonation), and could lock the real peer out with a number that it will never reach.
+Each initiation carries an incarnation number, which increases whenever the peer's process starts, and an attempt
+number, which increases with each initiation. The recorded numbers advance only when the peer authenticates them,
+with DATA on the new channel or with a RESPONSE. An initiation alone is not enough: an attacker who has stolen our
+static key can forge one from any peer (key compromise impersonation), and could lock the real peer out with a
+number that the peer will never reach.
 """
 
 from __future__ import annotations
@@ -12,33 +14,37 @@ from collections import deque
 from failover.net.crypto.copy_detection import NO_RUN, SealedIncarnation
 
 ACCEPTED_MAX = 8
-"""How many answered initiations are remembered individually: as many as fit into a few long round trips."""
+"""How many answered handshake initiations are remembered, so that their replays can be rejected.
+
+This covers the retries that a peer can send during a few slow round trips.
+"""
 
 
 class HandshakeReplayFilter:
-    """Rejects replayed and outdated initiations from one peer."""
+    """Rejects replayed and outdated handshake initiations from one peer."""
 
     __slots__ = ("_accepted", "_before", "attempt", "run")
 
     def __init__(self, run: SealedIncarnation = NO_RUN) -> None:
         self.run = run
-        """The newest incarnation that the peer has authenticated."""
+        """The latest start of the peer's process (its incarnation) that the peer has authenticated."""
         self.attempt = 0
-        """The highest authenticated attempt number of that incarnation."""
+        """The highest handshake attempt number that the peer's latest process has authenticated."""
         self._before = (0, 0)
-        """The number of the preceding incarnation, and its highest attempt number."""
+        """The incarnation (process start) number and the highest attempt number of the peer's previous process."""
         self._accepted: deque[tuple[int, int]] = deque(maxlen=ACCEPTED_MAX)
 
     @property
     def incarnation(self) -> int:
-        """The number of the peer's newest authenticated incarnation."""
+        """The number that identifies the latest authenticated start of the peer's process."""
         return self.run.incarnation
 
     def is_rolled_back(self, run: SealedIncarnation, previous: int) -> bool:
-        """Return whether the peer's process is unaware of an incarnation that this member has seen.
+        """Return whether the peer's storage was rolled back or copied.
 
-        That means that its storage was rolled back or copied, because a process with intact storage knows its
-        predecessors. A replayed datagram cannot cause a false positive, since its own incarnation is an old one.
+        That is the case if the peer's process is unaware of one of its own earlier starts (incarnations) that this
+        member has seen. A replayed datagram cannot cause a false positive, because it carries an old incarnation
+        number.
         """
         if run.incarnation == self.incarnation:
             return run.seal != self.run.seal
@@ -60,13 +66,16 @@ class HandshakeReplayFilter:
         return None
 
     def needs_copy_warning(self, run: SealedIncarnation, previous: int, attempt: int) -> bool:
-        """Return whether an initiation must be answered with a copy warning. Each initiation gets at most one."""
+        """Return whether the reply to a handshake initiation must warn the peer that its storage is a copy.
+
+        Each initiation gets at most one such warning.
+        """
         if (run.incarnation, attempt) in self._accepted:
             return False
         return self.is_rolled_back(run, previous) or self._is_predecessor_alive(run.incarnation, attempt)
 
     def _is_predecessor_alive(self, incarnation: int, attempt: int) -> bool:
-        """Return whether the preceding incarnation is still sending, so that two processes share one identity.
+        """Return whether the peer's previous process is still sending, so that two processes share one identity.
 
         A delayed or replayed initiation can also match, but only once, and no live process can decrypt the reply.
         """
@@ -76,11 +85,11 @@ class HandshakeReplayFilter:
         return True
 
     def record_accepted(self, incarnation: int, attempt: int) -> None:
-        """Record that an initiation was answered."""
+        """Record that a handshake initiation was answered, so that a replay of it is rejected."""
         self._accepted.append((incarnation, attempt))
 
     def record_authenticated(self, run: SealedIncarnation, attempt: int = 0) -> None:
-        """Record an incarnation and an attempt number that the peer has authenticated."""
+        """Record the process start (incarnation) and the handshake attempt that the peer has authenticated."""
         if run.incarnation > self.incarnation:
             self._before = (self.incarnation, self.attempt)
             self.run, self.attempt = run, attempt

@@ -33,10 +33,10 @@ def public_key(private_key: bytes) -> bytes:
 
 
 def is_canonical(public: bytes) -> bool:
-    """Return whether `public` is the canonical encoding of its point, so that an identity has only one encoding.
+    """Return whether `public` is the canonical encoding of its curve point.
 
-    X25519 ignores the highest bit and reduces the rest, so keys have other encodings (Nebula,
-    GHSA-69x3-g4r3-p962).
+    X25519 ignores the highest bit and reduces the rest, so one key has several encodings. Accepting only the
+    canonical one keeps a key from having several identities (Nebula, GHSA-69x3-g4r3-p962).
     """
     return int.from_bytes(public, "little") < 2**255 - 19
 
@@ -74,7 +74,7 @@ class Symmetric:
     chaining_key: bytes
     hash: bytes
     key: bytes = b""
-    """The cipher key. Its nonce is always 0, because this pattern calls `mix_key` between any two uses."""
+    """The cipher key. The nonce is always 0, which is safe because `mix_key` replaces the key after each use."""
 
     @classmethod
     def start(cls, prologue: bytes, responder_static: bytes) -> Symmetric:
@@ -93,11 +93,14 @@ class Symmetric:
         return Symmetric(chaining_key, self.hash, key)
 
     def mix_ephemeral(self, public: bytes) -> Symmetric:
-        """Process the `e` token. In PSK handshakes it is mixed into the key as well as the hash (section 9.2)."""
+        """Process the Noise `e` token by mixing an ephemeral public key into both the hash and the key.
+
+        Section 9.2 of the Noise specification requires both in handshakes that use a pre-shared key.
+        """
         return self.mix_hash(public).mix_key(public)
 
     def mix_psk(self, psk: bytes) -> Symmetric:
-        """Process the `psk` token (MixKeyAndHash, section 9.1)."""
+        """Mix in the pre-shared key: the Noise `psk` token (MixKeyAndHash, section 9.1 of the specification)."""
         chaining_key, middle, key = _hkdf(self.chaining_key, psk, 3)
         return Symmetric(chaining_key, blake2s(self.hash + middle).digest(), key)
 
@@ -149,13 +152,15 @@ class Initiator:
         state = state.mix_key(_exchange(static, responder_static))
         self._state, sealed_payload = state.seal(payload)
         self.message = ephemeral_public + sealed_static + sealed_payload
-        """The first Noise message: the ephemeral key (32 bytes), encrypted static key (48) and encrypted
-        payload.
+        """The first Noise message.
+
+        It consists of the ephemeral key (32 bytes), the encrypted static key (48 bytes) and the encrypted payload.
         """
 
     def read_response_untrusted(self, message: bytes, psk: bytes) -> tuple[bytes, TransportKeys]:
-        """Return the response's payload and the transport keys. Raises MalformedBytes if the response is
-        invalid.
+        """Decrypt the second Noise message, and return its payload and the transport keys.
+
+        Raises MalformedBytes if the message is invalid.
         """
         if len(message) < KEY_SIZE + TAG_SIZE:
             raise MalformedBytes("response too short")
@@ -168,8 +173,9 @@ class Initiator:
 
 
 class Responder:
-    """The responder's handshake state. The constructor raises MalformedBytes unless the initiation is
-    authentic.
+    """The responder's handshake state, created from the first Noise message.
+
+    The constructor raises MalformedBytes if that message is not authentic.
     """
 
     __slots__ = ("_ephemeral_initiator", "_state", "initiator_static", "payload")

@@ -1,5 +1,6 @@
-"""The anti-replay window of RFC 6479: a ring of bitmap words that records which of the last 2,048 counters
-arrived.
+"""The anti-replay window of RFC 6479.
+
+A ring of bitmap words records which of the last 2,048 datagram counters have arrived.
 """
 
 from __future__ import annotations
@@ -7,13 +8,12 @@ from __future__ import annotations
 _WORD_BITS = 64
 _WORDS = 33
 WINDOW = (_WORDS - 1) * _WORD_BITS
-"""How far a counter may lag behind the highest one. The ring has one extra word, which is cleared as it
-advances.
+"""How far a datagram's counter may lag behind the highest counter received before it is rejected.
+
+The ring has one word more than the window needs, and that word is cleared as the window advances.
 """
 COUNTER_LIMIT = 2**64 - 2**13
-"""Counters from this value up are rejected, so that arithmetic near 2**64 cannot overflow in other
-implementations.
-"""
+"""Counters from this value up are rejected, so that other implementations cannot overflow near 2**64."""
 
 
 class ReplayWindow:
@@ -30,9 +30,7 @@ class ReplayWindow:
         self._highest = 0
 
     def is_fresh(self, counter: int) -> bool:
-        """Return whether `counter` is unmarked and inside or ahead of the window. This does not change the
-        window.
-        """
+        """Return whether `counter` has not been seen and is not too old. This does not change the window."""
         if counter > self._highest:
             return counter < COUNTER_LIMIT
         if self._highest - counter >= WINDOW:
@@ -40,7 +38,7 @@ class ReplayWindow:
         return not self._words[(counter >> 6) % _WORDS] >> (counter & 63) & 1
 
     def delivery_counts(self) -> tuple[int, int]:
-        """Return how many counters were marked, and how many were expected, in the newer half of the window."""
+        """Return (received, expected) datagram counts for the newer half of the window, to estimate loss."""
         if not self._words[(self._highest >> 6) % _WORDS]:
             return 0, 0  # no counter has been marked yet
         newest = self._highest >> 6

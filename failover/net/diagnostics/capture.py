@@ -24,7 +24,9 @@ from failover.net.diagnostics.tapped_transport import opened
 log = logging.getLogger("failover")
 
 WAITING_MAX = 8192
-"""The most datagrams that may wait for the writer thread (10 MB). Any more are omitted from the capture."""
+"""The most datagrams that may be queued for the writer thread (about 10 MB). Any more are left out of the
+capture.
+"""
 CLOSE_S = 5.0
 """How long `close` waits for the writer thread. If the disk stalls for longer, the end of the capture is lost."""
 NAMES_MAX = 1000
@@ -58,7 +60,7 @@ class CaptureWriter:
         self._queue: SimpleQueue[_Item] = SimpleQueue()
         self._key_log = _open_key_log(Path(key_log)) if key_log else -1
         self.captures = bool(capture)
-        """Whether datagrams are captured. If not, only keys are logged."""
+        """Whether datagrams are written to a capture file. If false, only the key log is written."""
         self._capture = _open_capture(Path(capture)) if capture else -1
         self._write(pcap.file_header())
         self._thread = Thread(target=self._run, name="failover capture", daemon=True)
@@ -74,7 +76,7 @@ class CaptureWriter:
             self.counters["capture: written too slowly"] += 1
 
     def key(self, index: int, key: bytes) -> None:
-        """Queue the key that decrypts datagrams with the receiver index `index`."""
+        """Queue a channel key for the writer thread. It decrypts the datagrams whose receiver index is `index`."""
         self._queue.put((index, key))
 
     def close(self) -> None:
@@ -107,7 +109,10 @@ class CaptureWriter:
                 self._key_log = -1
 
     def _write(self, data: bytes) -> None:
-        """Write one record, unbuffered so that it survives a crash. Blocking is harmless in the writer thread."""
+        """Write one pcap record, unbuffered so that it survives a crash.
+
+        This may block, which is harmless because it runs in the writer thread.
+        """
         if self._capture < 0:
             return
         why = ""

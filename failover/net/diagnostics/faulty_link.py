@@ -24,9 +24,7 @@ Direction = Literal["sent", "received"]
 
 
 class SeededRandom:
-    """A random number generator whose sequence for a given seed is the same on every platform and Python
-    version.
-    """
+    """A random number generator that gives the same sequence for a seed on every platform and Python version."""
 
     __slots__ = ("_count", "_pool", "_seed")
 
@@ -49,7 +47,7 @@ class SeededRandom:
 
 
 def _intervals(episodes: Episodes, rng: SeededRandom, now: float) -> Iterator[tuple[float, float]]:
-    """Yield the start and end of each episode after `now`, in order and forever."""
+    """Yield the start and end time of each episode (a stall or a period of congestion) after `now`, forever."""
     start = now + rng.uniform(0, episodes.every_s) if episodes.is_periodic else now
     while True:
         if not episodes.is_periodic:
@@ -59,12 +57,12 @@ def _intervals(episodes: Episodes, rng: SeededRandom, now: float) -> Iterator[tu
             end = at + rng.uniform(*episodes.length_s)
             yield at, end
             at = end + episodes.gap_s
-        # The period drifts a little, so that two computers do not keep the same phase for a whole run.
+        # The period varies by up to 2%, so that the disturbances of two computers do not stay in step.
         start = start + episodes.every_s * rng.uniform(0.98, 1.02) if episodes.is_periodic else at
 
 
 class _Timeline:
-    """Merges several series of episodes, and reports whether one is in progress."""
+    """Merges several series of link disturbances (episodes), and reports whether any is in progress."""
 
     def __init__(self, series: tuple[Episodes, ...], seed: str, now: float) -> None:
         rng = SeededRandom(seed)
@@ -73,7 +71,7 @@ class _Timeline:
         self._busy_until = now
 
     def advance(self, now: float) -> float:
-        """Return when the episodes in progress end, or `now` if there are none. `now` must never decrease."""
+        """Return when the current disturbance ends, or `now` if there is none. `now` must never decrease."""
         while self._next is not None and self._next[0] <= max(now, self._busy_until):
             self._busy_until = max(self._busy_until, self._next[1])
             self._next = next(self._upcoming)
@@ -127,7 +125,10 @@ class FaultyLink:
         """The number of datagrams dropped because the link's queue was full."""
 
     def put(self, data: bytes, address: Address, now: float) -> None:
-        """Add a datagram that enters this link at `now`, which is in the future if a stall is holding it."""
+        """Add a datagram that enters this link at the time `now`.
+
+        If a simulated stall is holding the datagram back, `now` is the future time at which the stall releases it.
+        """
         faults, draw = self._faults, self._rng.draw
         is_lost, is_doubled, is_held_back = (
             draw() < share for share in (faults.loss, faults.duplication, faults.reordering)

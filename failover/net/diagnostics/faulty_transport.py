@@ -23,7 +23,7 @@ DRAIN_MAX = 64
 
 
 def _profile_of(faults: FaultSettings) -> LinkProfile:
-    """Combine the named profile, if any, with the user's own stalls."""
+    """Return the link profile named in `faults`, if any, with the stalls that `faults.stall_s` asks for added."""
     profile = find_profile(faults.profile) if faults.profile else LinkProfile()
     if not faults.stall_s:
         return profile
@@ -32,7 +32,10 @@ def _profile_of(faults: FaultSettings) -> LinkProfile:
 
 
 class FaultyTransport:
-    """Wraps a `Transport` and injects faults in both directions. `clock` returns seconds; waiting uses trio."""
+    """Wraps a `Transport` and injects faults in both directions.
+
+    `clock` returns the current time in seconds. The delays are awaited with trio.
+    """
 
     def __init__(self, transport: Transport, faults: FaultSettings, clock: Callable[[], float]) -> None:
         self._transport = transport
@@ -71,8 +74,9 @@ class FaultyTransport:
                 await self._transport.wait_readable()
 
     def close(self) -> None:
-        """Send all delayed datagrams, which on a real network would already be in flight, and close the
-        transport.
+        """Send all delayed datagrams, and then close the wrapped transport.
+
+        On a real network, those datagrams would already be in flight, so closing must not lose them.
         """
         while (waiting := self._sent.take(float("inf"))) is not None:
             self._transport.send(*waiting)

@@ -18,13 +18,13 @@ from failover.net.datagram import HEADER_SIZE, TAG_SIZE, TYPE_DATA
 
 WORD = "DATA_KEY"
 KEYS_MAX = 1 << 16
-"""The capacity of a key ring. Channels are rekeyed every two minutes, so this covers months of play."""
+"""The most keys in a `KeyRing`. Channels are rekeyed every two minutes, so this is enough for months of play."""
 KEYS_PER_INDEX_MAX = 8
 LINE_SIZE_MAX = 256
 
 
 def line(index: int, key: bytes) -> str:
-    """Format the key log line for datagrams with the receiver index `index`."""
+    """Format the key log line for `key`, which decrypts the datagrams whose receiver index is `index`."""
     return f"{WORD} {index.to_bytes(4, 'little').hex()} {key.hex()}\n"
 
 
@@ -49,7 +49,7 @@ class KeyRing:
             self.count -= len(self._ciphers.pop(next(iter(self._ciphers))))
 
     def knows(self, index: bytes) -> bool:
-        """Return whether the ring has a key for this receiver index."""
+        """Return whether the ring has a key for datagrams whose header contains the receiver index `index`."""
         return index in self._ciphers
 
     def read_untrusted(self, lines: Iterable[str]) -> None:

@@ -16,7 +16,9 @@ from failover.net.addresses import Address
 
 LINK_RAW_IP = 101
 RECORD_SIZE_MAX = 1 << 18
-"""The largest record that tcpdump writes. A longer one means that the file is corrupt."""
+"""The size of the largest packet record that tcpdump writes, in bytes. A larger one means that the file is
+corrupt.
+"""
 _MAGICS = {
     b"\xd4\xc3\xb2\xa1": ("<", 1_000_000),
     b"\xa1\xb2\xc3\xd4": (">", 1_000_000),
@@ -127,7 +129,10 @@ def read_untrusted(file: BinaryIO) -> Iterator[Datagram]:
 
 
 def _unwrap(packet: bytes, link: int) -> tuple[Address, Address, bytes, bool] | None:
-    """Return a packet's source, target and UDP payload and whether that is complete, or None if it is not UDP."""
+    """Parse a captured packet into (source, target, UDP payload, whether the payload is complete).
+
+    Return None if the packet is not UDP.
+    """
     at = _LINK_HEADERS[link]
     while link == 1 and packet[at - 2 : at] in _VLAN_TAGS:
         at += 4

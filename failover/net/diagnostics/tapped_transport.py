@@ -13,7 +13,10 @@ from failover.net.diagnostics.keylog import KeyRing
 from failover.net.sockets import CountsLosses, Transport
 
 TYPE_OPENED = 0x84
-"""The datagram type that marks decrypted DATA in a capture: the header is followed by plain frames and no tag."""
+"""The datagram type that marks a decrypted DATA datagram in a capture file.
+
+Its header is followed by the plaintext frames, without an authentication tag.
+"""
 
 Listener = Callable[[bytes, Address, Address], None]
 """Called with a datagram, its source and its target. It must not block or raise."""
@@ -65,8 +68,9 @@ class TappedTransport:
         return self._transport.counters if isinstance(self._transport, CountsLosses) else {}
 
     def _local(self, other: Address) -> Address:
-        """Return a local address of the same IP version as `other`. A wildcard socket does not report the real
-        one.
+        """Return a local address of the same IP version as `other`, to show as this side of a datagram.
+
+        This is a guess, because a socket that is bound to all interfaces does not report which address it used.
         """
         is_ipv6 = ":" in other.ip
         if is_ipv6 not in self._own:

@@ -28,13 +28,18 @@ MAC_SIZE = 16
 ADDRESSES_MAX = 4
 ANNOUNCEMENT_SIZE_MAX = 1 + RANDOM_SIZE + 1 + ADDRESSES_MAX * 19 + MAC_SIZE
 MEMBERS_MAX = 64
-"""The most member IDs tried per announcement, for each of up to 4 entry keys. Each try takes about 1 us."""
+"""The most member IDs that are tried to find which member an announcement's MAC belongs to.
+
+Each ID is tried with up to 4 versions of the MAC key, and each try takes about 1 microsecond.
+"""
 RATE, BURST = 10.0, 40.0
-"""The rate limit on verifying announcements, per second."""
+"""The rate limit on verifying announcements: how many per second, and how many in a burst."""
 SEEN_MAX = 256
 """How many unrecognized announcements are cached, so that their repeats are not verified again."""
 FOUND_MAX = 2
-"""How many announcements are kept per member. With two, a single forged one cannot displace the genuine one."""
+"""How many announcements are kept per member. Keeping two means that one forgery cannot displace the genuine
+one.
+"""
 
 EntryKeys = Sequence[bytes]
 
@@ -45,16 +50,18 @@ def _mac(entry_key: bytes, random: bytes, addresses: bytes, member: MemberId) ->
 
 
 def announcement(entry_key: bytes, member: MemberId, addresses: Sequence[Address], random: bytes) -> bytes:
-    """Build a member's announcement of its addresses. `entry_key` should be the newest one."""
+    """Build a member's announcement of its addresses.
+
+    `entry_key` is the secret, shared by members and ticket holders, that authenticates the announcement. Pass its
+    newest version.
+    """
     assert len(random) == RANDOM_SIZE
     packed = pack_list(tuple(addresses[:ADDRESSES_MAX]))
     return bytes([VERSION]) + random + packed + _mac(entry_key, random, packed, member)
 
 
 def is_lan_address(address: Address, *, allow_loopback: bool) -> bool:
-    """Return whether an address could be on the LAN: it must be non-global unicast, with a port of at least
-    1024.
-    """
+    """Return whether an address could be a member's on the LAN: non-global unicast, with port 1024 or higher."""
     ip = ip_of(address)
     if ip.is_loopback:
         return allow_loopback
@@ -62,7 +69,10 @@ def is_lan_address(address: Address, *, allow_loopback: bool) -> bool:
 
 
 def _split_untrusted(data: bytes) -> tuple[bytes, bytes, tuple[Address, ...], bytes]:
-    """Return the random value, encoded addresses, decoded addresses and MAC. Raises MalformedBytes if invalid."""
+    """Split an announcement into its random value, encoded addresses, decoded addresses and MAC.
+
+    Raises MalformedBytes if the announcement is invalid.
+    """
     if not 1 + RANDOM_SIZE + 1 + MAC_SIZE <= len(data) <= ANNOUNCEMENT_SIZE_MAX:
         raise MalformedBytes("size")
     if data[0] != VERSION:
@@ -104,7 +114,7 @@ class AnnouncementListener:
         self._bucket: TokenBucket | None = None
 
     def on_announcement(self, data: bytes, now: float) -> MemberId | None:
-        """Handle an announcement. Return the ID of its member if the addresses are new, or else None.
+        """Handle an announcement. Return the announcing member's ID if its addresses are new, or else None.
 
         An invalid announcement is dropped and counted.
         """
@@ -118,7 +128,7 @@ class AnnouncementListener:
         random, packed, addresses, mac = _split_untrusted(data)
         entry_keys, members = tuple(self._entry_keys()), sorted(self._members())[:MEMBERS_MAX]
         if (entry_keys, members) != self._seen_with:
-            self._seen.clear()  # a cached announcement may match a new key or member
+            self._seen.clear()  # an unrecognized announcement may now match a new key or member
             self._seen_with = entry_keys, members
         if data in self._seen:
             raise MalformedBytes("nobody we know, again")

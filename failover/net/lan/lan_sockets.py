@@ -1,4 +1,4 @@
-"""The UDP sockets for short codes. They are limited to the LAN, and exist only while a code is offered or sought.
+"""The UDP sockets for short codes, which reach only the LAN and are open only while a code is in use.
 
 A client sends discovery queries to a multicast group and to the broadcast address of each network. A server
 listens for them on a fixed port, which several processes may share, and replies from a port of its own. All
@@ -55,7 +55,7 @@ class UdpLanSockets:
 
     Args:
         bind: The local IP address to use, or "0.0.0.0" for all interfaces.
-        is_server: Whether to listen for discovery queries.
+        hears_calls: Whether to listen for discovery queries, as the member that issued a short code does.
 
     Raises:
         PortInUse: If another program holds the discovery port.

@@ -27,7 +27,7 @@ log = logging.getLogger("failover")
 
 SERVICE = "_failover._udp.local."
 DISCOVERED_MAX = 64
-"""The most discovered records that may wait to be polled. The oldest are dropped first."""
+"""The most discovered TXT records that may be queued for the main loop. The oldest are dropped first."""
 VALUE_SIZE_MAX = 200
 """The size limit of one value in a TXT record, in bytes. DNS allows 255 for the key and the value together."""
 KEYS_MAX = 8
@@ -41,14 +41,16 @@ QUERY_TIMEOUT_MS = 300
 TxtRecord = Mapping[str, bytes]
 """The keys and values in the TXT record of one service instance."""
 Networks = frozenset[str]
-"""The IPv4 addresses of the interfaces that are up."""
+"""The IPv4 addresses of this computer's active network interfaces."""
 
 
 class Mdns(Protocol):
     """Publishes one TXT record on the LAN, and collects the records that are published there."""
 
     def post(self, note: TxtRecord) -> None:
-        """Publish a record in place of the previous one. An empty record withdraws it."""
+        """Publish a TXT record in place of the previous one. Passing an empty record withdraws the previous
+        one.
+        """
 
     @property
     def counters(self) -> Counter[str]:
@@ -129,7 +131,7 @@ class ZeroconfMdns:
         try:
             browser = library.ServiceBrowser(engine, SERVICE, handlers=[self._on_service_change])
             if note:
-                # Skip probing for name conflicts, which takes a second. The name is random.
+                # Skip the mDNS probe for name conflicts, which takes a second. A random name will not conflict.
                 engine.register_service(self._service(library, note), cooperating_responders=True)
             following = self._next(note, networks)
             browser.cancel()
@@ -142,7 +144,10 @@ class ZeroconfMdns:
         return following
 
     def _next(self, note: TxtRecord, networks: Networks) -> TxtRecord | None:
-        """Wait for a new record or a change of interfaces. Return the record to publish, or None to shut down."""
+        """Wait until a new TXT record is queued or the network interfaces change.
+
+        Return the record to publish next, or None to shut down.
+        """
         while True:
             try:
                 return self._to_publish.get(timeout=POLL_INTERVAL_S)
@@ -180,7 +185,8 @@ class ZeroconfMdns:
         import zeroconf  # noqa: PLC0415
 
         info = zeroconf.ServiceInfo(service_type, name)
-        # Ignore the result: without address records, it always reports incomplete data.
+        # Ignore the return value. These services publish no address records, so zeroconf always reports them as
+        # incomplete.
         info.load_from_cache(engine)
         if not info.text:
             info.request(engine, QUERY_TIMEOUT_MS)

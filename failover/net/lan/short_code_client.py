@@ -30,9 +30,15 @@ from failover.net.lan.short_code_exchange import (
 )
 
 SEEK_S = 12.0
-"""The client's timeout. It allows for the server's pauses after one or two wrong guesses by other clients."""
+"""How long the client tries to exchange a code for a ticket, in seconds.
+
+This is long enough for the server to pause after one or two wrong guesses by other clients.
+"""
 QUERY_SCHEDULE_S = (0.0, 0.2, 0.5, 1.0, 2.0, 4.0, 7.0)
-"""When discovery queries are sent. They are repeated because broadcasts are often lost, especially on Wi-Fi."""
+"""When discovery queries are sent, in seconds from the start of the search.
+
+There are several because broadcasts are often lost, especially on Wi-Fi.
+"""
 RETRANSMIT_INTERVAL_S = 0.3
 TRIALS_MAX = 8
 
@@ -79,7 +85,7 @@ class CodeClient:
 
     @property
     def server_count(self) -> int:
-        """The number of servers that have reported an open code."""
+        """The number of servers that have replied that they currently offer a short code."""
         return len(self._trials)
 
     @property
@@ -89,7 +95,7 @@ class CodeClient:
 
     @property
     def deadline(self) -> float:
-        """When `tick` is due."""
+        """The time at which `tick` must next be called."""
         again = min((trial.retransmit_at for trial in self._trials.values()), default=INFINITE)
         return min(again, self._calls[0] if self._calls else INFINITE, self.over_at)
 

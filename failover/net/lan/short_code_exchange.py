@@ -59,7 +59,10 @@ _CONTENT = {
     LIST: 0,
     LISTED: _CODE_SIZE + 1 + TITLE_SIZE_MAX,
 }
-"""The size of the body that follows the nonce, before zero padding. A TICKET has no padding."""
+"""The size of each kind of datagram's body, which follows the nonce, without the zero padding.
+
+TICKET is not listed, because its body fills the datagram.
+"""
 INFINITE = float("inf")
 
 Transmit = Callable[[bytes, Address], None]
@@ -74,7 +77,7 @@ def datagram(kind: int, nonce: bytes, body: bytes) -> bytes:
 
 
 def split_untrusted(data: bytes) -> tuple[int, bytes, bytes]:
-    """Return a datagram's kind, nonce and body. Raises MalformedBytes unless `datagram` could have built it."""
+    """Return a datagram's kind, nonce and body. Raises MalformedBytes if its header, size or padding is wrong."""
     kind = data[4] if len(data) >= _BODY else 0
     if data[:4] != MAGIC or data[5:_HEADER] != bytes(3) or SIZES.get(kind) != len(data):
         raise MalformedBytes("not of this protocol")
@@ -85,14 +88,20 @@ def split_untrusted(data: bytes) -> tuple[int, bytes, bytes]:
 
 
 def listing(code: str, title: str) -> bytes:
-    """Encode the body of a LISTED datagram: the canonical code, the title's size and the zero-padded title."""
+    """Encode the body of a LISTED datagram, which advertises an open game.
+
+    The body consists of the short code in canonical form, the title's size and the zero-padded title.
+    """
     raw = title.encode()
     assert len(code) == _CODE_SIZE and len(raw) <= TITLE_SIZE_MAX
     return code.encode() + bytes([len(raw)]) + raw.ljust(TITLE_SIZE_MAX, b"\0")
 
 
 def split_listing_untrusted(body: bytes) -> tuple[str, str]:
-    """Return the code and the unsanitized title from a LISTED body. Raises MalformedBytes if it is invalid."""
+    """Return the short code and the unsanitized game title from the body of a LISTED datagram.
+
+    Raises MalformedBytes if the body is invalid.
+    """
     size, rest = body[_CODE_SIZE], body[_CODE_SIZE + 1 :]
     try:
         code, title = body[:_CODE_SIZE].decode("ascii"), rest[:size].decode()
@@ -105,13 +114,17 @@ def split_listing_untrusted(body: bytes) -> tuple[str, str]:
 
 
 def confirmation(key: bytes, nonce: bytes) -> bytes:
-    """Compute the client's key confirmation MAC. The server confirms the key by encrypting the ticket with it."""
+    """Compute the MAC with which the client proves that it derived the same key as the server.
+
+    The server needs no such MAC, because it proves the same by encrypting the ticket with the key.
+    """
     return blake2s(b"failover code confirm" + nonce, key=key).digest()
 
 
 def seal(key: bytes, nonce: bytes, text: str) -> bytes:
-    """Pad a ticket to a fixed size and encrypt it. The key is used only once, so an all-zero AEAD nonce is
-    safe.
+    """Pad a ticket to a fixed size and encrypt it.
+
+    The key is used only once, so an all-zero AEAD nonce is safe.
     """
     raw = text.encode()
     assert len(raw) <= TICKET_TEXT_MAX

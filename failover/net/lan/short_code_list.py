@@ -38,8 +38,9 @@ class ListedGame:
     code: str
     """The game's short code, to pass to `open_member(ticket=...)`."""
     address: str
-    """The source of the reply, such as "192.168.1.7:50123". Use it only to distinguish games with the same
-    title.
+    """The address that the listing came from, such as "192.168.1.7:50123".
+
+    Use it only to distinguish games with the same title.
     """
 
 
@@ -57,7 +58,7 @@ class CodeLister:
         self.counters: Counter[str] = Counter()
         """The number of dropped datagrams, by reason."""
         self.over_at = now + within_s
-        """When the search ends and `games` is final."""
+        """The time at which the search ends. `games` does not change after that."""
         self._call = call
         self._nonce = entropy(NONCE_SIZE)
         self._calls = [now + part * within_s for part in QUERY_SCHEDULE]
@@ -68,7 +69,7 @@ class CodeLister:
 
     @property
     def games(self) -> tuple[ListedGame, ...]:
-        """The games found so far, sorted by title and code. A game that replied from two addresses appears
+        """The games found so far, sorted by title and code. A game that replied from two addresses is listed
         once.
         """
         found: dict[tuple[str, str], ListedGame] = {}
@@ -78,7 +79,7 @@ class CodeLister:
 
     @property
     def deadline(self) -> float:
-        """When `tick` is due."""
+        """The time at which `tick` must next be called."""
         return min(self._calls[0] if self._calls else INFINITE, self.over_at)
 
     def tick(self, now: float) -> None:

@@ -39,17 +39,23 @@ from failover.net.lan.short_code_exchange import (
 from failover.net.rate_limit import TokenBucket
 
 GUESS_INTERVAL_S = 5.0
-"""The pause after a wrong guess. It allows 120 guesses in ten minutes, out of 2^40 possible codes."""
+"""How long the server pauses after a wrong code, in seconds.
+
+An attacker can thus try only 120 of the 2^40 possible codes in ten minutes.
+"""
 EXCHANGES_MAX = 8
 EXCHANGES_PER_SOURCE_MAX = 2
 EXCHANGE_S = 20.0
-"""How long the state of an exchange is kept."""
+"""How long the server keeps the state of a key exchange with a client, in seconds."""
 SOURCES_MAX = 64
 HERE_RATE, HERE_BURST = 50.0, 50.0
 LISTED_RATE, LISTED_BURST = 50.0, 50.0
-"""LIST has its own rate limit, so that game menus that poll it cannot lock out a joiner with a code."""
+"""The rate limit on replies to LIST queries, which ask for the open games.
+
+It is separate from the other limits, so that game menus that poll for games cannot lock out a joiner with a code.
+"""
 OPEN_RATE, OPEN_BURST = 4.0, 8.0
-"""The rate limit on new exchanges, each of which costs the server about 3 ms of elliptic-curve arithmetic."""
+"""The rate limit on new key exchanges. Each costs the server about 3 ms of elliptic-curve arithmetic."""
 COOKIE_S = 10.0
 
 
@@ -63,13 +69,16 @@ class _Exchange:
     answer: bytes
     began: float
     confirmation: bytes | None = None
-    """The client's confirmation MAC, once it has arrived. It may have to wait for its turn to be verified."""
+    """The MAC with which the client proves that it knows the code, or None until the MAC has arrived.
+
+    Verifying it is delayed while the server is pausing after a wrong guess.
+    """
     sealed: bytes | None = None
     """The TICKET datagram, set once the code is verified. It is retransmitted for each duplicate CONFIRM."""
 
 
 class CodeServer:
-    """Serves one short code. The owner should discard the server once `is_over` returns True.
+    """Gives the ticket to clients that know one short code. Discard the server once `is_over` returns True.
 
     Args:
         code: The short code in canonical form.
@@ -98,7 +107,7 @@ class CodeServer:
         """How many more clients may receive the ticket."""
         self.valid_until = valid_until
         self.title = title
-        """The title in LISTED replies, or "" if the code is unlisted. It may be changed while the code is open."""
+        """The title shown in lists of open games, or "" if the code is unlisted. It may be changed at any time."""
         self._code = code.encode()
         self._ticket = ticket
         self._entropy = entropy
@@ -201,7 +210,7 @@ class CodeServer:
     # Verifying codes.
 
     def tick(self, now: float) -> None:
-        """Verify pending confirmations, unless the pause after a wrong guess is still running."""
+        """Check the codes of the waiting clients, unless the server is still pausing after a wrong guess."""
         self._forget_old(now)
         if now < self._verify_at or not self._is_open(now):
             return
@@ -219,7 +228,7 @@ class CodeServer:
                 return
 
     def _verify(self, nonce: bytes) -> bool:
-        """Verify an exchange's confirmation. If the code is correct, send the ticket and return True."""
+        """Check whether one client has proved that it knows the code. If so, send the ticket and return True."""
         exchange = self._exchanges[nonce]
         assert exchange.confirmation is not None
         try:
@@ -244,13 +253,16 @@ class CodeServer:
 
     @property
     def deadline(self) -> float:
-        """When `tick` is due."""
+        """The time at which `tick` must next be called."""
         waits = any(each.confirmation is not None and each.sealed is None for each in self._exchanges.values())
         return min(self._verify_at if waits and self.uses else INFINITE, self.over_at)
 
     @property
     def over_at(self) -> float:
-        """When the code is no longer open and no client can still need a retransmission of the ticket."""
+        """The time at which the server can be discarded.
+
+        By then the code is used up or expired, and no client can still need the ticket to be retransmitted.
+        """
         sealed = (each.began + EXCHANGE_S for each in self._exchanges.values() if each.sealed is not None)
         last = max(sealed, default=-INFINITE)
         return max(last, self.valid_until if self.uses else -INFINITE)

@@ -35,8 +35,9 @@ def is_code(typed: str) -> bool:
 
 
 def parse(typed: str) -> str:
-    """Return a typed code in canonical form. Case, dashes, spaces and quotes are ignored; O is 0, and I and L are
-    1.
+    """Return a typed short code in canonical form.
+
+    Case, dashes, spaces and quotes are ignored. The letter O is read as 0, and I and L are read as 1.
 
     Raises BadTicket if the code is invalid. The error message contains no part of the input.
     """
