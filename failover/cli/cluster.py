@@ -110,8 +110,9 @@ class PassthroughCommand(click.Command):
     """A Click command that requires `--` before the user's command, whose options are passed through unchanged."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Reject arguments without `--`, because the user's options would be parsed as options of `failover
-        run`.
+        """Parse the arguments, and raise a usage error if they do not include `--`.
+
+        Without `--`, the options of the user's command would be parsed as options of `failover run`.
         """
         if "--" not in args and not {"-h", "--help"} & set(args):
             raise click.UsageError("put -- before the command: failover run FILE -- COMMAND ARGUMENT...", ctx)

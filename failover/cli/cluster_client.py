@@ -27,7 +27,10 @@ from failover.service.http.monitor import serve_monitor
 TIMEOUT_S = 15.0
 VALUE_MAX = 60_000
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-"""Bypasses any configured proxy, because members are on the local network and a proxy must not see the token."""
+"""A URL opener that ignores any configured HTTP proxy.
+
+Members are on the local network, and a proxy must not see the bearer token.
+"""
 _F = TypeVar("_F", bound=Callable[..., Any])
 
 
@@ -45,8 +48,9 @@ class Client:
         self._token = cluster.token
 
     def open(self, method: str, path: str, body: bytes | None = None) -> HTTPResponse:
-        """Send a request and return the open response. Raises ClickException with the member's error on
-        failure.
+        """Send an HTTP request and return the response without reading its body.
+
+        Raises ClickException if the member cannot be reached or responds with an error.
         """
         headers = {"Authorization": f"Bearer {self._token}"}
         request = urllib.request.Request(self._base + path, body, headers, method=method)  # noqa: S310 - http
@@ -103,7 +107,7 @@ def status(file: Path, at: str | None, as_json: bool) -> None:
     table = Table(title=f"term {known['term']}, {known['applied_index']} entries")
     for head in ("machine", "role", "round trip", "voter"):
         table.add_column(head)
-    # Followers communicate only with the host, so they cannot tell which other members are offline.
+    # Only the host communicates with every member, so other members cannot tell which of their peers are offline.
     knows_all = known["host"] in (None, known["member"])
     for each in known["members"]:
         is_silent = not each["is_connected"] and knows_all

@@ -1,4 +1,4 @@
-"""The default location of the storage files that the commands create."""
+"""The default folder for the storage files that the `failover` subcommands create."""
 
 from __future__ import annotations
 

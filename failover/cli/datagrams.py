@@ -1,4 +1,4 @@
-"""Converts a captured datagram to JSON-compatible values, including the reason if it cannot be decoded."""
+"""Describes a captured datagram as JSON-compatible data: its contents, or why it cannot be decoded."""
 
 from __future__ import annotations
 
@@ -27,8 +27,9 @@ _UNSEALED = {
 
 
 def describe_untrusted(payload: bytes, keys: KeyRing, *, is_whole: bool = True) -> Description:
-    """Describe a datagram's type and contents. Accepts encrypted datagrams and the library's plaintext
-    captures.
+    """Return a JSON-compatible description of a datagram's type and contents.
+
+    `payload` is either an encrypted datagram, or a decrypted one from a capture file that the library wrote.
     """
     said: Description = {"type": "foreign", "size": len(payload)}
     if len(payload) < HEADER_SIZE or payload[1:4] != bytes([VERSION, 0, 0]) or len(payload) > DATAGRAM_SIZE_MAX:
@@ -87,7 +88,8 @@ def to_json_value(value: Any) -> Any:
         return str(value)
     if isinstance(value, Enum):
         return value.name
-    if isinstance(value, Secrets):  # these JSON keys are a stable interface, so they differ from the field names
+    # Scripts rely on these JSON keys, so the keys stay as they are although the fields have different names.
+    if isinstance(value, Secrets):
         return {"epoch": value.version, "psk": value.psk.hex(), "gate": value.entry_key.hex()}
     if dataclasses.is_dataclass(value):
         return {each.name: to_json_value(getattr(value, each.name)) for each in dataclasses.fields(value)}

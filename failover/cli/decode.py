@@ -18,7 +18,7 @@ from failover.net.diagnostics import pcap
 from failover.net.diagnostics.keylog import LINE_SIZE_MAX, KeyRing
 
 HEX_SHOWN_MAX = 64
-"""Longer values are truncated to this many characters in the text output. `--json` prints them in full."""
+"""Maximum number of characters shown per value in the text output. `--json` prints values in full."""
 
 
 @click.command()

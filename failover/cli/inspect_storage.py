@@ -79,7 +79,10 @@ def _rows(found: Inspection) -> list[tuple[str, str]]:
 
 
 def _note_rows(notes: dict[str, bytes]) -> list[tuple[str, str]]:
-    """Return table rows for the metadata records, omitting secrets. Unknown records show only their size."""
+    """Return table rows that describe the storage file's metadata records, without revealing secrets.
+
+    For a record of an unknown kind, only its size is shown.
+    """
     rows = []
     for name, note in notes.items():
         match name:

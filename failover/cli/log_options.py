@@ -57,7 +57,7 @@ def configure_logging(level: str, file: Path | None, *, as_json: bool) -> None:
 
 
 class _BufferedFileHandler(logging.handlers.RotatingFileHandler):
-    """A rotating log file that buffers debug and trace records, and flushes on any record at INFO or above."""
+    """A rotating log file handler that buffers debug and trace records, and flushes at INFO or above."""
 
     _is_urgent = True
 
@@ -67,15 +67,16 @@ class _BufferedFileHandler(logging.handlers.RotatingFileHandler):
         super().emit(record)
 
     def doRollover(self) -> None:  # noqa: N802 - overrides the standard library's method
-        """Rotate the files, or keep appending while a viewer on Windows has the log open.
+        """Rotate the log files, unless another program on Windows has the current file open.
 
-        The base class would shift the backups before it fails to rename the log, so each new line would discard
-        one more backup and then be lost itself.
+        In that case, keep appending to the current file. The base class would shift the backups and only then fail
+        to rename the open file, so each new line would discard one more backup and then be lost itself.
         """
         if self.stream is not None:
             self.stream.close()
         try:
-            os.replace(self.baseFilename, self.baseFilename)  # changes nothing, but fails if the file is in use
+            # Renaming the file to itself changes nothing, but fails on Windows if another program has it open.
+            os.replace(self.baseFilename, self.baseFilename)
         except PermissionError:
             self.stream = self._open()
             return

@@ -24,7 +24,10 @@ COMMANDS_BY_MODULE = {
     "ticket": ("ticket",),
     "decode": ("decode",),
 }
-"""The commands that each module defines. Modules are imported lazily, because some need the `service` extra."""
+"""Maps each module to the commands that it defines.
+
+Modules are imported on demand, because some of them need the optional dependencies of `failover[service]`.
+"""
 
 
 class Commands(click.Group):
@@ -69,6 +72,7 @@ def _not_installed(name: str, missing: str | None) -> click.Command:
 @click.version_option(__version__, message="failover %(version)s")
 def main() -> None:
     """Run replicated services, game sidecars and witnesses, and inspect failover's files."""
-    # On Windows, pipes and files use a legacy code page that cannot represent every name.
+    # On Windows, redirected output uses a legacy code page that cannot encode every member name. Replace such
+    # characters instead of failing.
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")

@@ -41,7 +41,8 @@ PRESETS: dict[str, Callable[[], failover.Settings]] = {
 def _settings(context: click.Context, option: click.Parameter, given: str) -> failover.Settings:
     if given in PRESETS:
         settings = PRESETS[given]()
-        # The game replies from its own copy of the state, so send commit notifications without delay.
+        # A game learns the result of its request only when its own member applies the command. The host must
+        # therefore notify the other members of each commit without delay.
         return replace(settings, timing=replace(settings.timing, notice_s=0.0))
     try:
         return failover.Settings.from_toml(decode_text(Path(given).read_bytes()))

@@ -46,7 +46,8 @@ def ticket(file: BinaryIO | None) -> None:
 def _read(file: BinaryIO | None) -> str:
     if file is None and stdin_is_terminal():
         return str(click.prompt("Ticket", hide_input=True))
-    # Read more than the longest valid ticket, including line breaks, so that oversized input is detected.
+    # Read more than the longest valid ticket could take up, even with line breaks, so that the parser rejects
+    # oversized input instead of receiving a truncated ticket.
     return read_text(file or sys.stdin.buffer, 4 * TEXT_SIZE_MAX)
 
 

@@ -123,7 +123,10 @@ def witness(
 
 @contextmanager
 def _plain_output() -> Iterator[None]:
-    """Print the library's log records, and replace characters that standard output cannot encode."""
+    """Print the library's log records to standard output for the duration of the block.
+
+    Characters that standard output cannot encode are replaced.
+    """
     if isinstance(sys.stdout, TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")
     library, handler = logging.getLogger("failover"), _PrintHandler(logging.INFO)

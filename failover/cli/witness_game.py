@@ -32,7 +32,7 @@ RETRY_FIRST_S, RETRY_MAX_S = 5.0, 300.0
 """The first and the maximum delay before retrying after a temporary error. The delay doubles with each retry."""
 SUFFIX, REMOVED = ".db", ".removed"
 TicketCallback = Callable[[bool], None]
-"""A callback that is called once per ticket, with True if the ticket worked."""
+"""A callback that is called once per ticket, with True if the ticket could be used and False if not."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,7 +44,7 @@ class Options:
     ports: Sequence[int] = ()
     """The UDP ports to use, one per game. If empty, any free ports are used."""
     addresses: Sequence[str] = ()
-    """Public addresses to advertise. They have no port, because each game uses its own."""
+    """Public IP addresses or hostnames to advertise to players, without a port. Each game adds its own port."""
     settings: failover.Settings = field(default_factory=failover.Settings)
 
 
@@ -61,8 +61,8 @@ class WitnessedGame:
 
     Args:
         path: The game's storage file.
-        options: The operator's options.
-        say: Called with each line of log output.
+        options: The command-line options of `failover witness`.
+        output: Called with each line of log output.
     """
 
     def __init__(self, path: Path, options: Options, say: Callable[[str], None]) -> None:
@@ -99,14 +99,19 @@ class WitnessedGame:
                     self._retry_delay_s = min(2 * self._retry_delay_s, RETRY_MAX_S)
 
     async def _open(self) -> bool:
-        """Open the witness and run it until it closes. Return True if it should not be reopened."""
+        """Open the witness and run it until it closes. Return True if it has stopped for good, or False to
+        retry.
+        """
         try:
             return await self._run_witness()
         except StorageMissing:
-            return True  # it never joined; a later ticket reuses the key in the storage file
+            # The witness never joined this game. Keep the storage file, so that an attempt with a later ticket
+            # reuses the private key in it.
+            return True
         except (BadTicket, NotAdmitted) as error:
             self._log.write(str(error))
-            self._report_ticket_result(False)  # the witness may already be a member, so retry without the ticket
+            # Discard the ticket and retry without it, because the witness may already be a member of this game.
+            self._report_ticket_result(False)
             return False
         except (UsageError, StorageCorrupt) as error:
             self._log.write(str(error))
@@ -134,7 +139,8 @@ class WitnessedGame:
                 addresses=[f"[{each}]:{port}" if ":" in each else f"{each}:{port}" for each in options.addresses],
                 settings=options.settings,
                 transport=transport,
-                surroundings=Surroundings(tends_garbage=False),  # a witness tolerates short GC pauses
+                # Leave Python's garbage collector alone, because a witness tolerates short pauses.
+                surroundings=Surroundings(tends_garbage=False),
             ) as witness:
                 self.witness, self._retry_delay_s = witness, RETRY_FIRST_S
                 self._log.opened(witness, has_joined=ticket is not None)
@@ -149,7 +155,10 @@ class WitnessedGame:
 
     @contextmanager
     def _storage(self) -> Iterator[tuple[failover.Storage, failover.UdpTransport | None]]:
-        """Yield the game's storage, and a socket if the operator specified ports. Closes both on exit."""
+        """Open and yield the game's storage file and UDP socket, and close both on exit.
+
+        Without `--ports`, the socket is None and the library binds any free port itself.
+        """
         storage = failover.SqliteStorage(self._path)
         try:
             transport = self._transport(storage) if self._options.ports else None
@@ -162,8 +171,10 @@ class WitnessedGame:
             storage.close()
 
     def _transport(self, storage: failover.Storage) -> failover.UdpTransport:
-        """Bind the previous run's port, since peers remember it. If that is unavailable, bind the first free
-        port.
+        """Bind a UDP socket to one of the ports from `--ports`.
+
+        The port that this game used last time is tried first, because the other members remember it. Otherwise the
+        first free port is used.
         """
         ports = list(self._options.ports)
         noted = storage.get_note(NOTE_PORT)

@@ -1,7 +1,7 @@
-"""Logs a witnessed game's events, one line each, for a terminal or a server's system journal.
+"""Logs the events of a game that `failover witness` serves, one line per event.
 
 Member names are untrusted, but the library has already replaced any terminal control characters in them. Output is
-rate-limited, because filling the journal would affect other programs.
+rate-limited, because on a server it goes to the system journal, and filling that would affect other programs.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ class GameLog:
     """A rate-limited log of one game's events.
 
     Args:
-        say: Called with each line of output.
+        output: Called with each line of output.
         clock: Returns the current time in seconds.
     """
 
@@ -97,7 +97,7 @@ class GameLog:
         return ""
 
     def _learn_names(self, witness: failover.Witness) -> None:
-        """Update the name cache with all current members, keeping the last few that have left."""
+        """Refresh the cache of member names. The names of the last 8 members that left are kept for log lines."""
         known = {info.member: info.name or short(info.member) for info in witness.status().members}
         gone = {member: name for member, name in self._names.items() if member not in known}
         self._names = dict(list(gone.items())[-8:]) | known

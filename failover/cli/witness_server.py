@@ -1,7 +1,8 @@
-"""The server behind `failover witness`: one process that runs many games, each with its own storage and task.
+"""The server behind `failover witness`: runs one witness per game, all in a single process.
 
-A failure in one game does not affect the others. Games come from three sources: existing storage files in the
-folder, tickets on the command line, and ticket files that are later added to the `tickets` subfolder.
+Each game has its own storage file and task, so a failure in one game does not affect the others. Games come from
+three sources: existing storage files in the folder, tickets on the command line, and ticket files that are later
+added to the `tickets` subfolder.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ class WitnessServer:
     Args:
         folder: Contains the storage files and the ticket folder. Created if it does not exist.
         options: The options for all games.
-        say: Called with a game's short ID (empty for the server itself) and a line of output.
+        output: Called with a game's short ID (empty for the server itself) and a line of output.
     """
 
     def __init__(self, folder: Path, options: Options, say: Callable[[str, str], None]) -> None:
@@ -50,7 +51,7 @@ class WitnessServer:
 
     @property
     def is_empty(self) -> bool:
-        """True if the folder contains no game's storage file."""
+        """True if the storage folder contains no stored games."""
         return not self._stored()
 
     def _stored(self) -> list[str]:
@@ -73,7 +74,7 @@ class WitnessServer:
                 await trio.sleep(POLL_INTERVAL_S)
 
     def use_ticket(self, ticket: str, done: TicketCallback) -> None:
-        """Join a game with a ticket or short code, and call `done` with whether that worked."""
+        """Join a game with a ticket or short code. Call `done` with True on success and False on failure."""
         if short_code_text.is_code(ticket):
             self._pending_lookups += 1
             self._nursery.start_soon(self._look_up, ticket, done)

@@ -21,7 +21,10 @@ TEXT_MAX = TICKETS_MAX * 2 * TEXT_SIZE_MAX
 FILE_SIZE_MAX = 4 * TEXT_SIZE_MAX
 """Maximum size of a ticket file, allowing for line breaks that an email client may have inserted."""
 SETTLE_S = 1.0
-"""A file is skipped if it is empty or was modified this recently, because it may still be being written."""
+"""Seconds that a ticket file must stay unmodified before it is read, in case it is still being written.
+
+Empty files are skipped for the same reason.
+"""
 REFUSED = ".refused"
 
 
@@ -36,7 +39,8 @@ class TicketFolder:
 
     Args:
         folder: The folder to watch. Created if it does not exist.
-        take: Called with each new ticket and a callback that must receive whether the ticket worked.
+        on_ticket: Called with each new ticket and a callback. It must later call that callback with True if the
+            ticket worked, or False if it did not.
     """
 
     def __init__(self, folder: Path, take: Callable[[str, Callable[[bool], None]], None]) -> None:
@@ -44,7 +48,7 @@ class TicketFolder:
         self._folder = folder
         self._take = take
         self._seen: dict[Path, int] = {}
-        """The modification time of each file that has been read, so that each version is used only once."""
+        """The modification time of each ticket file when it was last read. A file is reread only if it changes."""
 
     def poll(self) -> None:
         """Process any new or modified ticket files. An unreadable folder is treated as empty."""
