@@ -34,7 +34,9 @@ _F = TypeVar("_F", bound=Callable[..., Any])
     help="The machines' addresses and UDP ports, such as 10.0.0.1:7700,10.0.0.2:7700,10.0.0.3:7700.",
 )
 @click.option(
-    "--expect", type=click.IntRange(1, 7), help="Maximum number of machines, if one DNS name resolves to several."
+    "--expect",
+    type=click.IntRange(1, 7),
+    help="Maximum number of machines. Use this if a DNS name in --members resolves to several machines.",
 )
 @click.option("--name", help="The cluster's name.  [default: FILE without its extension]")
 def init(file: Path, members: str, expect: int | None, name: str | None) -> None:
@@ -59,7 +61,10 @@ def init(file: Path, members: str, expect: int | None, name: str | None) -> None
         f"Copy {file} to every machine. Keep it secret: it grants full read and write access to the cluster."
     )
     if group.machines % 2 == 0:
-        click.echo(f"Note: {group.machines} machines tolerate no more failures than {group.machines - 1} do.")
+        click.echo(
+            f"Note: a cluster of {group.machines} machines tolerates no more failures than a cluster of "
+            f"{group.machines - 1}."
+        )
 
 
 def machine_options(command: _F) -> _F:
@@ -128,7 +133,9 @@ class PassthroughCommand(click.Command):
     show_default=True,
     help="Seconds to wait after SIGTERM before sending SIGKILL.",
 )
-@click.option("--check", help="Health check command, run every 5 s. Three failures restart COMMAND.")
+@click.option(
+    "--check", help="Health check command, run every 5 s. COMMAND is restarted after three failures in a row."
+)
 @click.option(
     "--check-http", metavar="URL", help="Like --check, but requests URL and expects a 2xx or 3xx status."
 )

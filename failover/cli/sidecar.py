@@ -67,7 +67,8 @@ def _write_client(language: str, output: Path | None) -> None:
 @click.option(
     "--ticket",
     envvar="FAILOVER_TICKET",
-    help="Join a game with a ticket or short code. Set FAILOVER_TICKET instead to hide it from other local users.",
+    help="Join a game with this ticket or short code. To hide the value from other users of this computer, set "
+    "FAILOVER_TICKET instead.",
 )
 @click.option(
     "--storage",
@@ -119,7 +120,8 @@ def _write_client(language: str, output: Path | None) -> None:
 @click.option(
     "--output",
     type=click.Path(dir_okay=False, path_type=Path),
-    help="With --client: write the library to this file. Redirection in Windows PowerShell would write UTF-16.",
+    help="With --client, write the client library to this file. Prefer this to > in Windows PowerShell, which "
+    "writes UTF-16.",
 )
 @log_options
 def sidecar(
