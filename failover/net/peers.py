@@ -48,7 +48,7 @@ _SIZES = {
     TYPE_EXIT_NOTICE: EXIT_NOTICE_SIZE,
 }
 EXIT_NOTICES_MAX = 256
-"""How many unverified notices may wait for the main loop."""
+"""How many unverified exit notices (datagrams that report a member's crash) may be queued for the main loop."""
 
 
 def _memory_sink(member: MemberId, header: object, size: int) -> MemorySink:
@@ -56,8 +56,9 @@ def _memory_sink(member: MemberId, header: object, size: int) -> MemorySink:
 
 
 class Peers:
-    """Manages all connections of one member. It is not thread-safe, never blocks, and never raises on bad
-    input.
+    """Manages all connections of one member.
+
+    This class is not thread-safe. Its methods never block, and never raise because of invalid network input.
     """
 
     def __init__(
@@ -117,26 +118,37 @@ class Peers:
         self.inbox = self._context.inbox
         """Messages from members, with their senders, in order of arrival."""
         self.guest_inbox = self._context.guest_inbox
-        """Messages from guests or, while this member is joining, from its contact."""
+        """Messages from joiners or, while this process is itself joining, from the member that it contacted."""
         self.snapshot_inbox = self._context.snapshot_inbox
-        """Complete snapshots, as (sender, header, result of the sink's `finish`)."""
+        """The snapshots that have been received completely, as (sender, header, result of storing the
+        snapshot).
+        """
         self.snapshots_done = self._context.snapshots_done
-        """Outgoing snapshot transfers that have ended, as (receiver, whether it succeeded)."""
+        """The outgoing snapshot transfers that have ended, as (receiver, whether the transfer succeeded)."""
         self.restarted = self._context.restarted
-        """Members that have connected with a new process. Each is listed before any message from that process."""
+        """The members that have connected from a new process.
+
+        A member is added to this list before any message from its new process is added to `inbox`.
+        """
         self.exit_notices: list[bytes] = []
-        """The secrets of exit notices from any source. Only the core can verify them."""
+        """The secret from each received exit notice, a datagram that claims that a member's process has died.
+
+        The notices may come from any source. Only the Raft core can verify them.
+        """
 
     @property
     def has_pending_input(self) -> bool:
-        """Whether any of the lists above, other than `restarted`, has an item for the main loop."""
+        """Whether any received message, snapshot, crash report or snapshot result is waiting for the main loop.
+
+        Entries in `restarted` do not count.
+        """
         return bool(
             self.inbox or self.guest_inbox or self.exit_notices or self.snapshot_inbox or self.snapshots_done
         )
 
     @property
     def deadline(self) -> float:
-        """When `tick` is due, or infinity if no timer is running."""
+        """The time at which `tick` must next be called, or infinity if no timer is running."""
         deadline = self._context.deadline
         if deadline is None:
             deadline = float("inf")
@@ -149,7 +161,7 @@ class Peers:
 
     @property
     def copy_detector(self) -> CopyDetector:
-        """Tracks the known incarnations of members, to detect copied or restored storage files."""
+        """The object that tracks members' process starts in order to detect copied or restored storage files."""
         return self._context.copy_detector
 
     # Membership and keys.
@@ -160,13 +172,12 @@ class Peers:
         departed: Mapping[MemberId, tuple[Address, ...]] = MappingProxyType({}),
         former: Mapping[MemberId, tuple[Address, ...]] = MappingProxyType({}),
     ) -> None:
-        """Set the peers that may connect, with their known addresses, and disconnect any that are no longer
-        listed.
+        """Set the peers that may connect, with their known addresses, and disconnect those no longer listed.
 
         Args:
             members: The current members.
             departed: Removed members that still get replies. They may send messages, but no other data.
-            former: Members of an earlier generation. They may send JOIN frames, but no other data.
+            former: Members from before a forced recovery. They may send JOIN frames, but no other data.
         """
         self._responder.note_members(members)
         roles = dict.fromkeys(former, PeerRole.FORMER) | dict.fromkeys(departed, PeerRole.DEPARTED)
@@ -188,7 +199,10 @@ class Peers:
         self._context.relayer.set_members(p for p in self._members.values() if p.role is PeerRole.MEMBER)
 
     def set_generation(self, generation: Generation) -> None:
-        """Set this member's generation. If it changes, all channels to members are closed."""
+        """Set this member's generation (its branch of the cluster's history).
+
+        If the generation changes, all channels to other members are closed.
+        """
         if generation == self._context.generation:
             return
         self._context.generation = generation
@@ -197,7 +211,7 @@ class Peers:
 
     @property
     def generation(self) -> Generation:
-        """This member's generation, or all zeros while it is joining."""
+        """This member's generation (its branch of the cluster's history), or all zeros while it is joining."""
         return self._context.generation
 
     def address_of(self, member: MemberId) -> Address | None:
@@ -208,7 +222,7 @@ class Peers:
 
     @property
     def of_other_generations(self) -> tuple[MemberId, ...]:
-        """The current and former members that are connected but belong to another generation."""
+        """The connected members, current or former, that are on another branch (generation) of the history."""
         return tuple(peer.member for peer in self._members.values() if peer.is_foreign and peer.is_connected)
 
     def set_secrets(self, secrets: Sequence[Secrets]) -> None:
@@ -225,12 +239,13 @@ class Peers:
     def set_invites(self, invites: Mapping[bytes, bytes]) -> None:
         """Set the open invites, as a map from 16-byte ID to 32-byte secret.
 
-        A joiner's channel outlives its invite, so that the joiner can still receive the reply.
+        Removing an invite does not disconnect a joiner that used it, so that joiner can still receive the reply to
+        its join request.
         """
         self._responder.invites = dict(invites)
 
     def set_open_sink(self, open_sink: OpenSink) -> None:
-        """Set the callback that opens a sink for each incoming snapshot."""
+        """Set the callback that creates a `SnapshotSink` to store each incoming snapshot."""
         self._context.open_sink = open_sink
 
     def set_addresses(self, addresses: tuple[Address, ...], now: float) -> None:
@@ -273,7 +288,10 @@ class Peers:
             self.counters["exit: too many"] += 1
 
     def _on_handshake_reply(self, index: bytes, data: bytes, source: AnyAddress, now: float, unknown: str) -> None:
-        """Pass a reply to the initiation with this receiver index, or count it under the reason `unknown`."""
+        """Pass a RESPONSE or COOKIE to the handshake attempt that `index` identifies.
+
+        If there is no such attempt, increment the drop counter whose name is given by `unknown`.
+        """
         handler = self._context.attempts.get(int.from_bytes(index, "little"))
         if handler is None:
             self.counters[unknown] += 1
@@ -292,7 +310,10 @@ class Peers:
     # Sending.
 
     def connect(self, member: MemberId, now: float, *, is_wanted: bool = True) -> None:
-        """Start a handshake unless there is a channel. If `is_wanted` is false, retries may back off further."""
+        """Start a handshake with a member, unless a channel to it already exists.
+
+        Pass `is_wanted=False` if there is nothing to send yet, which allows longer delays between retries.
+        """
         peer = self._members.get(member)
         if peer is not None and peer.channels.sending is None:
             if is_wanted:
@@ -300,7 +321,7 @@ class Peers:
             peer.initiator.start(now)
 
     def hurry(self, member: MemberId, now: float) -> None:
-        """Retry a handshake immediately, unless the member is connected, because it may have a new address."""
+        """Retry the handshake with a disconnected member immediately, because it may have a new address."""
         peer = self._members.get(member)
         if peer is not None and (peer.initiator.is_running or peer.channels.sending is None):
             peer.initiator.hurry(now)
@@ -308,8 +329,8 @@ class Peers:
     def send(self, member: MemberId, message: object, now: float) -> None:
         """Encode and send a message.
 
-        A message that fits in one datagram is sent best effort. A larger one, up to 1 MiB, is sent as a batch
-        transfer, which retransmits lost chunks.
+        A message that fits in one datagram is sent best effort. A larger one, up to 1 MiB, is split into chunks,
+        and lost chunks are retransmitted.
         """
         message_log.sent(member, message)
         self.send_encoded(member, self._context.codec.encode(message), now)
@@ -356,11 +377,11 @@ class Peers:
     def connect_as_guest(
         self, contact: MemberId, addresses: tuple[Address, ...], invite: tuple[bytes, bytes] | None, now: float
     ) -> None:
-        """Connect, as a joiner, to a member named in the ticket. The entry key comes from the joiner's only
-        `Secrets`.
+        """Connect, as a joiner, to the member `contact` that the ticket names.
 
-        `invite` is the invite's ID and secret, or None for a member of an earlier generation, which needs no
-        invite.
+        `invite` is the invite's ID and secret. It is None for a member that rejoins after a forced recovery, which
+        needs no invite. The handshake also needs the ticket's `entry_key`, which it takes from the single
+        `Secrets` value that a joiner has.
         """
         peer = self._contacts.get(contact)
         if peer is None:
@@ -370,7 +391,7 @@ class Peers:
         peer.initiator.start(now)
 
     def send_as_guest(self, contact: MemberId, message: object, now: float) -> None:
-        """Send a message from this joiner to its contact. The message must fit in one datagram."""
+        """Send a message from this joiner to the member that it contacted. It must fit in one datagram."""
         peer = self._contacts.get(contact)
         if peer is None:
             self.counters["send: no such contact"] += 1
@@ -378,8 +399,9 @@ class Peers:
         peer.send_join(self._context.codec.encode(message), now)
 
     def send_to_guest(self, guest: MemberId, message: object, now: float) -> None:
-        """Send a message to a joiner or to a member of another generation. The message must fit in one
-        datagram.
+        """Send a message to a joiner, or to a member on another branch (generation) of the cluster's history.
+
+        The message must fit in one datagram.
         """
         peer = self._responder.guests.get(guest) or self._members.get(guest)
         if peer is None:
@@ -388,7 +410,7 @@ class Peers:
         peer.send_join(self._context.codec.encode(message), now)
 
     def disconnect_as_guest(self) -> None:
-        """Close the connections to all contacts, after this joiner has become a member or given up."""
+        """Close this joiner's connections to the members it contacted, after it has joined or given up."""
         for peer in self._contacts.values():
             peer.close()
         self._contacts.clear()
@@ -398,8 +420,8 @@ class Peers:
     def public_address(self) -> Address | None:
         """Return this member's public address, as seen from outside its NAT, or None if it is not known.
 
-        The address needs a majority of the peers that report a non-local one. Two peers thus outvote one that lies
-        or that sees this member through a different NAT.
+        An address is returned only if a majority of the peers that report a non-local address agree on it. Two
+        peers thus outvote one that lies or that sees this member through a different NAT.
         """
         own = self._context.addresses
         seen = Counter(address for address in self._context.observed.values() if address not in own)
@@ -416,24 +438,34 @@ class Peers:
         return peer.round_trip.smoothed_s if peer else None
 
     def latency_s(self, member: MemberId) -> float | None:
-        """Return the shortest of the last few round trips, which a Wi-Fi stall does not distort, or None."""
+        """Return the shortest of the last few round-trip times to a member, or None if there is no sample.
+
+        Unlike the smoothed round-trip time, this minimum is not inflated by a brief Wi-Fi stall.
+        """
         peer = self._members.get(member)
         return min(peer.recent_round_trips_s, default=None) if peer else None
 
     @property
     def is_receiving(self) -> bool:
-        """Whether a batch or a snapshot is being received. A transfer times out if its sender stops responding."""
+        """Whether a large message or a snapshot is currently being received from any member.
+
+        This cannot stay true forever, because a transfer times out if its sender stops responding.
+        """
         return any(peer.receiver.active for peer in self._members.values())
 
     def holds_invite(self, guest: MemberId, invite: bytes) -> bool:
-        """Return whether a joiner has proved that it holds this invite's secret. A former member needs no
-        invite.
+        """Return whether a joiner has proved that it knows the secret of this invite.
+
+        This returns True for a former member that is rejoining, which needs no invite.
         """
         peer = self._responder.guests.get(guest)
         return peer is None or invite in peer.invites
 
     def last_heard(self, member: MemberId) -> float | None:
-        """Return when the last authenticated datagram from a member arrived, on the clock of `now`, or None."""
+        """Return when the last authenticated datagram from a member arrived, or None if none has.
+
+        The time is on the same clock as the `now` arguments of the other methods.
+        """
         peer = self._members.get(member)
         return peer.last_heard if peer else None
 

@@ -8,7 +8,10 @@ from failover.encoding.bounds import Range
 from failover.ids import SecretKey, immutable
 
 SECRETS_MAX = 4
-"""How many versions of the secrets stay valid. A member that missed fewer key rotations can still reconnect."""
+"""How many versions of the cluster's secrets are accepted at a time.
+
+A member can still reconnect if it missed fewer than this many key rotations while it was offline.
+"""
 
 
 @immutable
@@ -22,7 +25,11 @@ class Secrets:
     psk: SecretKey
     """The pre-shared key that is mixed into every handshake between members."""
     entry_key: SecretKey
-    """The key for the mac1 of handshakes, without which they are dropped unanswered. Tickets contain it."""
+    """The key from which the first MAC (mac1) of each handshake datagram is computed.
+
+    Members silently drop handshakes from senders that lack this key. Tickets contain it, so that joiners can
+    connect.
+    """
 
     def __repr__(self) -> str:
         return f"Secrets(version={self.version})"

@@ -25,16 +25,17 @@ class Faults:
     jitter_s: float = 0.0
     """The maximum random delay added to each datagram, in seconds. Jitter can also reorder datagrams."""
     reordering: float = 0.0
-    """The fraction of datagrams, from 0 to 1, that are delayed by `reordering_s` so that later ones overtake
-    them.
+    """The fraction of datagrams, from 0 to 1, that are held back by `reordering_s` so that they arrive out of
+    order.
     """
     reordering_s: float = 0.020
     """The extra delay of a reordered datagram, in seconds."""
     rate_bytes_per_s: float = 0.0
     """The bandwidth limit in bytes per second, or 0 for none. Excess datagrams are queued for up to `queue_s`."""
     queue_s: float = 0.2
-    """The longest queuing delay under the bandwidth limit, in seconds. Datagrams that would wait longer are
-    dropped.
+    """The longest queuing delay under the bandwidth limit, in seconds.
+
+    A datagram that would have to wait longer is dropped.
     """
 
     def __post_init__(self) -> None:
@@ -61,10 +62,16 @@ class FaultSettings:
     """Network faults to inject, so that you can try your game on a bad connection."""
 
     profile: str = ""
-    """Emulate this kind of link: "wired", "office", "mac", "scanning", "crowded", "hotspot", "congested" or
-    "intercontinental", in any case. The other faults apply in addition. Empty = none."""
+    """The kind of network link to emulate, or "" for none.
+
+    The choices are "wired", "office", "mac", "scanning", "crowded", "hotspot", "congested" and "intercontinental",
+    and are case-insensitive. The other fault settings apply on top of the profile.
+    """
     stall_s: float = 0.0
-    """Hold all datagrams in both directions for this long, then release them in order, like Wi-Fi. 0 = never."""
+    """The duration of each injected stall, in seconds, or 0 for no stalls.
+
+    During a stall, datagrams in both directions are held back and then released in order, as happens on Wi-Fi.
+    """
     stall_every_s: float = 30.0
     """The mean time between the stalls set by `stall_s`, in seconds. Stalls occur at random."""
     sent: Faults = field(default_factory=Faults)
@@ -72,7 +79,10 @@ class FaultSettings:
     received: Faults = field(default_factory=Faults)
     """The faults applied to the datagrams that this member receives."""
     seed: int = 1
-    """Seeds all random faults. Give each member its own seed, or members that start together stall together."""
+    """The seed for all random faults.
+
+    Give each member a different seed. Otherwise, members that start at the same time also stall at the same time.
+    """
 
     def __post_init__(self) -> None:
         if self.profile != "":
@@ -95,12 +105,14 @@ class NetSettings:
     """Settings for network diagnostics and fault injection. They may differ between members."""
 
     key_log: str = ""
-    """The path of a file that receives all channel keys, for decrypting packet captures, or "" for none. Anyone
-    with this file can decrypt the traffic. The environment variable FAILOVER_KEY_LOG also sets it.
+    """The path of a file to write all encryption keys to, for decrypting packet captures, or "" for none.
+
+    Anyone with this file can decrypt the traffic. The environment variable FAILOVER_KEY_LOG also sets this path.
     """
     capture: str = ""
-    """The path of a pcap file that receives every datagram, decrypted, or "" for none. The environment variable
-    FAILOVER_CAPTURE also sets it.
+    """The path of a pcap file to write every datagram to, decrypted, or "" for none.
+
+    The environment variable FAILOVER_CAPTURE also sets this path.
     """
     capture_size_max: int = CAPTURE_SIZE_MAX
     """The size limit of the capture file, in bytes. Capturing stops when the limit is reached."""
@@ -116,6 +128,6 @@ class NetSettings:
         """Return settings that emulate a named link: `Settings(net=NetSettings.emulating("hotspot"))`.
 
         Raises:
-            BadSettings: the name is not one of those listed under `FaultSettings.profile`.
+            BadSettings: If the name is not one of those listed under `FaultSettings.profile`.
         """
         return cls(faults=FaultSettings(profile=profile, seed=seed))

@@ -27,12 +27,14 @@ from failover.net.addresses import Address
 ALL = "::"
 """The wildcard bind address: all interfaces, with IPv6 and IPv4 on one dual-stack socket."""
 RECEIVE_BUFFER_SIZE = 4 << 20
-"""The requested receive buffer size, for datagrams that arrive while the process is not running. The OS may cap
-it.
+"""The size of the socket receive buffer to request, in bytes. The operating system may grant less.
+
+The buffer holds the datagrams that arrive while the process is paused or busy.
 """
 DATAGRAM_READ_SIZE = 2048
-"""The read size. It exceeds the largest valid datagram, so that an oversized one is detected, not truncated to
-fit.
+"""The buffer size for reading one datagram, in bytes.
+
+It exceeds the largest valid datagram, so that an oversized one is detected rather than truncated to a valid size.
 """
 _LOOPBACK = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}
 _LINUX_IP_MTU_DISCOVER, _LINUX_IP_PMTUDISC_PROBE = 10, 3
@@ -149,7 +151,9 @@ class UdpTransport:
 
     @property
     def local_addresses(self) -> tuple[Address, ...]:
-        """The bound address or, for a wildcard socket, the addresses of all active interfaces, with loopback
+        """The address that the socket is bound to.
+
+        For a socket that is bound to all interfaces, these are the addresses of the active ones, with loopback
         last.
         """
         if not ipaddress.ip_address(self.address.ip).is_unspecified:
@@ -203,7 +207,7 @@ def _bound(family: socket.AddressFamily, bind: str, port: int, *, is_dual: bool 
 
 
 def _set_options(opened: socket.socket, *, is_dual: bool) -> None:
-    """Set the socket options. None is essential, so any that the operating system rejects is skipped."""
+    """Set the socket options. They are all optional, so those that the operating system rejects are skipped."""
     options = [(socket.SOL_SOCKET, socket.SO_RCVBUF, RECEIVE_BUFFER_SIZE)]
     if opened.family == socket.AF_INET6:
         options.append((socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0 if is_dual else 1))
@@ -227,7 +231,7 @@ def _plain(ip: str) -> str:
 
 
 def _routed_ips(families: list[socket.AddressFamily]) -> list[str]:
-    """Return the source address of the default route for each family. This sends no packets."""
+    """Return the local IP address that the default route uses for each address family. No packets are sent."""
     found: list[str] = []
     for family in families:
         with suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:

@@ -32,7 +32,9 @@ TEXT_SIZE_MAX = 4096
 CHECKSUM_SIZE = 5
 """The checksum has 40 bits, which is exactly 8 base32 characters."""
 _HEAD = Struct("<BH16s32s16s32sQB")
-"""The fixed header of a ticket. The total size is its second field, so that truncation can be detected."""
+"""The fixed header of a ticket. Its second field is the ticket's total size, so that truncation can be
+detected.
+"""
 _ALPHABET = "abcdefghijklmnopqrstuvwxyz234567"
 _AS_DIGITS = str.maketrans(_ALPHABET, "0123456789abcdefghijklmnopqrstuv")
 """Translates base32 characters to the digits that `int(text, 32)` expects."""
@@ -46,22 +48,28 @@ class Contact:
     member: MemberId
     addresses: tuple[Address, ...]
     names: tuple[HostName, ...] = ()
-    """The member's DNS names. They are stored unresolved, because the address may change before the ticket is
-    used.
+    """The member's DNS names. They are not resolved in advance, because the address may change before the ticket
+    is used.
     """
 
 
 @immutable
 class Ticket:
-    """Everything a joiner needs to enter a cluster. `str()` shows only a fingerprint; `text()` returns the
-    secret.
+    """Everything a joiner needs to enter a cluster.
+
+    A ticket is a secret, so `str()` shows only a fingerprint. Call `text()` to get the full string to share.
     """
 
     cluster: ClusterId
     contacts: tuple[Contact, ...]
-    """1 to 4 members to try, best first, each with 1 to 4 addresses and host names in total."""
+    """The 1 to 4 members that the joiner should try, best first. Each has 1 to 4 addresses and host names in
+    total.
+    """
     entry_key: bytes
-    """The cluster's 32-byte entry key. Members ignore handshakes without it, but it grants no access by itself."""
+    """A 32-byte key, shared by the whole cluster, that a handshake needs in order to get any reply from a member.
+
+    This key alone does not allow joining, which also takes the invite's secret.
+    """
     invite_id: bytes
     """The 16-byte ID of the invite."""
     invite_secret: bytes
@@ -103,8 +111,9 @@ class Ticket:
         return PREFIX + _to_base32(head + people + _checksum(head + people))
 
     def text_within(self, size: int) -> str:
-        """Encode the ticket in at most `size` characters by omitting the last contacts. One always fits in
-        1,000.
+        """Encode the ticket in at most `size` characters, omitting members from the end of `contacts` as needed.
+
+        At least one contact is kept. A ticket with a single contact always fits in 1,000 characters.
         """
         text, kept = self.text(), self.contacts
         while len(text) > size and len(kept) > 1:
@@ -116,7 +125,7 @@ class Ticket:
     def parse(cls, text: str) -> Ticket:
         """Parse a pasted ticket, ignoring whitespace, case and quotes.
 
-        Raises BadTicket with a one-line explanation if the ticket is invalid. The message contains no part of it.
+        Raises BadTicket with a one-line explanation if the ticket is invalid. The message never quotes the ticket.
         """
         letters = "".join(text.translate(IGNORED_CHARACTERS).split()).lower()
         if len(letters) > TEXT_SIZE_MAX:
@@ -166,8 +175,9 @@ def _checksum(data: bytes) -> bytes:
 
 
 def _unpack_untrusted(raw: bytes, is_exact: bool) -> Ticket:
-    """Decode a ticket. Raises BadTicket for errors that have a specific explanation, and MalformedBytes
-    otherwise.
+    """Decode the binary form of a ticket.
+
+    Raises BadTicket if there is a specific explanation for the user, and MalformedBytes for any other error.
     """
     if len(raw) < 3 or len(raw) < int.from_bytes(raw[1:3], "little"):
         raise BadTicket("this ticket is cut off; copy the whole ticket again")

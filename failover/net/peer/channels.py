@@ -19,13 +19,16 @@ from failover.net.peer.traffic import Traffic, loss
 
 CHANNELS_MAX = 4
 PROVISIONAL_MAX = 4
-"""The most unconfirmed channels per peer: as many initiations as fit into a long round trip."""
+"""The most channels per peer whose handshake the peer has not confirmed yet.
+
+Each retry of a handshake creates such a channel, and this covers the retries during one slow round trip.
+"""
 RESPONDER_REKEYS_LATER_S = 20.0
 INFINITE = float("inf")
 
 
 class Channels:
-    """The channels of one peer.
+    """The encrypted channels to one peer, each of which holds the keys from one handshake.
 
     Each open channel is registered in the context, so that its DATA datagrams are passed to `on_data`.
     """
@@ -42,10 +45,10 @@ class Channels:
         self.provisional: list[Channel] = []
         self.sending: Channel | None = None
         self._ended = Traffic()
-        """The traffic of channels that have expired, and the count of all handshakes."""
+        """The traffic totals of the channels that have expired, and the number of handshakes completed so far."""
 
     def add_provisional(self, channel: Channel) -> None:
-        """Add a channel that the peer initiated, evicting the oldest one if there are too many."""
+        """Add an unconfirmed channel from a handshake that the peer started, evicting the oldest if necessary."""
         while len(self.provisional) >= PROVISIONAL_MAX:
             self._drop_provisional(self.provisional[0])
         self.provisional.append(channel)
@@ -53,13 +56,16 @@ class Channels:
         self._context.provisional_count += 1
 
     def confirm(self, channel: Channel) -> None:
-        """Mark a provisional channel as confirmed by valid DATA. The caller must then `adopt` it."""
+        """Mark a channel as confirmed, because valid DATA has arrived on it. The caller must then call `adopt`."""
         self.provisional.remove(channel)
         self._context.provisional_count -= 1
         channel.confirmed = True
 
     def adopt(self, channel: Channel, now: float) -> bool:
-        """Add a confirmed channel. If the peer has restarted, drop the older channels and return True."""
+        """Add a confirmed channel, and return whether it comes from a new process of the peer.
+
+        If it does, the channels of the peer's earlier processes are dropped.
+        """
         is_new_process = channel.peer_incarnation > max(
             (each.peer_incarnation for each in self.confirmed), default=0
         )
@@ -69,8 +75,9 @@ class Channels:
             for each in [each for each in self.provisional if each.peer_incarnation < channel.peer_incarnation]:
                 self._drop_provisional(each)
         if not channel.initiated:
-            # Drop only what this handshake supersedes. If both sides initiated at once and each dropped the
-            # other's provisional channel, each would send on a channel that the other has closed.
+            # Drop only the unconfirmed channels that are no newer than this one. If both sides started a handshake
+            # at once and each dropped the other's unconfirmed channel, each would send on a channel that the other
+            # has closed.
             for each in [each for each in self.provisional if each.created <= channel.created]:
                 self._drop_provisional(each)
         while len(self.confirmed) >= CHANNELS_MAX:
@@ -82,7 +89,7 @@ class Channels:
         return is_new_process
 
     def choose(self, now: float) -> None:
-        """Choose the sending channel. The others are retired, but keep receiving for a while."""
+        """Choose the channel to send on. The other channels keep receiving for `retired_s`, and then expire."""
         timings = self._context.timings
         best: Channel | None = None
         for channel in self.confirmed:
@@ -103,9 +110,10 @@ class Channels:
         )
 
     def keep_receiving(self, channel: Channel, now: float) -> bool:
-        """Return whether a channel may still receive.
+        """Return whether datagrams that arrive on a channel may still be accepted.
 
-        Traffic extends the life of a retired channel, because the peer may have chosen it for sending.
+        If the channel has been replaced, this also postpones its expiry, because the peer may still be sending on
+        it.
         """
         timings = self._context.timings
         if now >= channel.retire_at or now >= channel.created + timings.channel_age_max_s:
@@ -115,7 +123,10 @@ class Channels:
         return True
 
     def rekey_at(self) -> float:
-        """Return when the sending channel is due for a rekey. The side that initiated it goes first."""
+        """Return when the channel used for sending is due to be replaced by a new handshake (a rekey).
+
+        The side that initiated the channel rekeys first. The other side waits `RESPONDER_REKEYS_LATER_S` longer.
+        """
         channel = self.sending
         if channel is None:
             return INFINITE
@@ -165,7 +176,7 @@ class Channels:
 
     @property
     def is_empty(self) -> bool:
-        """Whether the peer has neither confirmed nor provisional channels."""
+        """Whether there are no channels to the peer, not even unconfirmed ones."""
         return not self.confirmed and not self.provisional
 
     def close(self) -> None:
@@ -189,7 +200,11 @@ class Channels:
 
 
 def prefer(first: Channel, second: Channel, *, own: MemberId, peer: MemberId, apart_s: float) -> Channel:
-    """Choose the newer channel or, after simultaneous handshakes, the one that the smaller key initiated."""
+    """Return which of two channels to send on, by a rule that gives the same result on both sides.
+
+    The newer channel wins. If both sides started a handshake within `apart_s` of each other, the channel initiated
+    by the member with the smaller public key wins.
+    """
     apart = abs(first.created - second.created) > apart_s
     if apart or first.initiated == second.initiated:
         return second if second.created >= first.created else first

@@ -24,7 +24,7 @@ from failover.net.transfers.receiver import Budget
 
 OBSERVED_ADVERTISED_MAX = 3
 INBOX_MAX = 4096
-"""The most messages, from all peers together, that may wait for the main loop."""
+"""The most received messages, from all peers together, that may be queued for the main loop."""
 
 DatagramHandler = Callable[[bytes, AnyAddress, float], None]
 """Called with a datagram, its source and the current time."""
@@ -35,18 +35,25 @@ class PeerRole(Enum):
 
     MEMBER = "member"
     GUEST = "guest"
-    """The peer is a joiner that holds one of our open invites. Only its JOIN frames are accepted."""
+    """The peer is a joiner that holds one of the cluster's open invites. Only JOIN frames are accepted from it."""
     CONTACT = "contact"
-    """This member is a joiner, and is joining the cluster through the peer."""
+    """The peer is the member through which this process is joining the cluster."""
     DEPARTED = "departed"
-    """The peer was removed. Only its MESSAGE frames are accepted, so that it can ask about its removal."""
+    """The peer has been removed from the cluster.
+
+    Only MESSAGE frames are accepted from it, which lets it find out that it was removed.
+    """
     FORMER = "former"
-    """The peer belonged to the previous generation and has not joined this one. Only JOIN frames are accepted."""
+    """The peer was a member before a forced recovery started a new generation of the cluster, and has not
+    rejoined.
+
+    Only JOIN frames are accepted from it.
+    """
 
 
 @mutable
 class NetContext:
-    """Shared by one `Peers` object and all of its components."""
+    """The identity, callbacks, lookup tables and inboxes that a `Peers` object shares with its components."""
 
     private_key: bytes = field(repr=False)
     member: MemberId
@@ -70,19 +77,26 @@ class NetContext:
     """Called when a peer reports a public address for this member that was not known before."""
     generation: Generation = NO_GENERATION
     note_key: Callable[[int, bytes], None] | None = None
-    """Called with the receiver index and the key of each direction of a new channel, for the key log."""
+    """Writes a key to the key log. It is called with (receiver index, key) for each direction of a new channel."""
     copy_detector: CopyDetector = field(init=False)
     relayer: Relayer = field(init=False)
     observed: dict[MemberId, Address] = field(default_factory=dict)
-    """The address at which each peer sees this member. Behind a NAT, this is the public address."""
+    """This member's address as observed by each peer. If this member is behind a NAT, that is its public
+    address.
+    """
     channels: dict[int, DatagramHandler] = field(default_factory=dict)
     """The handler of DATA datagrams for each open channel, by receiver index."""
     attempts: dict[int, DatagramHandler] = field(default_factory=dict)
-    """The handler of RESPONSE and COOKIE datagrams for each initiation in flight, by receiver index."""
+    """The handler of replies (RESPONSE and COOKIE datagrams) for each handshake attempt in flight, by receiver
+    index.
+    """
     provisional_count: int = 0
     attempt_number: int = 0
     deadline: float | None = None
-    """Caches the earliest deadline of all peers. A peer clears it when its deadline changes or it closes."""
+    """The earliest deadline of all peers, or None if it must be recomputed.
+
+    A `Peer` resets this to None when its own deadline changes or when it is closed.
+    """
     counters: Counter[str] = field(default_factory=Counter)
     unreliable: UnreliableRate = field(init=False)
     unreadable_log: RateLimitedLog = field(default_factory=RateLimitedLog)
@@ -94,11 +108,13 @@ class NetContext:
     snapshots_done: list[tuple[MemberId, bool]] = field(default_factory=list)
     restarted: list[MemberId] = field(default_factory=list)
     claimed: TokenBucket | None = None
-    """Limits the initiations that all peers together send to unverified addresses."""
+    """The rate limit, shared by all peers, on handshake initiations that this member sends to unverified
+    addresses.
+    """
     responses: TokenBucket = field(default_factory=lambda: TokenBucket(RATE_ALL, BURST_ALL, 0.0))
-    """Limits how many RESPONSE datagrams are decrypted, because each one costs several key exchanges."""
+    """The rate limit on decrypting RESPONSE datagrams, each of which costs several Diffie-Hellman operations."""
     rolled_back: set[MemberId] = field(default_factory=set)
-    """Peers whose storage is a copy or an old backup. They must join again."""
+    """The peers that were found to run from a copy or an old backup of their storage. They must join again."""
 
     def __post_init__(self) -> None:
         self.unreliable = UnreliableRate(self.counters)
@@ -112,7 +128,7 @@ class NetContext:
             self.transmit(datagram, address)
 
     def candidates(self) -> tuple[Address, ...]:
-        """Return the addresses to advertise for this member: those that peers observed, then the local ones."""
+        """Return the addresses to advertise for this member: those that peers observed, then its local ones."""
         seen = dict.fromkeys(self.observed.values())
         public = [address for address in seen if address not in self.addresses]
         return (*public[:OBSERVED_ADVERTISED_MAX], *self.addresses)[:ADDRESSES_MAX]
@@ -124,7 +140,7 @@ class NetContext:
             self.note_key(theirs, send)
 
     def new_index(self) -> int:
-        """Return a random 32-bit receiver index that no channel or initiation is using."""
+        """Return an unused, random 32-bit receiver index, the number that identifies a channel in datagrams."""
         while True:
             index = int.from_bytes(self.entropy(4), "little")
             if index not in self.channels and index not in self.attempts:

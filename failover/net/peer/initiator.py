@@ -17,32 +17,48 @@ from failover.net.peer.paths import Paths
 from failover.net.rate_limit import TokenBucket
 
 ATTEMPTS_MAX = 4
-"""How many initiations to one peer may still be answered. A round trip can take longer than the first retries."""
+"""How many recent handshake attempts to one peer are kept, so that a late reply is still accepted.
+
+Several are needed because the first retries can be sent before one round trip has passed.
+"""
 TARGETS_MAX = 6
 HURRIED_S = 1.0
-"""The backoff after an initiation that `hurry` sent ahead of schedule."""
+"""The delay before the next handshake retry, in seconds, after `hurry` has sent an attempt ahead of schedule."""
 CLAIMED_PER_S, CLAIMED_BURST = 1.0, 24.0
-"""The rate limit on initiations to unverified addresses. Each has 1,152 bytes, and may be going to a victim."""
+"""The rate limit on handshake initiations to one peer's unverified addresses.
+
+Each initiation is 1,152 bytes long, and a malicious peer could advertise a victim's address to have it flooded.
+"""
 ALL_CLAIMED_PER_S, ALL_CLAIMED_BURST = 16.0, 256.0
-"""The same limit for all peers together, because an attacker could give many fake members the same address."""
+"""The rate limit on handshake initiations to the unverified addresses of all peers together.
+
+A per-peer limit is not enough, because an attacker could give many fake members the same victim's address.
+"""
 INFINITE = float("inf")
 
 
 @immutable
 class _Attempt:
-    """An initiation in flight."""
+    """The state of one handshake attempt whose INITIATION has been sent but not answered yet."""
 
     initiator: noise.Initiator
     psk: bytes
     mac1_key: bytes
-    """Verifies the RESPONSE. It is derived from our static key and the entry key of the initiation."""
+    """The key that verifies the first MAC (mac1) of the RESPONSE.
+
+    It is derived from this member's public key and the shared `entry_key` that the INITIATION used.
+    """
     datagram: bytes
-    """The INITIATION without mac2, kept so that it can be resent with a cookie."""
+    """The INITIATION as first built, without a cookie MAC (mac2). It is kept so that it can be resent with a
+    cookie.
+    """
     cookie_key: bytes
-    """Decrypts a COOKIE that answers the initiation."""
+    """The key that decrypts a COOKIE datagram sent in reply to this attempt."""
     targets: frozenset[AnyAddress]
     uncookied: set[AnyAddress]
-    """The targets that have not sent a COOKIE yet. Only one is accepted from each."""
+    """The destination addresses that have not replied with a COOKIE yet. Only one COOKIE is accepted per
+    address.
+    """
 
 
 class HandshakeInitiator:
@@ -81,11 +97,14 @@ class HandshakeInitiator:
         self._claimed: TokenBucket | None = None
         self._tries = 0
         self.wanted_at = -INFINITE
-        """When there was last something to send to the peer. The backoff has a lower cap for a while after."""
+        """The last time that there was something to send to the peer.
+
+        For `wanted_s` after that time, the handshake backoff has a lower cap, so retries are more frequent.
+        """
         self.deadline = INFINITE
-        """When the next initiation is due. It is infinite if no handshake is in progress."""
+        """When the next handshake attempt is due, or infinity if no handshake is in progress."""
         self.invite: tuple[bytes, bytes] | None = None
-        """The ID and the secret of the invite, if this member is the guest."""
+        """The ID and the secret of the invite if this side is a joiner, or else None."""
 
     @property
     def is_running(self) -> bool:
@@ -94,7 +113,7 @@ class HandshakeInitiator:
 
     @property
     def is_retrying(self) -> bool:
-        """Whether at least one initiation has timed out."""
+        """Whether the handshake in progress has been retried at least once because no reply arrived."""
         return self._tries >= 2
 
     def start(self, now: float) -> None:
@@ -105,7 +124,7 @@ class HandshakeInitiator:
             self._initiate(now)
 
     def tick(self, now: float) -> None:
-        """Send the next initiation if it is due."""
+        """Retry the handshake if the backoff delay has passed."""
         if now >= self.deadline:
             self._initiate(now)
 
@@ -131,7 +150,8 @@ class HandshakeInitiator:
         if targets:
             try:
                 datagram = self._new_attempt(targets)
-            except MalformedBytes:  # A host running an older version admitted a member with an invalid key.
+            # Only a host that runs an older version admits a member with such an invalid key.
+            except MalformedBytes:
                 context.counters["peer: unusable key"] += 1
                 self.deadline = INFINITE
                 return
@@ -146,11 +166,16 @@ class HandshakeInitiator:
         self._wake_at(self.deadline)
 
     def _targets(self, now: float) -> list[AnyAddress]:
-        """Return the destinations of the next initiation. Addresses from our own ticket are not filtered."""
+        """Return the addresses and relays to send the next handshake attempt to.
+
+        Unsafe addresses are filtered out, except when this side is a joiner and has taken the addresses from its
+        ticket.
+        """
         paths, addresses = self._paths, self._paths.addresses
         claimed = addresses.candidates(self._context.addresses) if self.invite is None else list(addresses.known)
         active = () if paths.active is None else (paths.active,)
-        # Rotate the list, so that every address is tried even if the limits do not allow all of them at once.
+        # Rotate the list on each retry, so that every address is eventually tried even if the limits allow only a
+        # few per attempt.
         first = self._tries % len(claimed) if claimed else 0
         direct = list(dict.fromkeys((*active, *claimed[first:], *claimed[:first])))[:TARGETS_MAX]
         direct = [address for address in direct if self._may_try(address, address in claimed, now)]
@@ -158,7 +183,10 @@ class HandshakeInitiator:
         return list(dict.fromkeys((*direct, *relays)))
 
     def _may_try(self, address: AnyAddress, is_claimed: bool, now: float) -> bool:
-        """Apply the rate limits. Relays, validated addresses and those from our own ticket are exempt."""
+        """Return whether the rate limits allow a handshake attempt to `address`, and charge them if so.
+
+        Relays, validated addresses and the addresses in a joiner's ticket are exempt.
+        """
         path = self._paths.known.get(address)
         if isinstance(address, RelayedAddress) or (path is not None and path.was_validated):
             return True
@@ -172,7 +200,10 @@ class HandshakeInitiator:
         return self._claimed.take(now) and context.claimed.take(now)
 
     def _new_attempt(self, targets: list[AnyAddress]) -> bytes:
-        """Build and register an initiation. Retries cycle through the secrets, as the peer may lack the newest."""
+        """Build an INITIATION datagram, and register a handler for the replies to it.
+
+        Retries cycle through the versions of the cluster's secrets, because the peer may not have the newest one.
+        """
         context = self._context
         secrets = context.secrets[self._tries % len(context.secrets)]
         context.attempt_number += 1
@@ -216,7 +247,7 @@ class HandshakeInitiator:
         return datagram
 
     def _on_reply(self, attempt: _Attempt, datagram: bytes, source: AnyAddress, now: float) -> None:
-        """Handle a COOKIE or a RESPONSE. The cheap checks of a RESPONSE come before the key exchange."""
+        """Handle a COOKIE or a RESPONSE. A RESPONSE must pass the cheap checks before the costly key exchange."""
         counters = self._context.counters
         if datagram[0] == cookies.TYPE_COOKIE:
             self._on_cookie(attempt, datagram, source, now)
@@ -281,6 +312,7 @@ class HandshakeInitiator:
         context.note_keys(
             ours=local_index, receive=keys.responder_sends, theirs=sender_index, send=keys.initiator_sends
         )
-        # If the initiation went to several addresses, the peer could have forged any of them as its source.
+        # A RESPONSE validates its source address only if the initiation was sent to that address alone. If it was
+        # sent to several, the peer could receive it at one and spoof another as the source.
         is_proved = attempt.targets == {source}
         self._on_channel(channel, source, now, len(datagram), is_proved)

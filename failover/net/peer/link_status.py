@@ -18,8 +18,9 @@ class LinkStatus:
     address: str
     """The other member's current address, or "" if there is no path or the path is relayed."""
     path: str
-    """The kind of path: `lan`, `direct` (over the internet), `relayed` (through a third member), or "" for
-    none.
+    """The kind of network path: `lan`, `direct` (over the internet) or `relayed` (through a third member).
+
+    It is "" if there is no path.
     """
     path_s: float | None
     """How long the current path has been in use, in seconds, or None without a path."""
@@ -32,8 +33,9 @@ class LinkStatus:
     round_trip_deviation_ms: float
     """The jitter: the mean deviation of RTT samples from the smoothed RTT, in milliseconds."""
     loss: float | None
-    """The packet loss, 0 to 1, over the other member's last thousand or so datagrams. None with too few
-    samples.
+    """The fraction of the other member's last thousand or so datagrams that were lost, from 0 to 1.
+
+    It is None if too few datagrams have been sent to tell.
     """
     datagrams_out: int
     """The number of encrypted datagrams sent to the other member."""
@@ -44,13 +46,14 @@ class LinkStatus:
     bytes_in: int
     """The total size of the datagrams received, in bytes."""
     handshakes: int
-    """The number of completed handshakes: the first, a rekey every two minutes, and one after 2 s without a
-    reply.
+    """The number of completed handshakes.
+
+    There is one to connect, one every two minutes to change keys, and one whenever a reply takes more than 2 s.
     """
     transfers_out: int
-    """The number of transfers (large messages and snapshots) in progress to the other member."""
+    """The number of large messages and snapshots that are currently being sent to the other member."""
     transfers_in: int
-    """The number of transfers in progress from the other member."""
+    """The number of large messages and snapshots that are currently being received from the other member."""
 
 
 def link_status(peer: Peer, now: float) -> LinkStatus:

@@ -6,9 +6,12 @@ from failover.net.addresses import AnyAddress, RelayedAddress
 from failover.net.transfers.congestion import RoundTripTime
 
 AMPLIFICATION_FACTOR = 3
-"""The anti-amplification limit: bytes sent to an unvalidated address, per byte received (RFC 9000, 8.1)."""
+"""How many bytes may be sent to an unvalidated address for each byte received from it.
+
+This is QUIC's anti-amplification limit (RFC 9000, section 8.1).
+"""
 VALID_S = 60.0
-"""How long a path validation lasts. Within this time, the path can be used without another PING."""
+"""How long a path stays validated, in seconds. Within this time, it can be used without another PING."""
 INFINITE = float("inf")
 
 
@@ -24,7 +27,9 @@ class Path:
         """When the path was last validated, by a PONG or a handshake reply from its address."""
         self.round_trip = RoundTripTime()
         self.received = self.sent = 0
-        """The byte counts for the anti-amplification limit, which applies while the path is not validated."""
+        """The bytes received and sent on this path. Until the path is validated, they limit how much more may be
+        sent.
+        """
 
     @property
     def is_relayed(self) -> bool:

@@ -29,27 +29,41 @@ PATHS_MAX = 4
 CANDIDATES_MAX = 8
 PINGS_MAX = 32
 PING_LIFE_S = 10.0
-"""A PONG that takes longer was delayed by a sleeping computer, and is not a measurement of the path."""
+"""A PONG that arrives more than this many seconds after its PING is ignored.
+
+Such a delay means that a computer was asleep, and says nothing about the path.
+"""
 PING_BACK_S = 1.0
-"""A PING is answered with a PONG, and also with a PING if our last one is at least this old."""
+"""When a PING arrives, this member also sends a PING of its own if it has not sent one for this many seconds."""
 REVALIDATE_S = 0.2
 """The interval between PINGs on an active path that has not been validated yet."""
 SUSPECT_MIN_S = 0.05
-"""A path is suspect once a reply takes longer than usual, and longer than this."""
-ASSURED_LEADING_S, ASSURED_FOLLOWING_S = 0.5, 1.5
-"""After a PONG has cleared a doubt about the active path, new doubts are ignored for this long.
+"""The minimum wait, in seconds, before a missing reply makes the active path suspect (possibly broken).
 
-The two values break a tie when two paths work and each side prefers a different one. The side with the smaller key
-revalidates its path in time and keeps it. The other side sees its own path go silent, and follows.
+On a path where replies usually take longer, the wait is longer too.
+"""
+ASSURED_LEADING_S, ASSURED_FOLLOWING_S = 0.5, 1.5
+"""How long, in seconds, the active path is trusted after a PONG has confirmed it.
+
+During that time, datagrams that the peer sends over other paths do not trigger another check. The first value
+applies to the member with the smaller public key, and the second to the other member. The difference breaks the
+tie when two paths work and each side prefers a different one: the first member revalidates its path in time and
+keeps it, while the second sees its own path go silent and switches.
 """
 DOUBTED_AGAIN_S = 5.0
-"""A doubt that recurs within this time only revalidates the active path, and does not start a search."""
+"""If the peer uses another path again within this many seconds of the last check, only the active path is pinged.
+
+After a longer interval, all of the peer's candidate addresses are probed as well.
+"""
 REPLY_TIME_MAX_S = 1.0
-"""Samples of the reply time are capped, because either computer may have slept in between."""
+"""The cap on a measured reply time, in seconds. A longer one may only mean that either computer was asleep."""
 SWITCH_BACK_DELAY_S = 2.0
 """A path that was just abandoned is not chosen again for this long, unless its replacement fails."""
 PROBE_ROUNDS_S = (0.0, 0.1, 0.2, 0.4, 0.8)
-"""The schedule of a search. It has several rounds because hole punching works only once both sides have sent."""
+"""When each round of PINGs is sent during a search for a path, in seconds from the start of the search.
+
+Several rounds are needed because NAT hole punching succeeds only after both sides have sent a datagram.
+"""
 SEARCH_INTERVAL_S = 30.0
 """The interval between searches for a direct path while the active one is relayed."""
 PROBES_PER_S, PROBES_BURST = 10.0, 12.0
@@ -66,19 +80,22 @@ class PeerAddresses:
     """The addresses that the peer itself advertises."""
 
     def candidates(self, own: tuple[Address, ...]) -> list[Address]:
-        """Return the addresses that a member with the addresses `own` may safely probe, claimed ones first."""
+        """Return the peer's addresses that are safe to probe, starting with those that the peer advertises.
+
+        `own` holds this member's addresses, which determine what is safe (see `is_safe_target`).
+        """
         unique = dict.fromkeys((*self.claimed, *self.known))
         return [address for address in unique if is_safe_target(address, own)][:CANDIDATES_MAX]
 
 
 class Paths:
-    """The paths to one peer.
+    """Tracks the network paths to one peer, and chooses the active path, over which datagrams are sent.
 
     Args:
         context: The state that all peers share.
         member: The peer's ID.
         channels: The peer's channels, which encrypt the PINGs.
-        addresses: The addresses that a search probes.
+        addresses: The addresses to probe when searching for a path.
         relay_routes: Returns the relayed routes to the peer at a given time.
         on_switch: Called when another path becomes the active one.
         wake_at: Requests a call of `tick` no later than the given time.
@@ -107,22 +124,33 @@ class Paths:
         self.known: dict[AnyAddress, Path] = {}
         """All tracked paths, including the active one, ordered from least to most recently used."""
         self.switches = 0
-        """How many times another path has taken over."""
+        """How many times the connection has switched from one path to another."""
         self.deadline = INFINITE
         """When `tick` must send the next round of probes."""
         self._unvalidated: Path | None = None
-        """The active path, until it is validated. The last datagram of a handshake may have a forged source."""
+        """The active path if it has not been validated yet, or else None.
+
+        A path that was learned from a handshake needs validation, because the source address may have been forged.
+        """
         self._pings: dict[int, tuple[float, AnyAddress]] = {}
         """The send time and the destination of each unanswered PING, by token."""
         self._pinged_at = self._active_heard_at = self._assured_until = -INFINITE
         self._unanswered_since = self._suspect_at = INFINITE
         self._reply_time = RoundTripTime()
-        """The time from the first unanswered datagram on the active path to the next one received on it."""
+        """An estimate of how long the peer usually takes to reply on the active path.
+
+        Each sample is the time from the first unanswered datagram sent on that path to the next datagram received
+        on it.
+        """
         self._doubted_since = INFINITE
-        """When the peer began to use other paths, which suggests that it no longer receives on the active one.
-        A PONG on the active path clears the doubt."""
+        """When the peer began to send over other paths, which suggests that the active path is broken.
+
+        A PONG on the active path resets this to infinity.
+        """
         self._searched_for = -INFINITE
-        """The value of `_unanswered_since` at the last search, so that each outage starts only one."""
+        """The start time of the last outage that triggered a search for paths, so that no outage triggers two
+        searches.
+        """
         self._previous: AnyAddress | None = None
         self._probe_rounds: list[float] = []
         self._probe_limit: TokenBucket | None = None
@@ -145,9 +173,10 @@ class Paths:
     # Sending.
 
     def send(self, datagram: bytes, now: float, is_critical: bool, is_relaying: bool) -> None:
-        """Send a datagram over the active path or, while that is suspect, over another path that works.
+        """Send a datagram over the active path or, if replies on it are overdue, over another path that works.
 
-        A critical datagram is sent over both. A datagram that carries a RELAY frame is never relayed itself.
+        While replies are overdue, a critical datagram is sent over both paths. A datagram that carries a RELAY
+        frame is never relayed itself.
         """
         active = self.active
         assert active is not None
@@ -194,7 +223,7 @@ class Paths:
         return next((path for path in others if path.is_valid(now)), others[0] if others else None)
 
     def ping(self, now: float, address: AnyAddress | None = None, channel: Channel | None = None) -> None:
-        """Send a PING, by default over the active path and the sending channel."""
+        """Send a PING. `address` defaults to the active path, and `channel` to the channel used for sending."""
         channel, target = channel or self._channels.sending, address or self.active
         if channel is None or target is None:
             return
@@ -205,13 +234,14 @@ class Paths:
         while len(self._pings) > PINGS_MAX:
             del self._pings[next(iter(self._pings))]
         datagram = channel.seal(frames.ping(token))
-        if self._charge(target, len(datagram), now):  # If it is blocked, the peer will start another handshake.
+        if self._charge(target, len(datagram), now):  # If the PING is blocked, the peer will retry the handshake.
             self._context.send(datagram, target, now)
 
     def _charge(self, address: AnyAddress, size: int, now: float) -> bool:
         """Count a PING or PONG against the anti-amplification limit, and return whether it may be sent.
 
-        The limit blocks these two frames only on an unvalidated active path. Elsewhere, hole punching needs them.
+        The limit blocks these frames only on an active path that is not validated yet. On other paths they are
+        always allowed, because NAT hole punching depends on them.
         """
         if self._unvalidated is not None and self._unvalidated.address == address:
             return self._unvalidated.try_charge(size, now)
@@ -257,8 +287,9 @@ class Paths:
         datagram = channel.seal(frames.pong(token, None if isinstance(source, RelayedAddress) else source))
         if self._charge(source, len(datagram), now):
             self._context.send(datagram, source, now)
-        # The peer may have sent its PING because our public address changed. Its PONG would report the new one.
-        # The interval grows with the round-trip time, or two peers on a slow path would ping each other forever.
+        # Send a PING in return. The peer may have pinged because this member's public address changed, and its
+        # PONG would then report the new address. The minimum interval grows with the round-trip time. Otherwise,
+        # two peers on a slow path would ping each other forever.
         interval_s = max(PING_BACK_S, 2 * (self.round_trip_s or 0.0))
         if source == self.active and now - self._pinged_at >= interval_s:
             self.ping(now)
@@ -268,7 +299,10 @@ class Paths:
         return token in self._pings
 
     def on_pong(self, frame: frames.Pong, source: AnyAddress, now: float) -> float | None:
-        """Validate the path that a PONG arrived on. Return the round-trip time if it is the active path."""
+        """Mark the path that a PONG arrived on as validated.
+
+        Return the measured round-trip time if that path is the active one, or else None.
+        """
         sent_at, address = self._pings.pop(frame.token, (0.0, None))
         if address is None:
             self._context.counters["pong: unknown"] += 1
@@ -293,14 +327,14 @@ class Paths:
         return None
 
     def on_addresses(self, claimed: tuple[Address, ...], now: float) -> None:
-        """Store the addresses that the peer advertises, and search if any is new or there is no direct path."""
+        """Store the addresses that the peer advertises, and probe them if any is new or no direct path exists."""
         is_new = not set(claimed) <= {*self.addresses.claimed, *self.addresses.known}
         self.addresses.claimed = claimed
         if is_new or not self.is_direct:
             self.start_search(now)
 
     def _doubt(self, now: float) -> None:
-        """Check the active path, because the peer has sent over another one."""
+        """Check whether the active path still works, because the peer has sent a datagram over another path."""
         if self._doubted_since != INFINITE or now < self._assured_until:
             return
         self._doubted_since = now
@@ -349,7 +383,9 @@ class Paths:
     # Choosing the active path.
 
     def _consider(self, path: Path, now: float) -> None:
-        """Switch to a validated path if the active one is silent, unvalidated or clearly worse."""
+        """Make the validated `path` active if the currently active path is silent, unvalidated or clearly
+        worse.
+        """
         active = self.known.get(self.active) if self.active is not None else None
         was_just_left = path.address == self._previous and now - self.active_since < SWITCH_BACK_DELAY_S
         if (
@@ -362,7 +398,11 @@ class Paths:
             self.switches += 1
 
     def _is_silent(self, now: float) -> bool:
-        """Return whether the active path has delivered nothing, or has been in doubt, for too long."""
+        """Return whether the active path appears to be broken.
+
+        That is the case if, for `path_silence_s`, nothing has arrived on it, or the peer has been using other
+        paths and no PONG has confirmed this one.
+        """
         since = min(self._active_heard_at, self._doubted_since)
         return now - since >= self._context.timings.path_silence_s
 
@@ -427,7 +467,11 @@ class Paths:
 
 
 def _is_better(path: Path, active: Path) -> bool:
-    """A direct path beats a relayed one. Otherwise, the round-trip time must be clearly less than half."""
+    """Return whether `path` is enough of an improvement to replace the `active` path.
+
+    A direct path beats a relayed one. Between paths of the same kind, `path` must have clearly less than half the
+    round-trip time.
+    """
     if path.is_relayed != active.is_relayed:
         return active.is_relayed
     new_s, active_s = path.round_trip.smoothed_s, active.round_trip.smoothed_s

@@ -1,4 +1,4 @@
-"""The connection to one member, guest or contact: sends messages to it and dispatches the frames that it sends."""
+"""The connection to one member or joiner: sends messages to that peer and dispatches the frames from it."""
 
 from __future__ import annotations
 
@@ -25,11 +25,14 @@ from failover.net.transfers.receiver import Receiver
 from failover.net.transfers.sender import Sender
 
 QUEUE_MAX = 16
-"""How many small messages may wait for a channel. The oldest are dropped first."""
+"""How many small messages may be queued until a handshake completes. The oldest are dropped first."""
 RECENT_ROUND_TRIPS = 4
-"""Keepalives take about half a minute to collect this many samples."""
+"""How many recent round-trip times are kept. Keepalive PINGs alone supply this many in about half a minute."""
 ADDRESS_REPORTS_PER_S, ADDRESS_REPORTS_BURST = 1 / 30, 4.0
-"""How often a peer may report a new public address for this member. All other peers then probe that address."""
+"""The rate limit on a peer's reports that this member has a new public address.
+
+The limit is needed because each report makes all other peers probe the reported address.
+"""
 INFINITE = float("inf")
 
 # Looking up an enum member through its class is slow in Python 3.11, and these are needed for every datagram.
@@ -39,7 +42,7 @@ _BATCH_FRAMES = frozenset({frames.Open, frames.Chunk, frames.Ack})
 
 
 class Peer:
-    """Combines the channels, paths, handshakes and transfers of one peer, and keeps the connection alive."""
+    """Manages the connection to one peer: its handshakes, encrypted channels, paths, transfers and keepalives."""
 
     def __init__(
         self, context: NetContext, member: MemberId, role: PeerRole, known_addresses: tuple[Address, ...]
@@ -48,16 +51,23 @@ class Peer:
         self.member = member
         self.role = role
         self.is_foreign = False
-        """Whether the peer is in another generation. If so, only JOIN frames are accepted, whatever its role."""
+        """Whether the peer is in another generation, that is, on another branch of the cluster's history.
+
+        If so, only JOIN frames are accepted from the peer, whatever its role.
+        """
         self.name = ""
         self.replay_filter = HandshakeReplayFilter(context.copy_detector.of(member))
         self.asked_at = INFINITE
-        """When a guest last asked to join."""
+        """When the peer last asked to join. A joiner that stops asking is dropped."""
         self.invites: set[bytes] = set()
-        """The invites whose secret a guest has proved that it holds."""
+        """The IDs of the invites for which the peer, a joiner, has proved that it knows the secret."""
         self.last_heard: float | None = None
         self.deadline = INFINITE
-        """When `tick` is due. Only `_wake_at` and `_reset_deadline` assign it, because the context caches it."""
+        """The time at which `tick` must next be called.
+
+        Only `_wake_at` and `_reset_deadline` may assign it, because they also invalidate the cached
+        `NetContext.deadline`.
+        """
         self.round_trip = RoundTripTime()
         self.recent_round_trips_s: deque[float] = deque(maxlen=RECENT_ROUND_TRIPS)
         self._queue: deque[bytes] = deque(maxlen=QUEUE_MAX)
@@ -95,7 +105,7 @@ class Peer:
 
     @property
     def is_connected(self) -> bool:
-        """Whether there is a channel and the peer is still responsive on it."""
+        """Whether an encrypted channel to the peer exists and the peer is still responding."""
         is_unresponsive = self.initiator.is_retrying and self._unanswered_since != INFINITE
         return self.channels.sending is not None and not is_unresponsive
 
@@ -106,7 +116,7 @@ class Peer:
 
     @property
     def _exchanges_messages(self) -> bool:
-        """Whether messages travel in MESSAGE frames. If not, they travel in JOIN frames."""
+        """Whether this peer's messages travel in MESSAGE frames, as a member's do, rather than in JOIN frames."""
         return self.role in (PeerRole.MEMBER, PeerRole.DEPARTED) and not self.is_foreign
 
     # Sending.
@@ -114,7 +124,8 @@ class Peer:
     def emit(self, content: bytes, now: float, *, is_critical: bool = False, is_relaying: bool = False) -> bool:
         """Encrypt frames and send them as one datagram. Return False if there is no channel or no path.
 
-        A critical datagram is sent over two paths while the active one is suspect.
+        If `is_critical` is true and replies on the active path are overdue, the datagram is also sent over a
+        second path.
         """
         channel, paths = self.channels.sending, self.paths
         if channel is None or paths.active is None:
@@ -130,14 +141,21 @@ class Peer:
         return True
 
     def _expect_reply(self, now: float) -> None:
-        """Schedule a PING, and later a new handshake, in case nothing arrives. Guests reconnect by themselves."""
+        """Schedule a PING, and later a new handshake, in case the peer does not reply.
+
+        Nothing is scheduled if the peer is a joiner, because joiners reconnect by themselves.
+        """
         if self._unanswered_since == INFINITE and self.role is not _GUEST:
             self._unanswered_since = now
             self._probe_at = now + self._probe_every_s
             self._wake_at(self._probe_at)
 
     def send_encoded(self, encoded: bytes, now: float) -> None:
-        """Send a message in one datagram or as a batch transfer. Without a channel, a small message is queued."""
+        """Send an encoded message in one datagram, or in chunks if it is too large for one.
+
+        If there is no channel to the peer yet, a handshake is started, and a small message is queued until it
+        completes.
+        """
         if self.is_foreign:
             self.context.counters["send: to another generation"] += 1
             return
@@ -168,7 +186,10 @@ class Peer:
                 self.context.counters["send: no channel"] += 1
 
     def send_join(self, encoded: bytes, now: float) -> None:
-        """Send a message between a guest and its contact, in either direction. It is queued without a channel."""
+        """Send a message in a JOIN frame, either from a joiner to a member or from a member to a joiner.
+
+        If there is no channel to the peer yet, the message is queued.
+        """
         if len(encoded) > frames.MESSAGE_SIZE_MAX:
             raise ValueError(f"a join message must be at most {frames.MESSAGE_SIZE_MAX} bytes, got {len(encoded)}")
         self.initiator.wanted_at = now
@@ -178,7 +199,10 @@ class Peer:
                 self.initiator.start(now)
 
     def send_unreliable(self, frame: bytes, now: float) -> bool:
-        """Send an UNRELIABLE frame. If the peer is not connected, drop it, start connecting and return False."""
+        """Send an UNRELIABLE frame and return True.
+
+        If the peer is not connected, drop the frame, start connecting and return False.
+        """
         if self.is_connected and self.emit(frame, now):
             return True
         self.context.counters["lane: not connected"] += 1
@@ -193,7 +217,11 @@ class Peer:
         self._wake_at(self.sender.deadline)
 
     def advertise_addresses(self, now: float) -> None:
-        """Send this member's candidate addresses. Hole punching needs both sides to probe, so search as well."""
+        """Send the peer the addresses at which this member may be reachable.
+
+        Unless a direct path is working, also probe the peer's addresses, because NAT hole punching needs both
+        sides to send.
+        """
         if self.is_foreign or self.role is PeerRole.FORMER:
             return
         self.emit(frames.candidate_addresses(self.context.candidates()), now, is_critical=True)
@@ -246,7 +274,7 @@ class Peer:
         if unknown is not None:
             self._report_unreadable("data: unknown frame", unknown)
         if self.role is _MEMBER and not self.is_foreign and _BATCH_FRAMES.issuperset(map(type, found)):
-            self._on_transfer_frames(found, now)  # under load, this is nearly every datagram
+            self._on_transfer_frames(found, now)  # under load, nearly all datagrams take this fast path
             return
         if len(found) > 1:
             found = self._drop_repeated_requests(found)
@@ -254,7 +282,9 @@ class Peer:
             self._on_frame(frame, source, now)
 
     def _drop_repeated_requests(self, found: list[frames.Frame]) -> list[frames.Frame]:
-        """Keep only the first PING and the first RELAY, so that one datagram cannot trigger a hundred."""
+        """Keep only a datagram's first PING and first RELAY frame, so that it cannot trigger a flood of
+        replies.
+        """
         kept: list[frames.Frame] = []
         seen: set[type] = set()
         for frame in found:
@@ -329,7 +359,7 @@ class Peer:
         context.inbox.append((self.member, message))
 
     def _on_join(self, body: bytes, now: float) -> None:
-        """Decode a message from a JOIN frame and put it in the guest inbox."""
+        """Decode a message from a JOIN frame and put it in the inbox for join messages."""
         context = self.context
         try:
             message = context.codec.decode_untrusted(body)
@@ -344,7 +374,7 @@ class Peer:
         context.guest_inbox.append((self.member, message))
 
     def _open_sink(self, header: bytes, size: int) -> tuple[object, SnapshotSink] | None:
-        """Return the decoded header of a snapshot and the sink for its chunks, or None to refuse the snapshot."""
+        """Return a snapshot's decoded header and the object that will store its chunks, or None to refuse it."""
         try:
             message = self.context.codec.decode_untrusted(header)
         except MalformedBytes as error:
@@ -370,7 +400,7 @@ class Peer:
             self.sender.round_trip.sample(round_trip_s)
 
     def _record_observed(self, address: Address | None, now: float) -> None:
-        """Record the address at which the peer claims to see this member."""
+        """Record this member's address as the peer claims to have observed it, to discover the public address."""
         context = self.context
         if address is None or self.role not in (PeerRole.MEMBER, PeerRole.CONTACT):
             return
@@ -398,7 +428,7 @@ class Peer:
         """Return whether a handshake shows that the peer's storage was rolled back or copied, and record it."""
         if not self.replay_filter.is_rolled_back(payload.run, payload.previous_incarnation):
             return False
-        if self.role is PeerRole.MEMBER:  # Guests can generate any number of keys, so the set would be unbounded.
+        if self.role is PeerRole.MEMBER:  # Skip joiners, whose unlimited keys could fill the set.
             self.context.rolled_back.add(self.member)
         self.context.counters["handshake: storage rolled back or copied"] += 1
         return True
@@ -413,7 +443,9 @@ class Peer:
         return True
 
     def _accept_claims(self, claims: InitiationPayload) -> None:
-        """Apply the payload of the peer's initiation, now that the peer has proved that it holds the keys."""
+        """Accept what the peer stated about itself in the handshake, now that it has proved that it has the
+        keys.
+        """
         self.invites.add(claims.invite_id)
         self._record_run(claims.run, claims.attempt)
         self.name = claims.name
@@ -426,7 +458,10 @@ class Peer:
             self.context.copy_detector.record_incarnation(self.member, run)
 
     def add_provisional(self, channel: Channel) -> None:
-        """Add a channel that the peer initiated. It only receives until its first valid DATA confirms it."""
+        """Add the channel from a handshake that the peer started.
+
+        Nothing is sent on the channel until the peer confirms it by sending a valid DATA datagram.
+        """
         self.channels.add_provisional(channel)
         self._reset_deadline()
 
@@ -440,7 +475,7 @@ class Peer:
         has_generation = self.role in (PeerRole.MEMBER, PeerRole.FORMER)
         self.is_foreign = has_generation and channel.generation != self.context.generation
         if self.is_foreign:
-            self._queue.clear()  # These messages were meant for a member of our generation.
+            self._queue.clear()  # They were meant for a member on this branch of the cluster's history.
         if self.is_foreign or is_new_process:
             self._reset_transfers()
         self.paths.on_handshake(source, now, size=size, is_new_process=is_new_process, is_proved=is_proved)
@@ -460,7 +495,11 @@ class Peer:
     # Membership changes.
 
     def leave_generation(self) -> None:
-        """Drop all channels and pending messages, because this member has moved to another generation."""
+        """Drop all channels and queued messages, because this member has changed its generation.
+
+        A generation is one branch of the cluster's history, and a channel is tied to the generation of its
+        handshake.
+        """
         self.close()
         self.is_foreign = False
         self._queue.clear()
@@ -468,7 +507,9 @@ class Peer:
         self._reset_deadline()
 
     def set_role(self, role: PeerRole) -> None:
-        """Change the role. This aborts handshakes and transfers, but keeps the channels."""
+        """Change the peer's role. This aborts handshakes and chunked transfers, but keeps the encrypted
+        channels.
+        """
         if role is not self.role:
             self.role, self.addresses.claimed = role, ()
             self.initiator.cancel()
@@ -509,11 +550,15 @@ class Peer:
 
     @property
     def idle_at(self) -> float:
-        """When a guest that has stopped asking to join times out."""
+        """When the peer times out unless it asks to join again, or infinity if the peer is not a joiner."""
         return self.asked_at + self.context.timings.guest_idle_s if self.role is PeerRole.GUEST else INFINITE
 
     def _handshake_due(self) -> float:
-        """Return when silence or the channel's age calls for a handshake. Guests and departed peers initiate."""
+        """Return when to start a new handshake, because the peer is unresponsive or the keys are due to change.
+
+        Return infinity if the peer is a joiner or a removed member, because those start their handshakes
+        themselves.
+        """
         if self.role in (PeerRole.GUEST, PeerRole.DEPARTED) or self.initiator.is_running:
             return INFINITE
         return min(self._unanswered_since + self.context.timings.silence_s, self.channels.rekey_at())

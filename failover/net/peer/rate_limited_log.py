@@ -14,7 +14,10 @@ log = logging.getLogger("failover")
 
 LOG_INTERVAL_S = 60.0
 PEERS_MAX = 64
-"""The most peers logged per minute. The limit is needed because joiners can generate any number of keys."""
+"""The most peers about which a warning is logged per minute.
+
+A per-peer limit is not enough, because a joiner can generate any number of identities.
+"""
 TEXT_SIZE_MAX = 120
 
 

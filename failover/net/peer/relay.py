@@ -17,32 +17,32 @@ from failover.net.rate_limit import TokenBucket
 from failover.net.transfers.congestion import RoundTripTime
 
 RELAYS_MAX = 2
-"""The number of relays through which one peer is tried."""
+"""The most relays that are tried at a time to reach one peer."""
 REFUSED_S = 2.0
 """A relay that could not reach a peer is not used for that peer again for this long."""
 REFUSALS_MAX = 256
 BYTES_PER_S, BURST_BYTES = 512 * 1024.0, 256 * 1024.0
 """The rate limit on the traffic that this member forwards for one sender."""
 OVERHEAD_SIZE = 76
-"""The bytes that forwarding adds to a datagram: the RELAY frame and the DATA, UDP and IP headers."""
+"""The bytes that forwarding adds to a datagram: the RELAY frame's header, and the DATA, UDP and IP headers."""
 
 
 class Hop(Protocol):
-    """The link to a member over which relayed datagrams can travel."""
+    """The connection to one member, as the relay code uses it to send and forward datagrams."""
 
     member: MemberId
     round_trip: RoundTripTime
 
     @property
     def is_direct(self) -> bool:
-        """Whether the link works without a relay of its own."""
+        """Whether this member is reached directly. Only direct connections can carry relayed datagrams."""
 
     @property
     def is_connected(self) -> bool:
         """Whether the member is responsive."""
 
     def emit(self, content: bytes, now: float, *, is_critical: bool = False, is_relaying: bool = False) -> bool:
-        """Send frames over the link."""
+        """Encrypt frames and send them to the member as one datagram. Return False if that is not possible."""
 
 
 class Relayer:
@@ -53,7 +53,9 @@ class Relayer:
         self._on_relayed = on_relayed
         self._members: dict[bytes, Hop] = {}
         self._refused: dict[RelayedAddress, float] = {}
-        """The time until which each refused route is avoided."""
+        """The time until which each relayed route is avoided, after its relay reported that it cannot reach the
+        target.
+        """
         self._buckets: dict[MemberId, TokenBucket] = {}
         self.passed_on = 0
         """The number of datagrams forwarded for other members."""
@@ -111,7 +113,7 @@ class Relayer:
         bucket = self._buckets.get(sender.member)
         if bucket is None:
             bucket = self._buckets[sender.member] = TokenBucket(BYTES_PER_S, BURST_BYTES, now)
-        if not bucket.take(now, len(frame.datagram) + OVERHEAD_SIZE):  # The limit also covers refusals.
+        if not bucket.take(now, len(frame.datagram) + OVERHEAD_SIZE):  # Charged even if forwarding fails.
             self._counters["relay: over the rate"] += 1
             return
         target = self._members.get(frame.member)

@@ -37,34 +37,40 @@ from failover.net.secrets import Secrets
 PROVISIONAL_TOTAL_MAX = 64
 GUESTS_MAX = 16
 SEEN_MAX = 1024
-"""How many initiations are remembered by their mac1, so that a replay costs only a table lookup."""
+"""How many handshake initiations are remembered by their MAC, so that rejecting a replay costs only a lookup."""
 
 
 @immutable
 class _Initiation:
-    """A decrypted initiation from a member or from a joiner with an open invite."""
+    """A decrypted handshake initiation from a member, or from a joiner with an open invite."""
 
     responder: noise.Responder
     psk: bytes
     secrets: Secrets
     claims: handshake.InitiationPayload
     index: int
-    """The initiator's sender index, which becomes the receiver index of the replies."""
+    """The number that the initiator chose to identify this handshake. Replies carry it as their receiver index."""
     source: AnyAddress
 
 
 class HandshakeResponder:
-    """Checks and answers initiations, and owns the `Peer` objects of joiners (guests)."""
+    """Checks and answers handshake initiations, and owns the `Peer` objects of joiners."""
 
     def __init__(self, context: NetContext, members: Mapping[MemberId, Peer]) -> None:
         self._context = context
         self._members = members
         self.guests: dict[MemberId, Peer] = {}
         self._admitted: set[MemberId] = set()
-        """Guests that have become members. They keep their channel to receive the reply, but may be evicted."""
+        """The joiners that have been admitted as members.
+
+        Each keeps its joiner connection so that it can receive the reply to its join request, but that connection
+        may be evicted to make room for another joiner.
+        """
         self.invites: dict[bytes, bytes] = {}
         self._keys: list[tuple[Secrets, blake2s]] = []
-        """Each version of the secrets, with a BLAKE2s state that is already keyed with its mac1 key."""
+        """Each version of the cluster's secrets, with a BLAKE2s hash object that is keyed to verify a handshake's
+        mac1.
+        """
         self._seen: dict[bytes, None] = {}
         self._load = LoadDetector()
         self._limits = HandshakeLimits()
@@ -72,7 +78,9 @@ class HandshakeResponder:
         self.set_secrets()
 
     def set_secrets(self) -> None:
-        """Recompute the mac1 keys after the context's secrets have changed."""
+        """Recompute the keys that verify the first MAC of a handshake (mac1), after the cluster's secrets
+        changed.
+        """
         context = self._context
         self._keys = [
             (each, blake2s(key=handshake.mac1_key(context.member, each.entry_key), digest_size=16))
@@ -80,13 +88,16 @@ class HandshakeResponder:
         ]
 
     def initiation_received(self, datagram: bytes, source: AnyAddress, now: float) -> None:
-        """Handle an INITIATION whose size and version have been checked, and count the reason if it is dropped."""
+        """Handle an INITIATION whose size and version have been checked. If it is dropped, count it by reason."""
         reason = self._check_and_respond(datagram, source, now)
         if reason is not None:
             self._context.counters[f"initiation: {reason}"] += 1
 
     def _check_and_respond(self, datagram: bytes, source: AnyAddress, now: float) -> str | None:
-        """Answer an initiation, or return why it was dropped. Replays and outsiders fail the first two checks."""
+        """Reply to a handshake initiation and return None, or return the reason why it was dropped.
+
+        The first two checks are the cheapest, and reject replayed datagrams and those from outside the cluster.
+        """
         mac1 = datagram[handshake.MAC1_OFFSET : handshake.MAC2_OFFSET]
         if mac1 in self._seen:
             return "seen before"
@@ -109,7 +120,10 @@ class HandshakeResponder:
         return self._read(datagram, secrets, source, now, is_at_its_address=is_at_its_address)
 
     def _secrets_of(self, digest: bytes, mac1: bytes) -> Secrets | None:
-        """Return the secrets whose entry key produced `mac1`, or None. Copying a keyed hash halves the cost."""
+        """Return the version of the cluster's secrets under which the MAC `mac1` is valid, or None.
+
+        Copying an already keyed hash object takes half as long as keying a new one.
+        """
         for secrets, keyed in self._keys:
             mac = keyed.copy()
             mac.update(digest)
@@ -181,8 +195,9 @@ class HandshakeResponder:
     def _check_incarnation(
         self, peer: Peer, initiation: _Initiation, now: float, *, is_at_its_address: bool
     ) -> str | None:
-        """Check for replays and copied storage, and then respond. Return the reason if the initiation is
-        rejected.
+        """Reject a replayed initiation or one from copied storage, and respond to any other.
+
+        Return the reason for the rejection, or None.
         """
         claims, replay_filter = initiation.claims, peer.replay_filter
         if replay_filter.needs_copy_warning(claims.run, claims.previous_incarnation, claims.attempt):
@@ -201,9 +216,7 @@ class HandshakeResponder:
     def _admit(
         self, static: MemberId, payload: handshake.InitiationPayload, source: AnyAddress, now: float
     ) -> tuple[Peer, bytes] | str:
-        """Return the initiator's `Peer` and the PSK for the handshake, or the reason for rejecting the
-        initiator.
-        """
+        """Return the initiator's `Peer` and the handshake's pre-shared key, or the reason for rejecting it."""
         if payload.invite_id == handshake.NO_INVITE:
             peer = self._members.get(static)
             if peer is None:
@@ -224,11 +237,15 @@ class HandshakeResponder:
         return guest, secret
 
     def note_members(self, members: Collection[MemberId]) -> None:
-        """Record which guests have become members, given the current membership."""
+        """Record which joiners have become members, given the current membership."""
         self._admitted = {guest for guest in self.guests if guest in self._admitted or guest in members}
 
     def _make_room(self) -> bool:
-        """Return whether another guest fits, evicting one that has become a member or has no confirmed channel."""
+        """Return whether there is room for another joiner.
+
+        If the table is full, this tries to evict a joiner that has become a member or has not completed its
+        handshake.
+        """
         if len(self.guests) < GUESTS_MAX:
             return True
         over = (key for key, guest in self.guests.items() if key in self._admitted or not guest.channels.confirmed)
@@ -239,7 +256,7 @@ class HandshakeResponder:
         return True
 
     def _respond(self, peer: Peer, initiation: _Initiation, now: float) -> None:
-        """Send a RESPONSE and create the provisional channel."""
+        """Send a RESPONSE, and create a channel that stays provisional until the initiator sends valid DATA."""
         context = self._context
         local_index = context.new_index()
         keys = self._send_response(peer, initiation, local_index, NO_RUN, now)
@@ -262,8 +279,10 @@ class HandshakeResponder:
         peer.add_provisional(channel)
 
     def _send_copy_warning(self, peer: Peer, initiation: _Initiation, now: float) -> None:
-        """Reject an initiator whose storage is a copy or a backup, sending the sealed incarnation that proves
-        it.
+        """Reject an initiator whose storage is a copy or a backup.
+
+        As proof, the RESPONSE carries the authenticated record of a process start that the initiator's storage
+        does not know.
         """
         self._send_response(peer, initiation, self._context.new_index(), peer.replay_filter.run, now)
 
@@ -294,7 +313,7 @@ class HandshakeResponder:
         return keys
 
     def tick(self, now: float) -> None:
-        """Run the guests' timers, and drop guests that have no channel or have stopped asking to join."""
+        """Run the timers of all joiners, and drop those that have no channel or have stopped asking to join."""
         for key, guest in list(self.guests.items()):
             guest.tick(now)
             if guest.channels.is_empty or now >= guest.idle_at:

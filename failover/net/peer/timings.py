@@ -12,29 +12,39 @@ class NetTimings:
     handshake_retry_s: float = 0.1
     """The delay before the first handshake retry. It doubles with each retry, with jitter."""
     handshake_retry_max_s: float = 5.0
-    """The cap on the handshake backoff while there is traffic for the peer."""
+    """The longest delay between handshake retries while there is something to send to the peer."""
     handshake_retry_idle_s: float = 30.0
-    """The cap on the handshake backoff once there has been no traffic for the peer for `wanted_s`."""
+    """The longest delay between handshake retries once there has been nothing to send to the peer for
+    `wanted_s`.
+    """
     wanted_s: float = 60.0
     probe_s: float = 1.0
     """A PING is sent if outgoing traffic gets no reply for this long."""
     silence_s: float = 2.0
-    """A new handshake starts if outgoing traffic gets no reply for this long, since the peer may have
+    """A new handshake starts if outgoing traffic gets no reply for this long, because the peer may have
     restarted.
     """
     keepalive_s: float = 15.0
     """The interval between keepalive PINGs. A NAT may drop a mapping after 30 s without traffic."""
     rekey_s: float = 120.0
-    """The channel age at which its initiator rekeys (WireGuard, 6.1). The responder waits 20 s longer."""
+    """The age at which a channel's keys are replaced by a new handshake (WireGuard paper, section 6.1).
+
+    The side that initiated the channel rekeys at this age, and the other side waits 20 s longer.
+    """
     retired_s: float = 30.0
-    """How long a replaced channel continues to receive."""
+    """How long a channel still accepts datagrams after a newer channel has replaced it."""
     channel_age_max_s: float = 180.0
     """The age at which a channel expires for both sending and receiving."""
     provisional_s: float = 10.0
-    """How long the responder keeps a channel that the initiator has not confirmed."""
+    """How long the responder of a handshake keeps the new channel while waiting for the initiator to confirm
+    it.
+    """
     guest_idle_s: float = 15.0
-    """A joiner is dropped if it sends no join request for this long, whatever else it sends."""
+    """A joiner is dropped if it sends no join request for this long, even if it sends other datagrams."""
     prefer_apart_s: float = 5.0
-    """Channels that are created within this time of each other count as simultaneous handshakes."""
+    """Two handshakes that complete within this time of each other count as simultaneous.
+
+    Both sides then choose between the two channels by comparing public keys, rather than by taking the newer one.
+    """
     path_silence_s: float = 1.0
     """How long the active path must be silent before another validated path replaces it."""

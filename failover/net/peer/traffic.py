@@ -13,7 +13,9 @@ from failover.net.datagram import HEADER_SIZE, TAG_SIZE
 
 SEALED_EXTRA_SIZE = HEADER_SIZE + TAG_SIZE
 LOSS_SAMPLE_MIN = 32
-"""The fewest datagrams needed to report loss. With fewer, one late datagram would look like a bad network."""
+"""The fewest datagrams from which a loss rate is computed. With fewer, one late datagram would look like heavy
+loss.
+"""
 
 
 @mutable
@@ -25,7 +27,10 @@ class Traffic:
     """The bytes sent. A datagram that is duplicated over two paths counts once."""
     datagrams_in: int = 0
     bytes_in: int = 0
-    """The authenticated bytes received. Duplicates are counted under `data: replayed or too old` instead."""
+    """The bytes received in authenticated datagrams.
+
+    Duplicates are excluded, and appear in the drop counter `data: replayed or too old` instead.
+    """
     handshakes: int = 0
     """The number of completed handshakes, initiated by either side."""
 
@@ -38,11 +43,11 @@ class Traffic:
 
 
 def loss(channels: Iterable[Channel]) -> float | None:
-    """Return the fraction of the peer's last thousand or so datagrams that were lost, or None with too few
-    samples.
+    """Return the fraction of the peer's last thousand or so datagrams that were lost.
 
-    This needs no extra traffic. A channel's counter increases by one per datagram, so each gap in the replay
-    window is a datagram that the peer sent and this member never received.
+    Return None if there are too few samples. The measurement needs no extra traffic. A channel's counter increases
+    by one per datagram, so each gap in the replay window is a datagram that the peer sent and this member never
+    received.
     """
     seen = expected = 0
     for channel in channels:

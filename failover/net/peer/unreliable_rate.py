@@ -18,8 +18,10 @@ from failover.net.rate_limit import TokenBucket
 OVERHEAD_SIZE = HEADER_SIZE + TAG_SIZE + 28
 """The bytes that a datagram adds to its frame: the DATA header and tag, and the UDP and IPv4 headers."""
 BURST_S = 0.125
-"""The burst allowance, in seconds' worth of the rate. It lets an application catch up after a brief stall, but
-keeps the queues that a burst builds along the path short.
+"""The token bucket's capacity, expressed as seconds of traffic at the full rate.
+
+It lets an application catch up after a brief stall, but is small enough that a burst does not build long queues in
+routers.
 """
 BURST_SIZE_MIN = 4_096
 """The smallest burst allowance, in bytes, so that a few full datagrams fit however low the rate is."""
@@ -28,7 +30,7 @@ Received = Callable[[MemberId, Unreliable], None]
 
 
 def bucket_of(bytes_per_s: float) -> TokenBucket:
-    """Return a token bucket with this rate and a burst allowance of `BURST_S`. A rate of 0 allows nothing."""
+    """Return a token bucket with this rate that holds `BURST_S` seconds of traffic. A rate of 0 blocks all."""
     burst = max(bytes_per_s * BURST_S, BURST_SIZE_MIN) if bytes_per_s else 0.0
     return TokenBucket(bytes_per_s, burst, 0.0)
 
@@ -59,7 +61,10 @@ class UnreliableRate:
     def send(
         self, members: Sequence[MemberId], frame_size: int, now: float, emit: Callable[[MemberId], bool]
     ) -> None:
-        """Call `emit` for each member that the rate limits allow, and charge for the frame if it returns True."""
+        """Call `emit` for each member that the rate limits allow sending to.
+
+        The frame is charged against the limits only if `emit` returns True.
+        """
         size = frame_size + OVERHEAD_SIZE
         # Rotate the order, so that the shared limit does not always starve the same members.
         self._turn = turn = (self._turn + 1) % len(members) if members else 0

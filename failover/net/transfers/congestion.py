@@ -32,17 +32,25 @@ WINDOW_INITIAL = 8
 WINDOW_MIN = 4
 BATCH_WINDOW_MIN = 16
 WINDOW_MAX = 4096
-"""The largest congestion window, in chunks. It also limits how far past the first gap a receiver stores chunks."""
+"""The largest congestion window, in chunks.
+
+A receiver also drops any chunk that is more than this many positions ahead of the first missing chunk.
+"""
 QUEUE_IGNORED_S = 0.004
 """An RTT that exceeds the base RTT by no more than this is not treated as queuing."""
 QUEUE_SHARE = 0.2
-"""The target queue is this times the square root of chunks per second: 7 chunks at 10 Mbit/s, 2 at 1 Mbit/s."""
+"""Sets how many chunks the sender aims to keep queued at the bottleneck.
+
+The target is this factor times the square root of the rate in chunks per second: 7 chunks at 10 Mbit/s, and 2 at 1
+Mbit/s.
+"""
 STEP = 0.5
-"""The fraction of the distance to its target that the congestion window moves in one round trip."""
+"""Each round trip, the congestion window moves this fraction of the way toward its target size."""
 BASE_KEPT_S = 10.0
 DRAIN, DRAIN_ROUND_TRIPS = 1 / 4, 2.0
-"""To drain the queue, the window is cut to this fraction for this many round trips. That happens after slow start
-and every `BASE_KEPT_S`.
+"""To drain router queues, the congestion window is cut to `DRAIN` of its size for `DRAIN_ROUND_TRIPS` round trips.
+
+That happens after slow start, and then every `BASE_KEPT_S` seconds.
 """
 HEAVY_LOSS = 0.1
 """The loss rate above which the congestion window shrinks, in proportion to the loss."""
@@ -58,7 +66,9 @@ PACE_GAIN_STARTUP = 1.5
 PACE_UNMEASURED_S = 0.001
 BURST_MIN, BURST_MAX = 8, 64
 BURST_S = 0.002
-"""A burst may contain the chunks that are due within this time, clamped to `BURST_MIN` and `BURST_MAX`."""
+"""The pacer may send this many seconds' worth of chunks at once, clamped to between `BURST_MIN` and
+`BURST_MAX`.
+"""
 
 
 class RoundTripTime:
@@ -92,14 +102,15 @@ class RoundTripTime:
 
     @property
     def reordering_s(self) -> float:
-        """The reordering window (RFC 8985), widened for jitter. A chunk is lost if one sent this much later
-        arrives.
+        """The reordering window of RFC 8985, in seconds, widened to allow for jitter.
+
+        A chunk counts as lost once a chunk that was sent at least this much later has been acknowledged.
         """
         return max((self.smoothed_s or 0.0) / 4, 4 * self.deviation_s, 0.001)
 
 
 class CongestionController:
-    """The delay-based congestion window and the pacer for one peer. Times are in seconds on the clock of `now`."""
+    """The delay-based congestion window and the pacer for one peer. All times are in seconds."""
 
     __slots__ = (
         "_acked",
@@ -121,7 +132,9 @@ class CongestionController:
 
     def __init__(self) -> None:
         self.round_trip = RoundTripTime()
-        """The RTT from a chunk to its ACK, including queuing and ACK delay. It determines the RTO."""
+        """The round-trip time from a chunk to its ACK, including queuing and ACK delay. It sets the retransmission
+        timeout.
+        """
         self.window = float(WINDOW_INITIAL)
         """The congestion window: how many snapshot chunks may be in flight."""
         self.in_slow_start = True
@@ -133,25 +146,33 @@ class CongestionController:
         self._queued_samples = 0
         self._acked = self._lost = 0
         self._is_full = False
-        """Whether at least half of the window was used in this round. An underused window must not grow."""
+        """Whether at least half of the congestion window was used in this round trip. An underused window must not
+        grow.
+        """
         self._credit = float(BURST_MIN)
         self._credit_at = -math.inf
 
     @property
     def base_s(self) -> float:
-        """The base RTT: the lowest recent sample, or infinity before the first one."""
+        """The round-trip time without queuing, estimated as the lowest recent sample, or infinity if there is
+        none.
+        """
         return min(self._base_before_s, self._base_now_s)
 
     def in_flight_limit(self, now: float, *, is_snapshot: bool) -> float:
-        """Return how many chunks may be in flight. Batches get a larger limit, because the game waits for them."""
+        """Return how many chunks may be in flight.
+
+        Large messages get a higher limit than snapshots, because the game is waiting for them.
+        """
         window = max(self.window * DRAIN, WINDOW_MIN) if now < self._drain_until else self.window
         return window if is_snapshot else max(2 * window, BATCH_WINDOW_MIN)
 
     # Feedback from the sender.
 
     def on_ack(self, count: int, round_trip_s: float | None, in_flight: int, now: float) -> None:
-        """Record an ACK for `count` of the `in_flight` chunks. `round_trip_s` is None if it gave no valid
-        sample.
+        """Record an ACK that newly acknowledges `count` chunks, out of `in_flight` that were outstanding.
+
+        `round_trip_s` is the round-trip time that the ACK measured, or None if it gave no valid sample.
         """
         self._acked += count
         self._is_full |= in_flight >= self.window / 2
@@ -190,11 +211,13 @@ class CongestionController:
         self._base_now_s = min(self._base_now_s, round_trip_s)
 
     def _drain(self, now: float) -> None:
-        """Shrink the window briefly, so that the queue drains and the base RTT can be measured."""
+        """Shrink the window briefly, so that router queues drain and the RTT without queuing can be measured."""
         self._drain_until = now + DRAIN_ROUND_TRIPS * (self.round_trip.smoothed_s or 0.0)
 
     def _slow_start(self, count: int, round_trip_s: float, now: float) -> None:
-        """Grow the window by half per round trip until queuing delay appears, and then drain the excess."""
+        """Grow the window by half per round trip until queuing delay appears, then shrink it to drain the
+        queue.
+        """
         if self._is_full:
             self.window = min(self.window + count / 2, WINDOW_MAX)
         has_queue = round_trip_s > self.base_s * 9 / 8 + QUEUE_IGNORED_S
@@ -213,7 +236,7 @@ class CongestionController:
         self._round_ends = now + (self.round_trip.smoothed_s or RTO_INITIAL_S)
 
     def _shrink_on_heavy_loss(self) -> bool:
-        """Shrink the window in proportion to the recent loss rate if that is heavy, and return whether it was."""
+        """If the recent loss rate exceeds `HEAVY_LOSS`, shrink the window in proportion to it and return True."""
         if self._acked + self._lost < LOSS_SAMPLE_MIN:
             return False
         part = self._lost / (self._acked + self._lost)
@@ -241,7 +264,7 @@ class CongestionController:
         return smoothed_s / (self.window * (PACE_GAIN_STARTUP if self.in_slow_start else PACE_GAIN))
 
     def pacing_credit(self, now: float) -> int:
-        """Return how many chunks the pacer allows now. Report the number actually sent to `on_sent`."""
+        """Return how many chunks the pacer allows sending now. Afterward, pass the number sent to `on_sent`."""
         interval_s = max(self._interval_s(), 1e-6)
         burst = min(max(BURST_MIN, BURST_S / interval_s), BURST_MAX)
         self._credit = min(self._credit + max(0.0, now - self._credit_at) / interval_s, burst)
@@ -249,9 +272,11 @@ class CongestionController:
         return int(self._credit)
 
     def on_sent(self, count: int) -> None:
-        """Charge `count` sent chunks against the pacing credit."""
+        """Record that `count` chunks were sent, which reduces how many more the pacer allows."""
         self._credit -= count
 
     def next_at(self, now: float) -> float:
-        """Return when the pacer will allow another chunk, but at least 1 ms ahead, to avoid very short timers."""
+        """Return when the pacer will allow another chunk. To avoid very short timers, this is at least 1 ms
+        away.
+        """
         return now + max(self._interval_s() * (1 - self._credit), BURST_S / 2)

@@ -14,7 +14,7 @@ from failover.net.frames import CHUNK_SIZE
 from failover.net.transfers.protocol import SnapshotSink, chunk_count
 
 KEPT_S = 120.0
-"""How long a partial snapshot is kept after its transfer was interrupted, so that another one can resume it."""
+"""How long a partly received snapshot is kept, in seconds, so that a later transfer can resume from it."""
 INFINITE = float("inf")
 
 
@@ -28,7 +28,7 @@ class Incoming:
         self.count = chunk_count(opening.size)
         self.started_at = now
         self.below = 0
-        """The number of the first missing chunk. All earlier chunks have arrived."""
+        """The index of the first missing chunk. All earlier chunks have arrived."""
         self._beyond = 0
         """A bitmap of the chunks that arrived after the first gap. Bit 0 is chunk `below` + 1."""
         self.unacknowledged = 0
@@ -59,14 +59,18 @@ class Incoming:
 
     @property
     def ack_fields(self) -> tuple[int, int]:
-        """The `below` and `bitmap` fields for an ACK. The last chunk is withheld until the content is verified."""
+        """The `below` and `bitmap` fields for the next ACK.
+
+        They never acknowledge the last chunk of a complete transfer. The final ACK does that, once the content has
+        been verified.
+        """
         if self.is_complete:
             return self.count - 1, 0
         return self.below, self._beyond
 
 
 class IncomingBatch(Incoming):
-    """An incoming batch, which is reassembled in memory."""
+    """An incoming batch (a message too large for one datagram), which is reassembled in memory."""
 
     __slots__ = ("_chunks", "held")
 
@@ -88,7 +92,7 @@ class IncomingBatch(Incoming):
 
 
 class IncomingSnapshot(Incoming):
-    """An incoming snapshot, whose chunks are written to a sink."""
+    """An incoming snapshot, whose chunks are written to a `SnapshotSink` as they arrive."""
 
     __slots__ = ("digest", "header", "is_verifying", "sink")
 
@@ -98,20 +102,23 @@ class IncomingSnapshot(Incoming):
         self.header = header
         self.sink = sink
         self.is_verifying = False
-        """Whether all chunks have arrived and the sink has been asked to verify the digest."""
+        """Whether all chunks have arrived and the `SnapshotSink` has been asked to check the snapshot's digest."""
 
     def store(self, number: int, data: bytes) -> None:
-        """Write a new chunk to the sink. Raises OSError if the sink fails."""
+        """Write a new chunk to the snapshot's sink. Raises OSError if the write fails."""
         self.sink.write(number * CHUNK_SIZE, data)
         self.mark_received(number)
 
     def resume_from(self, kept: InterruptedSnapshot) -> None:
-        """Resume from the sink and the chunks of an interrupted transfer, discarding this transfer's own sink."""
+        """Take over the chunks that an interrupted transfer of the same snapshot had already received.
+
+        The interrupted transfer's sink replaces this transfer's own sink, which is discarded.
+        """
         self.sink.abort()
         self.sink, self.below, self._beyond = kept.sink, kept.below, kept.beyond
 
     def keep(self, until: float) -> InterruptedSnapshot:
-        """Return the partial snapshot, to be kept for resuming until the time `until`."""
+        """Return the chunks received so far, in a form that a later transfer can resume from until `until`."""
         return InterruptedSnapshot(self.digest, self.size, self.sink, self.below, self._beyond, until)
 
 
@@ -139,10 +146,12 @@ class UnfinishedSnapshots:
     def __init__(self) -> None:
         self._kept: InterruptedSnapshot | None = None
         self.arriving: dict[IncomingSnapshot, Callable[[], None]] = {}
-        """The snapshots in progress, each with a callback that ends its transfer and keeps the partial data."""
+        """The snapshots being received, each with a callback that ends its transfer but keeps the chunks received
+        so far.
+        """
 
     def put(self, kept: InterruptedSnapshot) -> None:
-        """Keep an interrupted snapshot, discarding the one that was kept before."""
+        """Keep a partly received snapshot for resuming. Only one is kept, so any earlier one is discarded."""
         self.clear()
         self._kept = kept
 
@@ -162,12 +171,12 @@ class UnfinishedSnapshots:
         return kept
 
     def expire(self, now: float) -> None:
-        """Discard the kept snapshot if it has expired."""
+        """Discard the partly received snapshot that was kept for resuming, if it has expired."""
         if self._kept is not None and now >= self._kept.until:
             self.clear()
 
     def clear(self) -> None:
-        """Discard the kept snapshot, if any, and abort its sink."""
+        """Discard the partly received snapshot that was kept for resuming, if any, and delete its data."""
         kept, self._kept = self._kept, None
         if kept is not None:
             kept.sink.abort()

@@ -18,19 +18,21 @@ BATCH_SIZE_MAX = 1 << 20
 CONCURRENT_BATCHES_MAX = 4
 BATCHES_WAITING_MAX = 64
 BATCHES_WAITING_BYTES_MAX = 8 << 20
-"""The most bytes of batches that may be queued for one peer. Further batches are dropped, and Raft resends
-them.
+"""The most bytes of large messages (batches) that may be queued for one peer.
+
+Further ones are dropped, and Raft resends them later.
 """
 BATCH_TIMEOUT_S = 2.0
 SNAPSHOT_SIZE_MAX = 256 << 20
 SNAPSHOT_TIMEOUT_S = 15.0
 """Both sides abort a snapshot transfer if the other side is unresponsive for this long."""
 CONCURRENT_SNAPSHOTS_MAX = 2
-"""The most concurrent incoming snapshots from all peers, since each may fill a temporary file. The second slot
-lets a new leader start before the old leader's transfer has timed out.
+"""The most snapshots that may be received at once from all peers, since each may fill a temporary file.
+
+Allowing two lets a new leader start sending before the old leader's snapshot transfer has timed out.
 """
 RECEIVED_BYTES_MAX = 32 << 20
-"""The most bytes held in memory for the incomplete batches from all peers together."""
+"""The most bytes of memory used for partly received large messages (batches), from all peers together."""
 
 
 class SnapshotSource(Protocol):
@@ -57,7 +59,9 @@ class SnapshotSink(Protocol):
 
     @property
     def is_busy(self) -> bool:
-        """Whether the write backlog is full. While it is, the receiver drops chunks instead of calling `write`."""
+        """Whether too many writes are pending. While this is true, the receiver drops chunks rather than call
+        `write`.
+        """
 
     def write(self, offset: int, data: bytes) -> None:
         """Store a chunk at `offset`. Chunks arrive in any order, but never twice."""
@@ -66,7 +70,11 @@ class SnapshotSink(Protocol):
         """Start verifying that the complete content has the SHA-256 digest `digest`."""
 
     def outcome(self) -> object:
-        """Return None while verifying, False if the digest is wrong, or else the result for the main loop."""
+        """Return the result of the digest check that `finish` started.
+
+        The result is None while the check is running, and False if the digest is wrong. Any other value means
+        success, and is passed on to the main loop.
+        """
 
     def abort(self) -> None:
         """Delete everything that was written, because the snapshot will not be completed."""
@@ -77,7 +85,7 @@ OpenSink = Callable[[MemberId, object, int], SnapshotSink | None]
 
 
 class MemorySource:
-    """A `SnapshotSource` for content that is in memory. Batches are sent from one as well."""
+    """A `SnapshotSource` for content that is in memory. It is also used to send large messages in chunks."""
 
     def __init__(self, content: bytes) -> None:
         self._content = content
@@ -94,7 +102,7 @@ class MemorySource:
 
 
 class MemorySink:
-    """A `SnapshotSink` that collects a snapshot in memory. Its outcome is the content as bytes."""
+    """A `SnapshotSink` that collects a snapshot in memory. On success, `outcome` returns the content as bytes."""
 
     is_busy = False
 

@@ -27,16 +27,19 @@ from failover.net.transfers.protocol import (
 ACK_EVERY = 8
 """An ACK is sent after this many new chunks."""
 ACK_EVERY_WITH_GAPS = 4
-"""An ACK is sent after this many new chunks while there are gaps, to speed up loss recovery."""
+"""While chunks are missing, an ACK is sent after this many new chunks, to speed up loss recovery."""
 FINISHED_MAX = 256
-"""How many finished transfers are remembered, so that a late chunk gets the final ACK instead of reopening one."""
+"""How many finished transfers are remembered.
+
+A late chunk of such a transfer is answered with the final ACK again, and does not restart the transfer.
+"""
 VERIFY_POLL_INTERVAL_S = 0.002
-"""The interval for polling a sink that is verifying a snapshot's digest."""
+"""How often the receiver polls for the result of a snapshot's digest check, in seconds."""
 INFINITE = float("inf")
 
 
 class Budget:
-    """The memory limit, in bytes, that the incomplete batches from all peers share, and the amount in use."""
+    """Tracks the bytes of memory used for partly received large messages, against a limit that all peers share."""
 
     __slots__ = ("limit", "used")
 
@@ -46,7 +49,7 @@ class Budget:
 
 
 class Receiver:
-    """Reassembles and acknowledges the transfers from one peer."""
+    """Reassembles the large messages and snapshots that one peer sends, and acknowledges their chunks."""
 
     def __init__(
         self,
@@ -83,11 +86,11 @@ class Receiver:
 
     @property
     def deadline(self) -> float:
-        """When `tick` is due. This is read after every chunk, so it must be cheap."""
+        """The time at which `tick` must next be called. This is read after every chunk, so it must be cheap."""
         return min(self._timeout_at, self._ack_at) if self._active else INFINITE
 
     def on_open(self, frame: frames.Open, now: float) -> None:
-        """Handle an OPEN frame, which starts a transfer or is a retransmission for a known one."""
+        """Handle an OPEN frame, which either starts a new transfer or is a duplicate for a known transfer."""
         known = self._active.get(frame.transfer)
         if known is not None:
             if isinstance(known, IncomingSnapshot):
@@ -131,7 +134,11 @@ class Receiver:
             self._verify(arriving, now)
 
     def _make_room(self, is_snapshot: bool) -> None:
-        """Drop the oldest transfers beyond four batches or one snapshot, which the sender must have abandoned."""
+        """Drop the oldest incoming transfers to make room for a new one of the same kind.
+
+        A sender has at most four large messages and one snapshot in progress, so it must have abandoned any older
+        ones.
+        """
         same = sorted(
             each.transfer for each in self._active.values() if isinstance(each, IncomingSnapshot) == is_snapshot
         )
@@ -155,7 +162,7 @@ class Receiver:
         if arriving.has(number):
             self._counters["transfer: chunk twice"] += 1
             if arriving.is_complete:
-                # The digest is still being verified, so tell the sender to keep waiting.
+                # The digest is still being verified. Send an ACK so that the sender does not time out.
                 self._emit(frames.ack(arriving.transfer, *arriving.ack_fields), now)
             else:
                 self._acknowledge_by(arriving, now + ACK_DELAY_S)
@@ -201,7 +208,7 @@ class Receiver:
         self._emit(frames.ack(arriving.transfer, *arriving.ack_fields), now)
 
     def _verify(self, arriving: IncomingSnapshot, now: float) -> None:
-        """Start verifying a complete snapshot, or poll the sink for the result and finish the transfer."""
+        """Start the digest check of a fully received snapshot, or poll it. Finish the transfer once it is done."""
         try:
             if not arriving.is_verifying:
                 arriving.is_verifying = True
@@ -212,7 +219,7 @@ class Receiver:
             self._fail(arriving, "transfer: sink failed", now)
             return
         if outcome is None:
-            self._heard_at = now  # the sender is waiting for this side, so do not time it out
+            self._heard_at = now  # the delay is on this side, so do not time the sender out
             self._acknowledge_by(arriving, now + VERIFY_POLL_INTERVAL_S)
         elif outcome is False:
             self._fail(arriving, "transfer: wrong digest", now)
@@ -231,7 +238,7 @@ class Receiver:
             self._drop(arriving)
 
     def tick(self, now: float) -> None:
-        """Send the delayed ACKs that are due, poll verifying sinks, and drop transfers that have timed out."""
+        """Send the delayed ACKs that are due, poll running digest checks, and drop timed-out transfers."""
         self._unfinished.expire(now)
         if now < self.deadline:
             return
@@ -252,15 +259,17 @@ class Receiver:
             self._timeout_at = min(self._timeout_at, self._expires_at(arriving))
 
     def reset(self) -> None:
-        """Drop all transfers and their history, because a restarted peer numbers its transfers from the start."""
+        """Drop all transfers and forget their numbers, because a restarted peer reuses the same numbers."""
         for arriving in list(self._active.values()):
             self._drop(arriving)
         self._finished.clear()
         self._highest = 0
 
     def _expires_at(self, arriving: Incoming) -> float:
-        """Return when a transfer times out. A chunk of any transfer counts, since all share the sender's
-        window.
+        """Return when an incoming transfer times out.
+
+        A chunk of any transfer from this peer postpones the timeout, because all of them share the sender's
+        congestion window, so one transfer may be waiting behind another.
         """
         silence_s = SNAPSHOT_TIMEOUT_S if isinstance(arriving, IncomingSnapshot) else BATCH_TIMEOUT_S
         return max(arriving.started_at, self._heard_at) + silence_s

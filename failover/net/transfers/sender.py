@@ -25,7 +25,10 @@ TAIL_LOSS_PROBES = 2
 delayed. If they were lost, the ACKs for the probes reveal which other chunks are missing.
 """
 TIMEOUTS_UNTIL_ALL_LOST = 3
-"""After this many consecutive retransmission timeouts, each twice as long, all chunks in flight count as lost."""
+"""After this many retransmission timeouts in a row, all chunks in flight are considered lost.
+
+Each of those timeouts is twice as long as the one before.
+"""
 INFINITE = float("inf")
 
 
@@ -65,13 +68,17 @@ class Outgoing:
         self.open_at = now
         self.started_at = now
         self.acknowledged = False
-        """Whether the receiver has acknowledged the transfer. Until then, each chunk of a batch is sent with
-        OPEN.
+        """Whether the receiver has acknowledged any part of this transfer.
+
+        Until it has, each chunk of a large message is sent together with the OPEN frame, in case earlier copies of
+        that frame were lost.
         """
         self.below = 0
         self.next_new = 0
         self.in_flight: dict[int, tuple[float, bool]] = {}
-        """The send time of each chunk in flight and whether it is a retransmission, in the order of sending."""
+        """Maps the number of each chunk in flight to (send time, whether it was retransmitted), in the order of
+        sending.
+        """
         self.newest_acked_sent_at = -INFINITE
         """The send time of the most recently sent chunk that has been acknowledged, for loss detection."""
         self.lost: deque[int] = deque()
@@ -80,8 +87,9 @@ class Outgoing:
         self._source = source
 
     def apply_accept(self, below: int, bitmap: int) -> bool:
-        """Apply an ACCEPT, skipping the chunks that the receiver already has. Return False if its claim is
-        invalid.
+        """Apply an ACCEPT frame, so that the chunks that the receiver already has are not sent.
+
+        Return False if the frame lists chunks that the receiver cannot have.
         """
         reach = _ack_end(below, bitmap)
         if reach > self.count or below >= self.count:
@@ -108,7 +116,10 @@ class Outgoing:
 
     @property
     def awaits_final_ack(self) -> bool:
-        """Whether no chunk is left to send or in flight, but the final ACK, which may be lost, has not arrived."""
+        """Whether the transfer is only waiting for the final ACK, with no chunks left to send or in flight.
+
+        That ACK can be lost, so the retransmission timer must keep running.
+        """
         return self.accepted and not self.in_flight and not self.lost and self.next_new == self.count
 
     def next_chunk(self) -> int | None:
@@ -120,7 +131,10 @@ class Outgoing:
         return self.next_new if self.next_new < min(self.count, self.below + WINDOW_MAX) else None
 
     def frame(self, number: int) -> bytes:
-        """Encode chunk `number`, preceded by the OPEN frame if the receiver may not know the batch yet."""
+        """Encode chunk `number` as a CHUNK frame.
+
+        For a large message that the receiver has not acknowledged yet, the OPEN frame is prepended.
+        """
         size, offset = self._source.size, number * CHUNK_SIZE
         data = self._source.read(offset, min(CHUNK_SIZE, size - offset))
         body = frames.chunk(self.transfer, number, data)
@@ -128,7 +142,10 @@ class Outgoing:
 
 
 class Sender:
-    """Sends the transfers to one peer. `emit` sends one datagram's frames, and returns False without a channel."""
+    """Sends large messages and snapshots to one peer, in chunks.
+
+    The `emit` callback sends the frames of one datagram. It returns False if there is no channel to the peer.
+    """
 
     def __init__(
         self,
@@ -158,13 +175,13 @@ class Sender:
 
     @property
     def deadline(self) -> float:
-        """When `tick` is due."""
+        """The time at which `tick` must next be called."""
         if not self._active:
             return INFINITE
         deadline = min(self._rto_at, self._pace_at)
         for each in self._active.values():
             deadline = min(deadline, self._expires_at(each))
-            if not each.accepted and self._pace_at == INFINITE:  # otherwise OPEN waits for pacing credit as well
+            if not each.accepted and self._pace_at == INFINITE:  # otherwise, the pacer's timer resends OPEN
                 deadline = min(deadline, each.open_at)
         return deadline
 
@@ -174,7 +191,7 @@ class Sender:
         return len(self._active)
 
     def send_batch(self, body: bytes, now: float) -> None:
-        """Queue an encoded message as a batch. If the queue is full, the message is dropped and counted."""
+        """Queue a large encoded message to be sent in chunks. If the queue is full, drop and count the message."""
         over = self._waiting_bytes + len(body) > BATCHES_WAITING_BYTES_MAX
         if over or len(self._waiting) >= BATCHES_WAITING_MAX:
             self._counters["transfer: queue full"] += 1
@@ -186,8 +203,8 @@ class Sender:
     def send_snapshot(self, header: bytes, source: SnapshotSource, now: float) -> None:
         """Start a snapshot transfer, aborting any unfinished one to the same peer.
 
-        The aborted transfer is not reported as failed. The caller would attribute the failure to the new transfer
-        and restart it, which would abort that one in turn.
+        The aborted transfer is not reported as failed. If it were, the caller would attribute the failure to the
+        new transfer and start a third, which would abort the second in the same way.
         """
         for each in [each for each in self._active.values() if each.is_snapshot]:
             self._emit(frames.end(each.transfer, True), now)
@@ -241,7 +258,7 @@ class Sender:
             if not is_again:
                 sample_from = max(sample_from, sent_at)
             elif now - sent_at < self.round_trip.minimum_s:
-                continue  # too soon for the retransmission, so this ACK is for the delayed original
+                continue  # this ACK came too soon to be for the retransmission, so it is for the original
             newest_at = max(newest_at, sent_at)
         if not fresh:
             return
@@ -254,7 +271,7 @@ class Sender:
         self._find_lost(outgoing)
 
     def _find_lost(self, outgoing: Outgoing) -> None:
-        """Mark chunks as lost if they were sent more than the reordering window before an acknowledged one."""
+        """Mark a chunk as lost if another chunk, sent more than `reordering_s` later, has been acknowledged."""
         lost_before, missing = outgoing.newest_acked_sent_at - self.round_trip.reordering_s, []
         for number, (sent_at, _) in outgoing.in_flight.items():
             if sent_at >= lost_before:
@@ -272,8 +289,9 @@ class Sender:
         self._counters["transfer: chunks sent again"] += len(missing)
 
     def send_more(self, now: float) -> None:
-        """Send as many chunks as the congestion window and the pacer allow: batches in order, then the
-        snapshot.
+        """Send as many chunks as the congestion window and the pacer allow.
+
+        Large messages go first, in the order in which they were queued, and the snapshot goes last.
         """
         self._pace_at = INFINITE
         while (
@@ -336,7 +354,8 @@ class Sender:
                 self._counters["transfer: receiver silent"] += 1
                 self._give_up(outgoing, now)
                 if now - self._heard_at >= BATCH_TIMEOUT_S:
-                    # The queued batches would be tried for another half minute and are stale. Raft resends them.
+                    # Drop the queued messages too. They are stale, and letting each one time out would take
+                    # another half minute. Raft resends them.
                     self._counters["transfer: receiver silent"] += len(self._waiting)
                     self._drop_waiting()
         if now >= self._rto_at:
@@ -356,7 +375,7 @@ class Sender:
             self.controller.on_timeout()
 
     def reset(self) -> None:
-        """Fail all transfers and drop the queued batches, for example because the peer has restarted."""
+        """Fail all transfers and drop the queued large messages, for example because the peer has restarted."""
         for outgoing in list(self._active.values()):
             self._close(outgoing, False)
         self._drop_waiting()
@@ -371,7 +390,11 @@ class Sender:
         self._active[outgoing.transfer] = outgoing
 
     def _expires_at(self, outgoing: Outgoing) -> float:
-        """Return when a transfer times out. An ACK for any transfer counts, since all of them share the window."""
+        """Return when an outgoing transfer times out.
+
+        Once a transfer is accepted, an ACK for any transfer to this peer postpones the timeout, because all of
+        them share one congestion window.
+        """
         heard_at = max(outgoing.started_at, self._heard_at) if outgoing.accepted else outgoing.started_at
         return heard_at + (SNAPSHOT_TIMEOUT_S if outgoing.is_snapshot else BATCH_TIMEOUT_S)
 
