@@ -52,9 +52,7 @@ class Figures:
     failovers: list[Failover] = field(default_factory=list)
     verdict: Verdict | None = None
     replayed: bool = False
-    """Whether replaying all commands in the showcase's process gave the state digests that the players
-    reported.
-    """
+    """Whether a local replay of all commands produced the same state digests as the players reported."""
     folder: Path | None = None
     """The folder with the players' data, if it was kept because of --keep or a failure."""
     complaints: list[str] = field(default_factory=list)

@@ -169,9 +169,7 @@ class _TerminalPlayer:
         self._is_playing = False
 
     async def give_code(self) -> None:
-        """Create a short code and print it. On failure, print the error; players can still join with the
-        ticket.
-        """
+        """Create and print a short code. If that fails, print the error; the ticket still works."""
         try:
             self.code = await self.member.short_code(uses=INVITE_USES)
         except (failover.OutcomeUnknown, failover.PortInUse, failover.Unreachable) as error:

@@ -239,9 +239,7 @@ def _lease_deadline(host: failover.Host) -> float:
 
 
 async def propose_all(host: failover.Host) -> None:
-    """Propose every incoming request without checking it. The state machine validates writes as it applies
-    them.
-    """
+    """Propose every incoming request unchecked, because the state machine validates each write itself."""
     async for request in host.requests():
         await request.propose()
 

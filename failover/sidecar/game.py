@@ -36,9 +36,7 @@ class Game:
         self.calls: Mapping[str, Call] = {}
         """The handlers for the messages that the game may currently send, keyed by message type."""
         self.received = trio.Event()
-        """An event that fires when the next message arrives from the game. It is then replaced with a new
-        event.
-        """
+        """An event that is set when the game's next message arrives, and is then replaced with a new one."""
         self._nonce = nonce
         self._connection = connection
         self._sending = trio.StrictFIFOLock()
@@ -53,9 +51,7 @@ class Game:
                     await self._connection.send(lines)
 
     def tag(self, number: int) -> bytes:
-        """Return the tag to store with a command, from which `id_of` can recover the game's request ID
-        `number`.
-        """
+        """Return the tag that marks a command as this game's request with ID `number`. See `id_of`."""
         return self._nonce + number.to_bytes(8, "big")
 
     def id_of(self, tag: bytes) -> int | None:

@@ -35,9 +35,7 @@ class Hosting:
         self._game: Game | None = None
         self._decides = False
         self._first_connected = trio.Event()
-        """Set once the first game has connected. Only then is it known whether the game approves requests
-        itself.
-        """
+        """Set once the first game has connected and declared whether it approves requests itself."""
         self._pending: dict[int, failover.Request] = {}
         """Requests that the game has yet to propose or refuse, keyed by the number in their `request` message."""
         self._last = 0

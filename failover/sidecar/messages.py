@@ -132,9 +132,7 @@ class Messages:
         await self._member.leave()
 
     async def hand_over(self, to: str | None = None) -> None:
-        """Transfer the host role to the member `to`, or to a member that the cluster chooses if `to` is
-        omitted.
-        """
+        """Transfer the host role to the member `to`. If `to` is omitted, the cluster chooses a member."""
         await self._member.hand_over(_parse_member_id(to) if to else None)
 
     def loss(self) -> Mapping[str, Any]:

@@ -53,9 +53,7 @@ class StateStreamer:
         self._wakeup = trio.Event()
         self._restores = -1
         self._sent_count = 0
-        """Number of commands that the game has received, including those covered by the snapshot that it
-        loaded.
-        """
+        """Number of commands that the game has received, including those that its snapshot covers."""
         self._index = 0
         """Raft log index of the last command that the game has received."""
         self._tree: Tree[bytes] = Tree()
