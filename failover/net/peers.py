@@ -348,8 +348,8 @@ class Peers:
         encoded = self._context.codec.encode(header)
         if len(encoded) > HEADER_SIZE_MAX or source.size > SNAPSHOT_SIZE_MAX:
             raise ValueError(
-                f"a snapshot must be at most {SNAPSHOT_SIZE_MAX} bytes and its header at most "
-                f"{HEADER_SIZE_MAX}, got {source.size} and {len(encoded)}"
+                f"snapshot too large: its content is {source.size} bytes (limit {SNAPSHOT_SIZE_MAX}) and "
+                f"its header is {len(encoded)} bytes (limit {HEADER_SIZE_MAX})"
             )
         peer = self._members.get(member)
         if peer is None:

@@ -171,7 +171,7 @@ class Peer:
             self.sender.send_batch(encoded, now)
             self._wake_at(self.sender.deadline)
         else:
-            raise ValueError(f"a message must be at most {BATCH_SIZE_MAX} bytes, got {len(encoded)}")
+            raise ValueError(f"a message must be at most {BATCH_SIZE_MAX} bytes, got {len(encoded)} bytes")
 
     def _enqueue(self, encoded: bytes) -> None:
         if len(encoded) > frames.MESSAGE_SIZE_MAX or len(self._queue) == QUEUE_MAX:
