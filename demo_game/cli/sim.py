@@ -33,7 +33,7 @@ from demo_game.rules.land import SIZES
 @click.option(
     "--compensation",
     type=click.IntRange(0, 20),
-    help="Number of extra starting dice that compensate a seat for moving later. Overrides the game's default.",
+    help="How many more starting dice each seat gets than the seat before it. Overrides the game's default.",
 )
 @click.option(
     "--rounds", type=click.IntRange(1, 99), default=rules.ROUNDS_DEFAULT, help="Maximum number of rounds."
