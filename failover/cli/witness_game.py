@@ -99,9 +99,7 @@ class WitnessedGame:
                     self._retry_delay_s = min(2 * self._retry_delay_s, RETRY_MAX_S)
 
     async def _open(self) -> bool:
-        """Open the witness and run it until it closes. Return True if it has stopped for good, or False to
-        retry.
-        """
+        """Open the witness and run it until it closes. Return True to stop for good, or False to retry."""
         try:
             return await self._run_witness()
         except StorageMissing:
