@@ -186,7 +186,7 @@ def _open_socket(bind: str, port: int) -> socket.socket:
         if socket.has_dualstack_ipv6():
             with suppress(BadAddress):  # IPv6 may be supported but disabled
                 return _bound(socket.AF_INET6, bind, port, is_dual=True)
-        return _bound(socket.AF_INET, "0.0.0.0", port)  # noqa: S104  # players are on other computers
+        return _bound(socket.AF_INET, "0.0.0.0", port)  # noqa: S104  # other computers must reach it
     return _bound(socket.AF_INET if ip.version == 4 else socket.AF_INET6, bind, port)
 
 

@@ -157,7 +157,7 @@ def mac2(cookie: bytes, digest: bytes, mac1: bytes) -> bytes:
 
 
 def is_valid_mac2(cookie: bytes, digest: bytes, mac1: bytes, found: bytes) -> bool:
-    """Return whether `found` is the correct cookie MAC (mac2) for a datagram, comparing in constant time."""
+    """Return whether `received` is the correct cookie MAC (mac2) for a datagram, comparing in constant time."""
     return hmac.compare_digest(mac2(cookie, digest, mac1), found)
 
 

@@ -81,7 +81,7 @@ class CodeClient:
         self._trials: dict[Address, _Trial] = {}
 
     def __repr__(self) -> str:
-        return f"Seeker(has_ticket={self.ticket is not None})"
+        return f"CodeClient(has_ticket={self.ticket is not None})"
 
     @property
     def server_count(self) -> int:

@@ -122,7 +122,7 @@ class CodeServer:
         self._verify_at = -INFINITE
 
     def __repr__(self) -> str:
-        return f"Giver(uses={self.uses})"
+        return f"CodeServer(uses={self.uses})"
 
     # Receiving.
 

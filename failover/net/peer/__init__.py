@@ -24,7 +24,7 @@ Members behind NATs connect as follows. The members themselves do the jobs of ST
 Each module imports only modules that are listed below it.
 
 link_status.py         the network statistics that `Member.status()` reports
-responder.py           answers incoming handshakes, including those of joiners (guests)
+responder.py           answers incoming handshakes, including those of joiners
 peer.py                `Peer`: combines the components below, sends messages and dispatches incoming frames
 initiator.py           starts handshakes and retries them
 paths.py               chooses the address to send to, and probes for better ones; path.py describes one path
