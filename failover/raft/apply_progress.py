@@ -12,7 +12,10 @@ from failover.raft.messages import Entry
 from failover.raft.timing import Timing
 
 APPLY_BATCH_SIZE = 256
-"""Applying must not delay heartbeats. At 10 µs per entry, a batch takes a few milliseconds."""
+"""The most entries handed to the state machine at once, so that applying them does not delay heartbeats.
+
+At 10 µs per entry, a batch takes a few milliseconds.
+"""
 
 
 class ApplyProgress:
@@ -25,11 +28,11 @@ class ApplyProgress:
         self._bytes_since_snapshot = 0
         self._is_taking_snapshot = False
         self.wants_snapshot = False
-        """Whether enough has been applied since the last snapshot to take another."""
+        """Whether enough entries have been applied since the last snapshot that a new snapshot is due."""
 
     @property
     def backlog_bytes(self) -> int:
-        """The size of the entries that are appended but not handed out yet."""
+        """The size of the log entries that have not been handed to the state machine yet."""
         return self._log.size_between(self.handed_out, self._log.last_index)
 
     def next_entries(self, commit_index: LogIndex) -> tuple[Entry, ...]:
@@ -49,7 +52,7 @@ class ApplyProgress:
         self._update()
 
     def begin_snapshot(self, durable_index: LogIndex) -> bool:
-        """Return True, once per snapshot, if one should be taken now."""
+        """Return True if a snapshot should be taken now, and if so, mark that snapshot as in progress."""
         # A snapshot must not get ahead of the stored log, so the applied entries have to be durable first.
         if not self.wants_snapshot or self._is_taking_snapshot or durable_index < self.applied_index:
             return False
@@ -58,11 +61,14 @@ class ApplyProgress:
         return True
 
     def on_snapshot_stored(self, meta: SnapshotMeta | None) -> LogIndex | None:
-        """Compact the log behind a durable snapshot, and return up to where. `meta` is None after a failure."""
+        """Compact the log after a snapshot has been stored. `meta` is None if storing it failed.
+
+        Returns the last index that was dropped from the log, or None if no entries were dropped.
+        """
         log, timing = self._log, self._timing
         self._is_taking_snapshot = False
         if meta is None or meta.last_index <= log.snapshot_index:
-            return None  # it failed, or a snapshot from the leader overtook it
+            return None  # storing failed, or a newer snapshot from the leader was installed first
         assert meta.last_index <= self.applied_index
         log.snapshot = meta
         self._update()

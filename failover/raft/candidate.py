@@ -1,13 +1,14 @@
 """The election timer, and this member's campaigns.
 
-A member campaigns when its promise has ended, after a delay that depends on its rank. A lost or undecided round is
-followed by a random backoff. The pre-vote is skipped when the leader is known to have stopped: by the target of a
-hand-over, and by the best-ranked voter after a release notice.
+A member campaigns when its promise not to vote has ended, after a delay that depends on its rank (its position in
+the leader's order of preferred successors). A lost or undecided round is followed by a random backoff. The
+pre-vote is skipped in two cases in which the leader is known to have stopped: the target of a leadership transfer
+skips it, and so does the best-ranked voter after a `ReleaseNotice`.
 
-The ranks are only milliseconds apart, so on a slow link several members start a pre-vote before they hear from
-each other. All of them would win it and then split the vote. To prevent that, a member that grants a pre-vote to a
-better candidate abandons its own. It does so once per term, so a candidate that cannot win cannot block the
-others.
+The delays of the ranks are only milliseconds apart, so on a slow link several members start a pre-vote before they
+receive each other's requests. All of them would win the pre-vote and then split the real vote. To prevent that, a
+member that grants a pre-vote to a better candidate abandons its own pre-vote. It does so only once per term, so a
+candidate that cannot win cannot block the others.
 """
 
 from __future__ import annotations
@@ -23,34 +24,39 @@ from failover.raft.messages import HandOver, PreVoteRequest, PreVoteResponse, Re
 from failover.raft.status import QuorumLoss
 
 FORGET_LEADER_S = 1.0
-"""A member that cannot campaign reports a lost quorum this long after the others could have begun an election."""
+"""How long a member that cannot campaign waits for a new leader before it reports that the quorum is lost.
+
+The wait starts when the other members could have begun an election.
+"""
 BACKOFF_S = 0.075
 BACKOFF_ROUND_TRIPS = 4
-"""The random backoff lasts up to `BACKOFF_S` plus this many round trips."""
+"""The random delay before a new campaign is at most `BACKOFF_S` plus this many round-trip times."""
 VOTE_TIMEOUT_S = 0.250
 VOTE_TIMEOUT_MAX_S = 8.0
-"""Votes wait for disks, so a vote's timeout doubles from the first value to the second while votes come too late.
-Otherwise members with slower disks would only ever vote in terms that are already over."""
+"""The upper limit on how long a candidate waits for votes.
+
+A voter responds only after writing its vote to disk, so the timeout starts at `VOTE_TIMEOUT_S` and doubles
+whenever votes come too late. Otherwise members with slow disks would only ever vote in terms that are already
+over.
+"""
 
 
 class CandidateRole:
-    """Starts elections and follows them to a win or a loss. Methods that return True report a win to `Core`."""
+    """Runs this member's election campaigns. A method returns True to notify `Core` that the election is won."""
 
     def __init__(self, state: MemberState, rng: Callable[[], float]) -> None:
         self._state = state
         self._rng = rng
         self.election: Election | None = None
-        """The current round, or None in the other roles."""
+        """The election round in progress, or None while this member is a follower or the leader."""
         self._due = math.inf
         self._vote_timeout_s = VOTE_TIMEOUT_S
         self._pre_vote_timeout_s = 0.0
-        """The minimum length of a pre-vote round. It is raised when responses arrive after their round has
-        ended.
-        """
+        """The minimum length of a pre-vote round. It grows when responses arrive after their round has ended."""
         self._pre_vote_began_at = -math.inf
         self._yielded_in_term = Term(0)
         self.quorum_loss: QuorumLoss | None = None
-        """Set if too few voters responded in the last round."""
+        """Which voters were missing, if too few responded in the last election round. Otherwise None."""
 
     # --- the timer ---
 
@@ -62,10 +68,11 @@ class CandidateRole:
         state = self._state
         if state.host_is_stopped or state.log.membership is None:
             return self._due
-        return self._due + self._last_place_s(state.log.membership)  # it cannot host while its server unwinds
+        # Campaign last, because this member cannot host until its previous server function has exited.
+        return self._due + self._last_place_s(state.log.membership)
 
     def tick(self, now: float) -> None:
-        """Start an election, retransmit its requests, or end it."""
+        """Start an election if one is due, retransmit pending vote requests, or end an expired round."""
         if self.election is None:
             if now >= self.deadline:
                 self._begin_pre_vote(now)
@@ -75,7 +82,7 @@ class CandidateRole:
             self.election.send_requests(now)
 
     def reset_timer(self, now: float) -> None:
-        """Campaign when the promise has ended, in the order of rank."""
+        """Schedule a campaign for when this member's promise not to vote ends, plus its delay by rank."""
         self._due = max(self._state.promise.until(), now) + self._stagger_s(now)
 
     def back_off(self, now: float, at_least_s: float = 0.0) -> None:
@@ -84,12 +91,12 @@ class CandidateRole:
         self._due = max(self._state.promise.until(), now + delay_s, now + at_least_s) + self._stagger_s(now)
 
     def yield_to_other(self, now: float) -> None:
-        """Abandon the current round, and give another candidate time to win."""
+        """Abandon this member's election round, and give another candidate time to win."""
         self.election = None
         self._due = now + self._state.timing.promise_s + self._stagger_s(now)
 
     def on_leader_known(self) -> None:
-        """Forget the failures of earlier elections."""
+        """Reset the election timeouts and clear any recorded quorum loss, now that there is a leader."""
         self.quorum_loss, self._vote_timeout_s, self._pre_vote_timeout_s = None, VOTE_TIMEOUT_S, 0.0
 
     # --- messages ---
@@ -99,12 +106,14 @@ class CandidateRole:
     ) -> None:
         """Respond with whether this member would vote for the candidate. Term, vote and promise do not change."""
         state, election = self._state, self.election
-        if state.is_disk_stalled(now):  # the vote could not be stored, and each failed election raises the term
+        # Refuse, because the real vote could not be stored in time, and each failed election raises the term.
+        if state.is_disk_stalled(now):
             withheld_until = max(withheld_until, now + state.timing.promise_s)
         is_newer, is_withheld = request.term > state.term, withheld_until > now
         is_up_to_date = state.log.is_up_to_date(request.last_log_index, request.last_log_term)
         granted = is_newer and is_up_to_date and not is_withheld
-        # A candidate with an old term should not wait for the promise, but retry with a newer term.
+        # A candidate with an outdated term gets no retry delay: it needs a newer term, and waiting for this
+        # member's promise to end would not help.
         retry_after_s = withheld_until - now if is_withheld and is_newer else 0.0
         state.send_now(candidate, PreVoteResponse(state.term, request.term, granted, retry_after_s))
         may_yield = granted and self._yielded_in_term != state.term
@@ -115,39 +124,50 @@ class CandidateRole:
     def on_response(
         self, stage: Stage, sender: MemberId, response: PreVoteResponse | VoteResponse, now: float
     ) -> bool:
-        """Count a response to the current round. Responses to earlier rounds only adjust timeouts."""
+        """Count a vote or pre-vote response, and return True if it wins the election.
+
+        Responses to earlier rounds are not counted, and only adjust timeouts.
+        """
         election = self.election
         if election is not None and election.is_answered_by(stage, response):
             election.count(sender, response, now)
             return self._decide(election, now)
         if election is not None and response.request_term == election.term:
-            election.unresponsive -= {sender}  # it answered the pre-vote after that was won
+            election.unresponsive -= {sender}  # a late pre-vote response shows that the voter is reachable
         elif stage is Stage.PRE_VOTE and response.request_term == self._state.term + 1:
-            # Rounds and their backoff must be longer than the round trip, or rival candidates never finish.
+            # The response came after its pre-vote round had ended, so lengthen future rounds. A round and its
+            # backoff must outlast the round trip, or competing candidates never finish an election.
             needed_s = min(2 * (now - self._pre_vote_began_at), self._state.timing.promise_max_s)
             self._pre_vote_timeout_s = max(self._pre_vote_timeout_s, needed_s)
         return False
 
     def on_own_vote_stored(self, now: float) -> bool:
-        """Count this member's vote for itself."""
+        """Count this member's vote for itself, now that it is durable. Return True if the election is won."""
         if self.election is None or self.election.stage is not Stage.VOTE:
             return False
         self.election.count_own_vote()
         return self._decide(self.election, now)
 
     def on_hand_over(self, sender: MemberId, message: HandOver, now: float) -> None:
-        """Campaign immediately at the leader's request. Its release voids the promises that were made to it."""
+        """Campaign immediately, because the leader is transferring leadership to this member.
+
+        The message also cancels the promises not to vote that were made to that leader.
+        """
         state, membership = self._state, self._state.log.membership
         may_host = membership is not None and state.me in membership.voters_that_may_host
         is_current = message.term == state.term and sender == message.release.leader
         if not may_host or not is_current or state.leader == state.me or self.election is not None:
             return
         state.promise.void(message.release.term)
-        if state.promise.withheld_until() <= now and not self._is_busy(now):  # otherwise the leader retransmits
+        # If this member cannot campaign yet, it ignores the request, and the leader will retransmit it.
+        if state.promise.withheld_until() <= now and not self._is_busy(now):
             self._begin_vote(now, message.release, frozenset())
 
     def on_release(self, now: float, *, crashed: bool) -> None:
-        """The leader has stopped for good and the promises are void, so start an election in the order of rank."""
+        """Schedule an election, because the leader has stopped for good and promises to it no longer bind.
+
+        The best-ranked voter campaigns immediately, and the others follow in the order of their rank.
+        """
         state = self._state
         if self.election is not None and self.election.stage is Stage.VOTE:
             return
@@ -164,19 +184,21 @@ class CandidateRole:
     def has_vote(self) -> bool:
         """Return whether this member is a voter in any membership that may still be in force.
 
-        A member that is losing its vote may be the only one with the entry that says so, in which case no other
-        member can win. It then wins with the others' votes alone (dissertation, 4.2.2 and figure 4.6).
+        A member that is being demoted may hold the only copy of the log entry that demotes it, in which case no
+        other member can win an election. It must then campaign, and wins with the others' votes alone (Raft
+        dissertation, 4.2.2 and figure 4.6).
         """
         state = self._state
         return any(state.me in each.all_voters for each in state.log.possible_memberships(state.commit_index))
 
     def is_vote_needed(self, now: float) -> bool:
-        """Return whether the others may need this member's vote, and a leader exists that can take it away.
+        """Return whether this member should delay closing until a leader has demoted it from voter.
 
-        The member should not close until then. Its removal counts only once it is known to be committed, because
-        the leader might crash before storing that entry and restart in the joint membership. Of two members, one
-        would then be gone and the other unable to form a quorum. A leader that was known a moment ago counts too,
-        since its successor is briefly unknown after a hand-over.
+        This is the case while the others may need its vote and a leader exists that can demote it. The demotion
+        counts only once it is known to be committed, because the leader might crash before storing that entry and
+        restart in the joint membership. In a cluster of two, the remaining member could then not form a quorum. A
+        leader that was known a moment ago counts too, since the new leader is briefly unknown after a leadership
+        transfer.
         """
         state = self._state
         had_leader_recently = now - state.leader_heard_at < state.timing.promise_max_s
@@ -201,14 +223,16 @@ class CandidateRole:
             self._due = now + self._backoff_s()
             if now - max(state.leader_heard_at, state.promise.until()) > FORGET_LEADER_S:
                 state.leader = None
-                if membership is not None:  # this member sends no requests, so it counts only itself
+                # This member sends no vote requests, so it reports only itself as reachable.
+                if membership is not None:
                     missing = membership.all_voters - {state.me}
                     self.quorum_loss = QuorumLoss(len(membership.all_voters) - len(missing), missing)
             return
         if (withheld_until := state.promise.withheld_until()) > now:
             self._due = withheld_until
             return
-        yield_s = self._stagger_s(now)  # while the old leader is still known, so that it is not counted as a rival
+        # Compute the delay before `state.leader` is cleared, so that the old leader does not count as a rival.
+        yield_s = self._stagger_s(now)
         state.leader = None
         self._pre_vote_began_at = now
         self.election = Election(
@@ -254,7 +278,7 @@ class CandidateRole:
         return 2 * len(membership.all_voters) * self._state.timing.stagger_s
 
     def _stagger_s(self, now: float) -> float:
-        """Return this member's delay by rank, which lets the first candidate win without a split vote."""
+        """Return how long this member delays its campaign, so that the best-ranked voter wins unopposed."""
         state, membership = self._state, self._state.log.membership
         if membership is None:
             return 0.0
@@ -263,7 +287,8 @@ class CandidateRole:
         others, rank = membership.all_voters - {state.me, state.leader}, state.policy.fitness.rank
         if rank is not None:
             return min(rank, len(others)) * state.timing.stagger_s
-        # Without a rank: after the members that have one, in the order of the ids, with witnesses last.
+        # This member has no rank, so it campaigns after all ranked members. Unranked members campaign in the order
+        # of their ids, with witnesses last.
         mine = (state.is_witness, state.me)
         ahead = len(others) + sum((voter in membership.witnesses, voter) < mine for voter in others)
         return ahead * state.timing.stagger_s

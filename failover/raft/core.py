@@ -84,7 +84,10 @@ class Core:
         self._candidate_role = CandidateRole(self._state, rng)
         self._leader_role: LeaderRole | None = None
         self._resigned_term: Term | None = None
-        """A term that this member gave up, and releases as soon as its server function has stopped."""
+        """The term in which this member resigned as leader, until its server function has stopped.
+
+        The member then notifies the others that they may elect a new leader immediately.
+        """
         self._candidate_role.reset_timer(now)
 
     # --- queries ---
@@ -121,12 +124,12 @@ class Core:
 
     @property
     def commit_index(self) -> LogIndex:
-        """The last entry that this member knows to be committed."""
+        """The index of the last entry that this member knows to be committed."""
         return self._state.commit_index
 
     @property
     def applied_index(self) -> LogIndex:
-        """The last entry that was reported with `on_applied`."""
+        """The index of the last entry that the state machine has applied, as reported to `on_applied`."""
         return self._state.apply_progress.applied_index
 
     @property
@@ -136,13 +139,16 @@ class Core:
 
     @property
     def lease_until(self) -> float:
-        """The end of the host's lease, or -inf on other members. `stop_host` comes `Timing.margin_s` earlier."""
+        """When this host's lease ends, or -inf if this member is not the host.
+
+        The core stops the host `Timing.margin_s` before that time.
+        """
         if self._state.host_term is None or self._leader_role is None:
             return -math.inf
         return self._leader_role.lease.until(self._leader_role.membership)
 
     def leader_contact(self, now: float) -> tuple[float, float]:
-        """Return the time of the last contact with a leader, and the length of the last promise."""
+        """Return when a leader was last in contact, and the length of the latest promise not to vote."""
         state = self._state
         return state.leader_heard_at if self._leader_role is None else now, state.promise.granted_s
 
@@ -162,7 +168,7 @@ class Core:
         )
 
     def status(self, now: float) -> CoreStatus:
-        """Return the log's indexes and the policy's results."""
+        """Return this member's log indexes, the members' fitness scores and the likely next hosts."""
         state, leader_role, fitness = self._state, self._leader_role, self._state.policy.fitness
         progress = leader_role.replication.progress if leader_role else {}
         return CoreStatus(
@@ -184,7 +190,7 @@ class Core:
     def receive(self, sender: MemberId, message: Message, now: float) -> None:
         """Handle a message whose sender is authenticated and whose fields are within their bounds."""
         self._check_lease(now)
-        match message:  # the most frequent kinds come first
+        match message:  # the most frequent message types come first, for speed
             case AppendResponse() | HeartbeatResponse():
                 if self._observe_term(message.term, now) and self._leader_role is not None:
                     self._leader_role.on_response(sender, message, now)
@@ -208,7 +214,11 @@ class Core:
                 assert_never(message)
 
     def receive_exit_notice(self, secret: bytes, now: float) -> bool:
-        """Handle an unauthenticated exit notice. Return True if it proves that the current leader has died."""
+        """Handle an exit notice, the secret that a leader's watchdog sends when the leader's process dies.
+
+        The notice is not authenticated. Returns True if it matches the hash that the current leader announced,
+        which proves that the leader has died.
+        """
         self._check_lease(now)
         is_valid = self._follower_role.is_exit_notice(secret)
         if is_valid:
@@ -226,7 +236,10 @@ class Core:
     # --- commands ---
 
     def propose(self, command: bytes, now: float) -> Entry | None:
-        """Append a command of the host. Returns None if this is not the host, or if too much is uncommitted."""
+        """Append the host's command to the log, and return the new entry.
+
+        Returns None if this member is not the host, or if the uncommitted entries exceed their size limit.
+        """
         self._check_lease(now)
         state = self._state
         if state.host_term is None or state.apply_progress.backlog_bytes > state.timing.uncommitted_bytes:
@@ -243,13 +256,14 @@ class Core:
         now: float,
         new_witnesses: Iterable[MemberId] = (),
     ) -> Entry | None:
-        """Begin a change to exactly these voters and learners, with a command for the layer above.
+        """Begin a membership change that results in exactly these voters and learners.
 
-        Those in `new_witnesses` that are not members yet become witnesses.
+        The first log entry of the change carries `command`, which the core does not interpret. Ids in
+        `new_witnesses` become witnesses, unless they are already members.
 
         Returns:
             The first entry of the change, or None if it cannot begin now: this member is not the leader, another
-            change is in progress, the lease would not hold, or this member would lose its own vote.
+                change is in progress, the lease would not hold, or this member would lose its own vote.
         """
         self._check_lease(now)
         if self._leader_role is None:
@@ -259,7 +273,7 @@ class Core:
         )
 
     def read_index(self, now: float) -> LogIndex | None:
-        """Return the index that a linearizable read must wait for, or None unless this member holds the lease."""
+        """Return the index that a linearizable read must wait for, or None if this member has no lease."""
         self._check_lease(now)
         return self._leader_role.read_index(now) if self._leader_role is not None else None
 
@@ -267,18 +281,25 @@ class Core:
         """Request a read index that a quorum confirms, and that therefore does not rely on clocks.
 
         Returns:
-            The number under which `Effects.reads` will report the result, or None if it is refused immediately.
+            A number that identifies the result in a later `Effects.reads`, or None if the read is refused
+            immediately.
         """
         self._check_lease(now)
         return self._leader_role.begin_read() if self._leader_role is not None else None
 
     def hand_over(self, target: MemberId | None, now: float) -> bool:
-        """Begin a leadership transfer to `target` or to the best voter. Returns False if none could take over."""
+        """Begin a leadership transfer to `target`, or to the best-suited voter if `target` is None.
+
+        Returns False if this member is not the leader, or if no such member can take over.
+        """
         self._check_lease(now)
         return self._leader_role is not None and self._leader_role.begin_transfer(target, now)
 
     def resign(self, now: float, campaign_after_s: float = 0.0, reason: StopReason = StopReason.CLOSED) -> None:
-        """Step down now, without a successor. The term is released when the server function has stopped."""
+        """Step down as leader now, without naming a successor.
+
+        Once the server function has stopped, the others are notified that they may hold an election immediately.
+        """
         self._check_lease(now)
         if self._leader_role is not None:
             self._step_down(now, reason)
@@ -292,7 +313,10 @@ class Core:
             self.resign(now, reason=StopReason.HANDED_OVER)
 
     def abdicate(self, backoff_s: float, now: float) -> None:
-        """Hand over, or else resign, and let the other voters campaign first for `backoff_s`."""
+        """Give up leadership, by a leadership transfer if possible and otherwise by resigning.
+
+        For the next `backoff_s` seconds, this member lets the other voters campaign first.
+        """
         state = self._state
         state.policy.deprioritize(now + backoff_s)
         if not self.hand_over(None, now):
@@ -300,13 +324,14 @@ class Core:
             self.resign(now, campaign_after_s=backoff_s if is_alone else 0.0)
 
     def set_leaving(self, is_leaving: bool) -> None:
-        """While this is set, the leader takes this member's vote away and does not hand over to it."""
+        """Set whether this member is closing, so that the leader demotes it and never picks it as successor."""
         self._state.is_leaving = is_leaving
 
     def advance_leaving(self, now: float, *, is_overdue: bool) -> bool:
-        """Take the next step after `set_leaving`, and return whether the member should still wait.
+        """Take the next step of a graceful shutdown, and return True if this member must not close yet.
 
-        Once `is_overdue`, it no longer waits for a response that the leader may never send.
+        Call this after `set_leaving`. If `is_overdue` is true, the member stops waiting for a response that the
+        leader may never send.
         """
         state = self._state
         if self._leader_role is not None:
@@ -317,15 +342,16 @@ class Core:
         if self._candidate_role.is_vote_needed(now):
             must_wait = not (is_overdue and state.timing.voters_kept > 1)
         else:
-            # A promotion may already be in flight. If it came after this member had gone, it could cost the others
-            # their quorum, so wait until the leader has confirmed that there is none.
+            # The leader may already be promoting this member to voter. If the promotion took effect after this
+            # member had closed, it could cost the others their quorum, so wait until the leader confirms that no
+            # promotion is pending.
             must_wait = state.leader is not None and not self._follower_role.is_dismissed and not is_overdue
         if must_wait:
             self._follower_role.announce_closing()
         return must_wait
 
     def close(self, now: float) -> None:
-        """Resign, or notify the leader that this member is closing. This is the last input."""
+        """Resign, or notify the leader that this member is closing. No other input may follow this call."""
         self.resign(now)
         self._follower_role.announce_closing()
 
@@ -345,7 +371,7 @@ class Core:
                 self._leader_role.resend_commitment(member)
 
     def set_application_busy(self, is_busy: bool, now: float) -> None:
-        """Report whether the application is blocking its thread. A leader commits nothing meanwhile."""
+        """Report whether the application is blocking its thread. While it is, a leader commits nothing."""
         self._check_lease(now)
         self._state.is_application_busy = is_busy
         if self._leader_role is not None:
@@ -354,7 +380,7 @@ class Core:
     # --- forced recovery after quorum loss ---
 
     def recovery_blocker(self, now: float) -> str:
-        """Return why `begin_generation` is not allowed now, or an empty string if it is."""
+        """Return why forced recovery (`begin_generation`) is not allowed now, or "" if it is allowed."""
         self.tick(now)
         state, membership = self._state, self._state.log.membership
         if membership is None or state.installing is not None:
@@ -370,16 +396,18 @@ class Core:
         return ""
 
     def begin_generation(self, command: bytes, now: float) -> Entry:
-        """Append a membership of this member alone. This is the one operation that breaks Raft's rules.
+        """Force recovery from quorum loss, by appending a membership that contains only this member.
 
-        The others may have committed entries that this member lacks, so the result is a fork of the history, and
-        the driver must never again deliver a message from the old generation. Uncommitted entries stay, since they
-        may have been committed elsewhere. The member then wins an election by itself and commits all of them.
+        This is the one operation that breaks Raft's rules. The others may have committed entries that this member
+        lacks, so the history forks. The new branch is called a generation, and the driver must never again deliver
+        a message from the old one. Uncommitted entries stay, since they may have been committed elsewhere. The
+        member then wins an election by itself and commits all of them.
         """
         assert not self.recovery_blocker(now)
         state = self._state
         self._follower_role.leader_commit_index = LogIndex(0)
-        self._become_follower(Term(state.term + 1), None, now)  # the term becomes durable with the entry
+        # The new term and the entry are stored in one write.
+        self._become_follower(Term(state.term + 1), None, now)
         entry = Entry(LogIndex(state.log.last_index + 1), state.term, command, Membership(frozenset({state.me})))
         state.log.append(entry)
         return entry
@@ -387,7 +415,7 @@ class Core:
     # --- completions of effects ---
 
     def on_stored(self, number: int, now: float) -> bool:
-        """Record that all writes up to `number` are durable. Returns whether there may be new effects."""
+        """Record that all writes up to `number` are durable. Return True if there may be new effects."""
         self._check_lease(now)
         state, disk = self._state, self._state.disk_progress
         was_candidate, commit_index = self._candidate_role.election is not None, state.commit_index
@@ -401,7 +429,7 @@ class Core:
         return was_candidate or state.commit_index > commit_index or state.apply_progress.wants_snapshot
 
     def on_applied(self, index: LogIndex, now: float) -> bool:
-        """Record that all entries up to `index` are applied. Returns whether there may be new effects."""
+        """Record that all entries up to `index` are applied. Return True if there may be new effects."""
         self._check_lease(now)
         progress = self._state.apply_progress
         progress.on_applied(index)
@@ -409,34 +437,37 @@ class Core:
         return may_host_now or progress.wants_snapshot or progress.handed_out < self._state.commit_index
 
     def on_host_stopped(self, now: float) -> None:
-        """Record that the server function has unwound completely."""
+        """Record that the canceled server function has finished its cleanup and exited."""
         self._check_lease(now)
         self._state.host_is_stopped = self._state.host_term is None
         self._state.promise.unwinding_until = -math.inf
         self._release_resigned_term()
 
     def on_snapshot_stored(self, meta: SnapshotMeta | None, now: float) -> None:
-        """Record the result of `take_snapshot` or `keep_snapshot`. After None, the core asks again later."""
+        """Record the result of a `take_snapshot` or `keep_snapshot` effect.
+
+        `meta` is None if storing the snapshot failed, in which case the core requests a snapshot again later.
+        """
         self._check_lease(now)
         self._state.keeping = None
         if (upto := self._state.apply_progress.on_snapshot_stored(meta)) is not None:
             self._state.disk_progress.compact_to(upto)
 
     def on_snapshot_installed(self, now: float, *, succeeded: bool = True) -> None:
-        """Record the result of `install_snapshot`. An unreadable snapshot is treated as if it had been lost."""
+        """Record the result of `install_snapshot`. An unreadable snapshot is treated as lost in transit."""
         self._check_lease(now)
         if succeeded:
             self._follower_role.on_snapshot_installed()
         self._state.installing = None
 
     def on_snapshot_sent(self, member: MemberId, now: float, *, arrived: bool) -> None:
-        """Record the result of `send_snapshot`. The member may still lose the snapshot in a crash."""
+        """Record whether a snapshot reached `member`, which may still crash before storing it."""
         self._check_lease(now)
         if self._leader_role is not None:
             self._leader_role.replication.on_snapshot_sent(member, now, arrived=arrived)
 
     def on_member_restarted(self, member: MemberId) -> None:
-        """Record that `member` is a new process, which does not know this leader's exit commitment."""
+        """Record that `member` has restarted, and resend the hash with which it can verify a leader crash."""
         if self._leader_role is not None:
             self._leader_role.resend_commitment(member)
 
@@ -457,10 +488,10 @@ class Core:
         return state.out.take(write, apply, take_snapshot, become_host, state.deadline)
 
     def idle_deadline(self, now: float) -> float | None:
-        """Return the next deadline if `take_effects` would return nothing else, and None if it might.
+        """Return the time of the next `tick` if no effects are pending, or None if some may be.
 
         Most inputs, such as heartbeat responses and acknowledgements beyond the quorum, cause no effects. This
-        check is much cheaper than collecting an empty `Effects`.
+        check is much cheaper than collecting an empty `Effects` with `take_effects`.
         """
         state, progress = self._state, self._state.apply_progress
         if state.out or state.disk_progress.has_changes or progress.wants_snapshot:
@@ -479,7 +510,8 @@ class Core:
         return self._candidate_role.deadline if self._leader_role is None else self._leader_role.deadline(now)
 
     def _may_take_snapshot(self) -> bool:
-        # A joint membership names some members twice, and a snapshot's header must fit into one datagram.
+        # Take no snapshot at a joint membership. Such a membership lists some members twice, which could make the
+        # snapshot's header too large for one datagram.
         at = self._state.log.membership_at(self.applied_index)
         return not self._state.is_witness and not (at is not None and at.membership.is_joint)
 
@@ -495,7 +527,7 @@ class Core:
     # --- terms and votes ---
 
     def _observe_term(self, term: Term, now: float) -> bool:
-        """Adopt a higher term, and return whether `term` is the current one."""
+        """Adopt `term` if it is higher than this member's, and return whether it is now the current term."""
         if term > self._state.term:
             self._become_follower(term, None, now)
         return term == self._state.term
@@ -505,12 +537,14 @@ class Core:
     ) -> None:
         state, follower_role = self._state, self._follower_role
         if isinstance(message, AppendEntries) and not message.is_well_formed:
-            return  # no correct leader sends this, and applying half of it would be worse than ignoring it
+            return  # No correct leader sends a malformed append. Ignoring it is safer than applying part of it.
         if message.term < state.term:
             follower_role.reject_stale(sender, message)
             return
         if isinstance(message, Heartbeat) and message.term == state.promise.released_term:
-            return  # the release overtook it, and a new promise would only delay the election
+            # This heartbeat was delayed, and its leader has since stopped. Promising that leader not to vote would
+            # only delay the election.
+            return
         assert message.term > state.term or self._leader_role is None, "two leaders in one term"
         if message.term > state.term or self._candidate_role.election is not None or state.leader != sender:
             self._become_follower(message.term, sender, now)
@@ -529,13 +563,13 @@ class Core:
                 follower_role.on_snapshot(sender, message)
 
     def _on_vote_request(self, candidate: MemberId, request: VoteRequest, now: float) -> None:
-        """Grant or refuse a vote (Raft, 5.2 and 5.4.1). The response waits until term and vote are durable."""
+        """Grant or refuse a vote (Raft, 5.2 and 5.4.1), and respond once the term and vote are durable."""
         state, granted, retry_after_s = self._state, False, 0.0
         if request.term >= state.term:
             if request.release is not None:
                 state.promise.void(request.release.term)
-            # A member that is bound by a promise does not even adopt the term. Otherwise any candidate could
-            # depose a leader that holds its lease.
+            # A member that has promised not to vote does not even adopt the candidate's term. Otherwise any
+            # candidate could depose a leader that holds its lease.
             retry_after_s = max(0.0, self._vote_withheld_until(now) - now)
             if not retry_after_s:
                 self._observe_term(request.term, now)
@@ -558,7 +592,8 @@ class Core:
 
     def _vote_withheld_until(self, now: float) -> float:
         if self._leader_role is not None and not self._leader_role.has_released:
-            return now + self._state.timing.promise_s  # when asked again, this leader may have lost its lease
+            # Refuse for now. By the time the candidate retries, this leader may have lost its lease.
+            return now + self._state.timing.promise_s
         return self._state.promise.withheld_until()
 
     # --- releases ---
@@ -566,14 +601,18 @@ class Core:
     def _on_release(self, notice: ReleaseNotice, now: float) -> None:
         state = self._state
         if notice.crashed and notice.term <= state.term:
-            state.crashed_term = max(state.crashed_term, notice.term)  # for `HostChanged`, even if it comes late
+            # Record the crash even if the notice is late, so that the `HostChanged` event can report it.
+            state.crashed_term = max(state.crashed_term, notice.term)
         is_current = self._observe_term(notice.term, now) and self._leader_role is None
         if is_current and state.promise.released_term != notice.term:
             self._release(notice)
             self._candidate_role.on_release(now, crashed=notice.crashed)
 
     def _release(self, notice: ReleaseNotice) -> None:
-        """Void this member's promises, and notify the others: some may have no direct path to the old leader."""
+        """Cancel this member's promises to the stopped leader, and forward the notice to the other members.
+
+        Some of them may have no direct route to the old leader, and would otherwise miss the notice.
+        """
         state = self._state
         state.promise.void(notice.term)
         members = state.log.membership.members if state.log.membership is not None else frozenset()
@@ -590,7 +629,7 @@ class Core:
     def _check_lease(self, now: float) -> None:
         state = self._state
         if now < state.deadline:
-            return  # the deadline includes the end of the lease, so most calls end here
+            return  # fast path: the lease cannot expire before `state.deadline`
         state.deadline = math.inf if self._leader_role is None else self._leader_role.expires_at(now)
         if self._leader_role is not None and now >= state.deadline:
             self._leader_role.on_expired(now)

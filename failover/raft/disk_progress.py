@@ -1,8 +1,8 @@
 """Tracks what has to be written, what is being written and what is durable.
 
-Writes complete in order, some time after they were handed out, and the log may change meanwhile. A truncation
-therefore lowers the index that the pending writes can make durable. Otherwise a late completion would make the
-replacement entries look durable (the ABA problem of etcd's asynchronous storage writes).
+Writes complete in order, some time after the core has handed them to its driver, and the log may change meanwhile.
+A truncation therefore lowers the index that the pending writes can make durable. Otherwise a late completion would
+make the replacement entries look durable (the ABA problem of etcd's asynchronous storage writes).
 """
 
 from __future__ import annotations
@@ -46,12 +46,12 @@ class DiskProgress:
 
     @property
     def hard_state_is_durable(self) -> bool:
-        """Whether the term, the vote and the promise ceiling are all on disk."""
+        """Whether the term, the vote and the upper bound on promise length are all on disk."""
         return not self._hard_state_changed and not self._hard_states_pending
 
     @property
     def vote_is_durable(self) -> bool:
-        """Whether the term and the vote are on disk, even if a higher ceiling is still being written."""
+        """Whether the term and the vote are on disk, even if the rest of the hard state is not."""
         return not self._vote_changed and not self._votes_pending
 
     def is_stalled(self, now: float, timeout_s: float) -> bool:
@@ -63,11 +63,11 @@ class DiskProgress:
         self._hard_state_changed = self._vote_changed = True
 
     def on_ceiling_changed(self) -> None:
-        """Include the hard state in the next write, because the promise ceiling has changed."""
+        """Include the hard state in the next write, because the upper bound on promise length has changed."""
         self._hard_state_changed = True
 
     def truncate_from(self, index: LogIndex) -> None:
-        """Drop the entries from `index` on, whether they are durable, pending or not handed out yet."""
+        """Drop the entries from `index` on, whether they are durable, being written or not yet written."""
         self._truncate_from = min(self._truncate_from or index, index)
         last = LogIndex(index - 1)
         self.durable_index, self._handed_out = min(self.durable_index, last), min(self._handed_out, last)
@@ -79,7 +79,7 @@ class DiskProgress:
         self._compact_to = index
 
     def on_restored(self, index: LogIndex) -> None:
-        """Record that a durable snapshot from the leader has replaced the log up to `index`, or all of it."""
+        """Record that a stored snapshot from the leader, which ends at `index`, has replaced log entries."""
         self._handed_out = self._log.last_index
         self.durable_index = max(min(self.durable_index, self._log.last_index), index)
 

@@ -14,7 +14,10 @@ from failover.raft.membership import Membership
 from failover.raft.messages import Entry, HeartbeatResponse, Message
 
 COALESCE_AFTER = 5
-"""This many queued heartbeats are answered individually, because the leader treats an unanswered one as lost."""
+"""Once this many messages are queued, a new heartbeat response replaces the previous one.
+
+Below the limit every heartbeat gets its own response, because the leader treats an unanswered heartbeat as lost.
+"""
 
 
 class StopReason(Enum):
@@ -25,19 +28,22 @@ class StopReason(Enum):
     HIGHER_TERM = "higher term"
     """Another member has a higher term."""
     HANDED_OVER = "handed over"
-    """On request, on closing, or because the server function failed."""
+    """The host gave up its role on request, because it was closing, or because its server function failed."""
     CLOSED = "closed"
-    """This member was closed while it could not hand over."""
+    """This member was closed at a time when it could not transfer leadership to another member."""
 
 
 @immutable
 class HardState:
-    """What must survive a restart besides the log (Raft, figure 2, and the promise ceiling)."""
+    """What must survive a restart besides the log: the term and vote (Raft, figure 2), and a bound on promises."""
 
     term: Term = Term(0)
     voted_for: MemberId | None = None
     promise_ceiling_s: float = 0.0
-    """An upper bound on all promises made so far. After a restart, the member does not vote for this long."""
+    """An upper bound on the length of every promise not to vote that this member has made.
+
+    A restart erases the promises themselves, so the restarted member does not vote for this long.
+    """
 
 
 @immutable
@@ -58,44 +64,51 @@ class ReadAnswer:
     number: int
     """The number that `Core.read` returned."""
     index: LogIndex | None
-    """A member may read once it has applied this entry. None means that it must ask the current leader."""
+    """The log index that a member must apply before it reads, or None if the read was refused.
+
+    A refused read must be retried with the current leader.
+    """
 
 
 @immutable
 class Write:
-    """One transaction of the storage. Either all of it survives a crash or none of it.
+    """One storage transaction. Either all of it survives a crash or none of it.
 
-    The order within: drop entries from `truncate_from` on, then append `entries`, then `compact_to`.
+    The storage first drops the entries from `truncate_from` on, then appends `entries`, and then compacts the log
+    up to `compact_to`.
     """
 
     number: int
-    """Passed to `Core.on_stored`. The numbers are consecutive, and writes complete in order."""
+    """Identifies this write to `Core.on_stored`. The numbers are consecutive, and writes complete in order."""
     hard_state: HardState | None = None
     truncate_from: LogIndex | None = None
     entries: tuple[Entry, ...] = ()
     """Consecutive entries that directly follow the stored log, after any truncation."""
     compact_to: LogIndex | None = None
-    """Entries up to here may be deleted; the stored snapshot covers them."""
+    """Entries up to this index may be deleted, because the stored snapshot covers them."""
 
 
 @immutable
 class Effects:
-    """Everything to do before waiting for the next input."""
+    """Everything that the core's driver must do before it waits for the next input."""
 
     stop_host: StopReason | None = None
-    """Do this first: cancel the server function, and call `Core.on_host_stopped` when it has unwound."""
+    """If set, first cancel the server function, and call `Core.on_host_stopped` once it has exited."""
     messages_now: tuple[tuple[MemberId, Message], ...] = ()
-    """May be sent before `write` is durable, like the leader's appends and heartbeats (dissertation, 10.2.1)."""
+    """Messages that may be sent before `write` is durable, such as the leader's appends and heartbeats.
+
+    See the Raft dissertation, 10.2.1.
+    """
     write: Write | None = None
     """Make this durable, then call `Core.on_stored`."""
     messages_after_store: tuple[tuple[MemberId, Message], ...] = ()
-    """Must wait until `write` and all earlier writes are durable, like votes and acknowledgements."""
+    """Messages, such as votes and acknowledgements, to send only once `write` and earlier writes are durable."""
     apply: tuple[Entry, ...] = ()
     """Apply these committed entries in order, then call `Core.on_applied`."""
     install_snapshot: SnapshotMeta | None = None
     """Store and restore the snapshot that was just received, then call `Core.on_snapshot_installed`."""
     keep_snapshot: SnapshotMeta | None = None
-    """On a witness: store the received snapshot and keep the log, then call `Core.on_snapshot_stored`."""
+    """On a witness, store the received snapshot without replacing the log, then call `Core.on_snapshot_stored`."""
     send_snapshot: tuple[MemberId, ...] = ()
     """Send the stored snapshot to these members, then call `Core.on_snapshot_sent`."""
     take_snapshot: bool = False
@@ -116,7 +129,7 @@ class Effects:
 
 @mutable
 class Outbox:
-    """Collects the effects that the roles produce between two calls of `Core.take_effects`."""
+    """Collects the effects that the follower, candidate and leader code produce until `Core.take_effects`."""
 
     stop_host: StopReason | None = None
     messages_now: list[tuple[MemberId, Message]] = field(default_factory=list)
@@ -133,8 +146,8 @@ class Outbox:
     def coalesce(self, to: MemberId, response: HeartbeatResponse) -> None:
         """If many messages are queued, drop the previous heartbeat response that `response` supersedes.
 
-        After a pause of several seconds, the socket holds hundreds of heartbeats. Their responses would keep the
-        leader from reading those of the other members, on which its lease depends.
+        After this process has been paused for several seconds, its socket holds hundreds of heartbeats. Answering
+        each would flood the leader and delay the other members' responses, on which its lease depends.
         """
         for queued in (self.messages_now, self.messages_after_store):
             if len(queued) >= COALESCE_AFTER:

@@ -14,9 +14,9 @@ from failover.raft.messages import PreVoteRequest, PreVoteResponse, Release, Vot
 
 RETRANSMIT_FIRST_S = 0.010
 RETRANSMIT_MAX_S = 0.1
-"""An unanswered request is retransmitted at intervals that double from the first value to the second."""
+"""The longest interval between retransmissions of a vote request. It doubles from `RETRANSMIT_FIRST_S`."""
 UNRESPONSIVE_TIMEOUT_S = 0.020
-"""How long a round continues once it can only be won with the votes of unresponsive members."""
+"""How much longer a candidate waits once it can only win with the votes of unresponsive members."""
 
 
 class Stage(Enum):
@@ -52,9 +52,11 @@ class Election:
         self.unresponsive = unresponsive
         """The voters that did not respond to the pre-vote, and are probably unreachable."""
         self._yield_s = yield_s
-        """Added to a voter's `retry_after_s`. That voter may campaign at the moment its promise ends, and should
-        win if its rank is better. If both asked at once, each would get the other's pre-vote and split the
-        vote."""
+        """Extra delay before asking again a voter that refused because it had promised not to vote.
+
+        That voter may campaign the moment its promise ends, and should win if its rank is better. If both members
+        campaigned at once, each would get the other's pre-vote, and they would split the vote.
+        """
         self._granted: set[MemberId] = {state.me} if stage is Stage.PRE_VOTE else set()
         self._refused: set[MemberId] = set()
         self._send_at = dict.fromkeys(sorted(membership.all_voters - {state.me}), now)
@@ -77,11 +79,11 @@ class Election:
                 self._retransmit_s[voter] = min(2 * self._retransmit_s[voter], RETRANSMIT_MAX_S)
 
     def count_own_vote(self) -> None:
-        """Count the candidate's vote for itself, which must be durable."""
+        """Count the candidate's vote for itself. Call this only once that vote is on disk."""
         self._granted.add(self._state.me)
 
     def is_answered_by(self, stage: Stage, response: PreVoteResponse | VoteResponse) -> bool:
-        """Return whether a response of this stage belongs to this round."""
+        """Return whether `response` belongs to this round, that is, whether its stage and term match."""
         return stage is self.stage and response.request_term == self.term
 
     def count(self, sender: MemberId, response: PreVoteResponse | VoteResponse, now: float) -> None:
@@ -97,7 +99,7 @@ class Election:
             if self._membership.has_quorum(self._granted | {self._state.me}):
                 self._state.election_round_trip_s = now - sent_at
         elif sender in self._granted:
-            return  # a delayed refusal from before its grant
+            return  # ignore a delayed refusal from a voter that has since granted its vote
         elif response.retry_after_s > 0:
             self._send_at[sender] = now + response.retry_after_s + self._yield_s
         else:
@@ -105,10 +107,10 @@ class Election:
             self._send_at.pop(sender, None)
 
     def is_won(self, now: float) -> bool | None:
-        """Return True if a quorum has granted, False if that is no longer possible, and otherwise None."""
+        """Return True if a quorum has granted its votes, False if the round is lost, and None if undecided."""
         if self._state.me in self._granted and self._membership.has_quorum(self._granted):
-            # The candidate's own vote must be durable. If it led before that, crashed and campaigned for the same
-            # term again, it would lead that term twice.
+            # A win requires the candidate's own vote to be on disk. Otherwise the candidate could lead, crash,
+            # forget the vote and win the same term a second time.
             return True
         if not self._membership.can_reach_quorum(self._refused):
             return False
@@ -122,7 +124,7 @@ class Election:
 
     @property
     def is_only_slow(self) -> bool:
-        """Whether this is a vote without refusals, so that the missing votes are probably waiting for disks."""
+        """Whether no voter has refused in a real vote, so the missing votes are probably delayed by disks."""
         return self.stage is Stage.VOTE and not self._refused
 
     def has_reached_quorum(self) -> bool:
@@ -136,8 +138,8 @@ class Election:
         if self.stage is Stage.PRE_VOTE:
             state.send_now(voter, PreVoteRequest(self.term, last_index, last_term))
         else:
-            # The request may leave while the candidate's own vote is being written, but not before the log that it
-            # describes is durable. After a crash the member may campaign for the same term with a shorter log, and
-            # a delayed vote for the longer one would count.
+            # The request may be sent while the candidate's own vote is being written, but not before the log that
+            # it describes is durable. After a crash the member may campaign for the same term with a shorter log,
+            # and a delayed vote that was granted for the longer log would then be counted.
             send = state.send_now if state.disk_progress.durable_index == last_index else state.send_after_store
             send(voter, VoteRequest(self.term, last_index, last_term, self._release))

@@ -1,4 +1,4 @@
-"""Running estimates of round-trip time and of a recent maximum."""
+"""Running estimates for adaptive timeouts: a smoothed round-trip time, and a maximum that decays over time."""
 
 from __future__ import annotations
 

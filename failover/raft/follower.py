@@ -33,16 +33,16 @@ class FollowerRole:
     def __init__(self, state: MemberState) -> None:
         self._state = state
         self._buffered: dict[LogIndex, AppendEntries] = {}
-        """Out-of-order appends by their `prev_log_index`. All are from the same term."""
+        """Appends that arrived out of order, keyed by `prev_log_index`. All are from the same term."""
         self.leader_commit_index = LogIndex(0)
-        """The highest commit index that a leader has sent with entries, even if this log is shorter."""
+        """The highest commit index received in an `AppendEntries`. It may be beyond the end of the local log."""
         self._commitment: ExitCommitment | None = None
         self._dismissed_in_term = Term(0)
 
     def reject_stale(
         self, sender: MemberId, message: AppendEntries | CommitNotice | Heartbeat | InstallSnapshot
     ) -> None:
-        """Respond to the leader of an earlier term, so that it learns of the current one."""
+        """Reply to the leader of an earlier term with the current term, so that it steps down."""
         state = self._state
         if isinstance(message, Heartbeat):
             state.send_after_store(sender, HeartbeatResponse(state.term, message.round, 0.0, state.log.last_index))
@@ -51,7 +51,7 @@ class FollowerRole:
             state.send_after_store(sender, AppendResponse(state.term, False, index))
 
     def on_heartbeat(self, sender: MemberId, message: Heartbeat, now: float) -> None:
-        """Grant the requested promise, as far as the durable ceiling allows."""
+        """Reply to a heartbeat with a promise not to vote, capped at the maximum length stored on disk."""
         state, policy = self._state, self._state.policy
         requested_s = min(message.promise_s, state.timing.promise_max_s)
         self._dismissed_in_term = message.term if state.is_leaving and requested_s == 0 else Term(0)
@@ -70,46 +70,49 @@ class FollowerRole:
             now < policy.deprioritized_until,
         )
         state.out.coalesce(sender, response)
-        # The response states this member's term, and its promise is within the durable ceiling. Once the term is
-        # durable, a slow disk must not delay it.
+        # The response depends on only two stored values: this member's term, and the bound on promise length,
+        # which is already on disk. Once the term is durable too, respond without waiting for other writes.
         if state.disk_progress.vote_is_durable:
             state.send_now(sender, response)
         else:
             state.send_after_store(sender, response)
 
     def on_announcement(self, message: RankingNotice | ExitCommitment) -> None:
-        """Record the leader's ranking or exit commitment."""
+        """Store the leader's ranking of the members, or the hash with which its crash can be verified."""
         if isinstance(message, RankingNotice):
             self._state.policy.fitness.order = message.members
         else:
             self._commitment = message
 
     def is_exit_notice(self, secret: bytes) -> bool:
-        """Return whether `secret` is the one that the leader of the current term committed to."""
+        """Return whether `secret` proves that the leader has died, by matching the hash that it announced."""
         return self._commitment == ExitCommitment(self._state.term, sha256(secret).digest())
 
     @property
     def is_dismissed(self) -> bool:
-        """Whether the current leader knows that this member is closing, and will not give it a vote."""
+        """Whether the leader knows that this member is closing, and will not make it a voter."""
         return self._dismissed_in_term == self._state.term
 
     def announce_closing(self) -> None:
-        """Notify the leader now, without waiting for a heartbeat. Round 0 marks the response as unsolicited."""
+        """Notify the leader now that this member is closing, without waiting for the next heartbeat.
+
+        The notice is a heartbeat response with round 0, which marks it as unsolicited.
+        """
         state = self._state
         if state.leader is not None and state.leader != state.me:
             last_index, hint = state.log.last_index, state.policy.fitness.hint
             state.send_now(state.leader, HeartbeatResponse(state.term, 0, 0.0, last_index, True, hint))
 
     def commit(self, index: LogIndex) -> None:
-        """Commit up to `index`, which the leader knows this log to match."""
+        """Commit up to `index`. The leader has verified that this member's log matches its own that far."""
         self._state.commit(min(index, self._state.log.last_index))
 
     def on_append(self, sender: MemberId, message: AppendEntries) -> None:
-        """Append the entries, and respond with how far the log matches now."""
+        """Append the leader's entries, and respond with the index up to which the two logs now match."""
         state = self._state
         self.leader_commit_index = max(self.leader_commit_index, message.commit_index)
         if state.installing is not None:
-            return  # the leader retransmits
+            return  # ignore appends while installing a snapshot; the leader will retransmit them
         if self._buffered:
             self._discard_stale_appends()
         is_out_of_order = message.prev_log_index > state.log.last_index
@@ -127,10 +130,11 @@ class FollowerRole:
         self._acknowledge(sender, max(matched, state.commit_index))
 
     def on_snapshot(self, sender: MemberId, message: InstallSnapshot) -> None:
-        """Decide what to do with a snapshot that has arrived completely."""
+        """Handle a fully received snapshot: install it, store it (on a witness), or just acknowledge it."""
         state = self._state
         if state.installing is not None or state.keeping is not None:
-            return  # the driver holds the bytes of only one snapshot; the leader retries
+            # The driver can hold only one received snapshot at a time. The leader will send this one again.
+            return
         meta = SnapshotMeta(message.last_index, message.last_term, message.membership, message.membership_index)
         if meta.last_index > state.commit_index:
             state.installing = state.out.install_snapshot = meta
@@ -159,10 +163,11 @@ class FollowerRole:
         state.send_after_store(leader, AppendResponse.acknowledgement(state.term, index, snapshot_index))
 
     def _append(self, message: AppendEntries) -> bool:
-        """Append what is new in `message`. Returns False if the log does not match at its start."""
+        """Append the new entries in `message`. Return False if the log does not match at `prev_log_index`."""
         state, log, entries = self._state, self._state.log, message.entries
         if message.prev_log_index < state.commit_index:
-            # Committed entries are equal everywhere (Raft, 5.4.3), and may have been compacted here.
+            # Skip the committed entries. They are identical on all members (Raft, 5.4.3), and this member may
+            # already have compacted them.
             entries = entries[state.commit_index - message.prev_log_index :]
         elif log.term_at(message.prev_log_index) != message.prev_log_term:
             return False
@@ -172,7 +177,8 @@ class FollowerRole:
                     state.truncate_from(entry.index)
                 log.extend(entries[position:])
                 break
-        # This message proves a match only up to its own last entry (Raft, figure 2, AppendEntries step 5).
+        # Commit no further than the message's last entry, because later entries in this log may not match the
+        # leader's (Raft, figure 2, AppendEntries step 5).
         self.commit(min(message.commit_index, message.last_index))
         return True
 

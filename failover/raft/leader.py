@@ -39,12 +39,18 @@ from failover.raft.reads import PendingReads
 from failover.raft.replication import Replication
 
 ABSENT_LEARNER_INTERVAL_S = 0.25
-"""The heartbeat interval for unresponsive learners. There may be many, since closing does not end a membership."""
+"""The heartbeat interval for unresponsive learners.
+
+It is longer than usual because there may be many such learners: a member that has closed stays in the membership.
+"""
 HEARTBEAT_ATTEMPTS = 4
-"""How many times an unanswered heartbeat is sent before the next round."""
+"""How many times an unanswered heartbeat is retransmitted before the next regular heartbeat is due."""
 COMMITMENT_ACKS = 3
-"""The exit commitment accompanies a member's heartbeats until it has answered this many. It has no acknowledgement
-of its own and is not repeated forever, because members of older versions log it as unknown."""
+"""The leader sends `ExitCommitment` with each heartbeat until the member has answered this many heartbeats.
+
+That message lets the member verify a report of the leader's crash. It has no acknowledgement of its own, and is
+not repeated forever because members that run older versions log it as an unknown message.
+"""
 
 
 @mutable
@@ -58,13 +64,16 @@ class Transfer:
     stopped: bool = False
     released: bool = False
     release_at: float = math.inf
-    """The end of the old lease. After that the release no longer waits for the server function to unwind."""
+    """When the stopped host's lease ends.
+
+    From then on, the target may be asked to campaign even if the old server function has not exited yet.
+    """
     to_any_at: float = math.inf
     retransmit_at: float = math.inf
 
 
 class LeaderRole:
-    """One term as leader. `tick` and `flush` return False to make `Core` step down."""
+    """The leader's state and behavior for one term. `Core` steps down if `tick` or `flush` returns False."""
 
     def __init__(self, state: MemberState, now: float) -> None:
         self._state = state
@@ -78,7 +87,10 @@ class LeaderRole:
         self._is_witness = state.is_witness
         self._next_round = now
         self._noop_index = self._append(b"", None).index
-        """Until this entry is committed, the true commit index is unknown (Raft, 5.4.2 and 8)."""
+        """The index of the no-op entry that this leader appended when it was elected.
+
+        Until that entry is committed, the leader does not know the true commit index (Raft, 5.4.2 and 8).
+        """
         state.deadline = -math.inf
 
     @property
@@ -90,12 +102,12 @@ class LeaderRole:
 
     @property
     def has_released(self) -> bool:
-        """Whether the promises made to this leader are void."""
+        """Whether this leader has freed the voters from their promises, so that they can elect its successor."""
         return self.transfer is not None and self.transfer.released
 
     @property
     def has_committed_in_term(self) -> bool:
-        """Whether this leader's no-op is committed."""
+        """Whether the no-op entry that this leader appended at the start of its term is committed."""
         return self._state.commit_index >= self._noop_index
 
     @property
@@ -105,9 +117,9 @@ class LeaderRole:
 
     @property
     def _is_caretaker(self) -> bool:
-        """Whether this leader may not host, and only brings a successor up to date.
+        """Whether this leader may not host, and leads only to bring a successor up to date.
 
-        That applies to a witness, and to a member that won in a joint membership which took its vote away.
+        That applies to a witness, and to a member that was elected during a membership change that demotes it.
         """
         return self._is_witness or self._state.me not in self.membership.all_voters
 
@@ -130,17 +142,18 @@ class LeaderRole:
         return self.lease.expires_at(self.membership, now)
 
     def on_expired(self, now: float) -> None:
-        """Record that the target of the transfer or a quorum did not respond in time."""
+        """Record why this leader timed out: its successor did not take over, or it lost its lease."""
         if self.transfer is not None and self.transfer.released:
             self._state.policy.failed_transfers.add(self.transfer.target, now)
         else:
             self._state.policy.promise_length.on_lease_lost(now)
 
     def deadline(self, now: float) -> float:
-        """Return when `tick` or `flush` has something to do."""
+        """Return the next time at which `tick` or `flush` has work to do."""
         transfer, sends_heartbeats = self.transfer, not self.has_released
         due = min(self.expires_at(now), self.replication.notice_at)
-        for each in self.replication.progress.values():  # comparisons are three times as fast as `min`
+        # This is a hot loop, and `<` is three times as fast as `min`.
+        for each in self.replication.progress.values():
             if each.retransmit_at < due:  # noqa: PLR1730
                 due = each.retransmit_at
             if each.heartbeat_due < due and sends_heartbeats:
@@ -157,9 +170,10 @@ class LeaderRole:
         self.replication.tick(now)
         self._consider_transfer(now)
         if self.has_released:
-            return True  # no new promises, because the others must be free to vote
+            return True  # send no heartbeats, because the voters must stay free to elect the successor
         if now >= self._next_round:
-            # Keep to the schedule despite late wake-ups, but do not catch up in a burst after a stall.
+            # Keep to the heartbeat schedule when a tick is slightly late. After a longer stall, skip the missed
+            # heartbeats instead of sending them in a burst.
             self._next_round += state.timing.heartbeat_s
             if self._next_round <= now:
                 self._next_round = now + state.timing.heartbeat_s
@@ -172,7 +186,7 @@ class LeaderRole:
         return True
 
     def flush(self, now: float) -> bool:
-        """Act on all inputs since the last call, and send what they made possible."""
+        """Do the work that inputs since the last call have enabled, and send the resulting messages."""
         state = self._state
         if self.membership.is_joint and state.log.membership_index <= state.commit_index:
             self._append(b"", self.membership.leave_joint())
@@ -189,7 +203,7 @@ class LeaderRole:
         return True
 
     def is_idle(self, now: float) -> bool:
-        """Return True only if `flush` and `may_host` would have no effect."""
+        """Return True only if `flush` has nothing to do and this leader is not waiting to become the host."""
         if not self.has_hosted or self.transfer is not None or self.reads.waiting or now >= self.policy.review_at:
             return False
         membership = self.membership
@@ -215,7 +229,7 @@ class LeaderRole:
         """Handle a response from the current term."""
         progress = self.replication.progress.get(sender)
         if progress is None:
-            return  # it was removed while the response was in flight
+            return  # the sender was removed from the cluster while its response was in flight
         if isinstance(message, AppendResponse):
             self.replication.on_response(sender, progress, message, now)
         else:
@@ -225,13 +239,13 @@ class LeaderRole:
         self, sender: MemberId, progress: Progress, message: HeartbeatResponse, now: float
     ) -> None:
         if progress.record_report(message, self.lease.round):
-            self.policy.review_at = -math.inf  # a member that is closing should not have to wait
+            self.policy.review_at = -math.inf  # review the voters now, so that a closing member need not wait
         if self._owes_commitment(progress) and message.round >= progress.first_commitment_round:
             progress.commitment_acks += 1
         if message.round <= self.lease.round:
             self.reads.record_response(sender, message.round)
-        # A member grants very little until it has stored a higher ceiling. A lease that began with such a promise
-        # would expire before the next heartbeat, so ignore it and ask again.
+        # A member grants only a short promise until it has stored a higher limit on disk. A lease that began with
+        # such a promise would expire before the next heartbeat, so ignore the promise and retransmit.
         is_too_short = 0 < message.promise_s < self._state.timing.promise_s / 2
         sent_at = self.lease.record_promise(sender, message.round, 0.0 if is_too_short else message.promise_s)
         if sent_at is not None:
@@ -264,7 +278,7 @@ class LeaderRole:
             progress.heartbeat_attempts += 1
 
     def promise_s(self, now: float) -> float:
-        """Return the longest promise that a voter is asked for."""
+        """Return the length of the longest promise not to vote that this leader requests from any voter."""
         voters = self.membership.all_voters
         asked = [self._promise_s(m, each, now) for m, each in self.replication.progress.items() if m in voters]
         return max(asked, default=self._state.policy.promise_length.seconds(0.0, now))
@@ -277,7 +291,7 @@ class LeaderRole:
         return state.policy.promise_length.seconds(round_trip_s, now)
 
     def _may_dismiss(self, member: MemberId, progress: Progress) -> bool:
-        """Return whether the member is closing and has no vote in any membership that may still be in force."""
+        """Return whether `member` is closing and is not a voter in any membership that may be in force."""
         state = self._state
         return progress.is_leaving and not any(
             member in each.all_voters for each in state.log.possible_memberships(state.commit_index)
@@ -287,18 +301,21 @@ class LeaderRole:
         return self._state.exit_commitment is not None and progress.commitment_acks < COMMITMENT_ACKS
 
     def resend_commitment(self, member: MemberId) -> None:
-        """Send the exit commitment with the member's next heartbeats."""
+        """Resend `ExitCommitment`, with which `member` can verify a leader crash, with its next heartbeats."""
         if (progress := self.replication.progress.get(member)) is not None:
             progress.commitment_acks, progress.first_commitment_round = 0, self.lease.round + 1
 
     # --- reads ---
 
     def read_index(self, now: float) -> LogIndex | None:
-        """Return the commit index while the lease proves that no other member leads."""
+        """Return the commit index for a linearizable read, or None if the lease does not allow one now."""
         return self._state.commit_index if self._may_read() and self.lease.until(self.membership) > now else None
 
     def begin_read(self) -> int | None:
-        """Have the next round of heartbeats confirm the commit index. Returns the read's number, or None."""
+        """Queue a linearizable read, which the next round of heartbeats will confirm.
+
+        Returns a number that identifies the read, or None if the read is refused.
+        """
         state = self._state
         if not self._may_read() or self.reads.is_full:
             return None
@@ -319,16 +336,17 @@ class LeaderRole:
         now: float,
         new_witnesses: frozenset[MemberId] = frozenset(),
     ) -> Entry | None:
-        """Append the first entry of a change to these voters and learners, or return None if it must wait.
+        """Begin a change to these voters and learners. Return its first entry, or None if it must wait.
 
-        Only one change runs at a time, and none before this leader's no-op is committed: the single-server bug
-        of 2015 applies to joint consensus too. A change under which the lease would not hold is also refused.
+        Only one change runs at a time, and none begins before this leader has committed an entry in its own term.
+        That rule fixes the bug found in Raft's single-server changes in 2015, which affects joint consensus too. A
+        change is also refused if the lease would not hold under the new quorum.
         """
         current = self.membership
         if not self.has_committed_in_term or self.is_changing_membership or self.transfer is not None:
             return None
         if self._state.me not in voters or not voters - current.witnesses - (new_witnesses - current.members):
-            return None  # this leader must hand over first, or no voter could host
+            return None  # refuse to demote this leader, or to leave only witnesses as voters
         if voters == current.voters:
             return self._append(command, current.with_learners(learners, new_witnesses))
         joint = current.enter_joint(voters, learners, new_witnesses)
@@ -346,7 +364,10 @@ class LeaderRole:
     # --- leadership transfer ---
 
     def begin_transfer(self, target: MemberId | None, now: float) -> bool:
-        """Begin a transfer to `target` or to the best voter. Returns False if that member cannot take over."""
+        """Begin a leadership transfer to `target`, or to the best-suited voter if `target` is None.
+
+        Returns False if no such member can take over.
+        """
         if self.transfer is not None:
             return target in (None, self.transfer.target)
         successors = self.policy.successors(now)
@@ -357,7 +378,7 @@ class LeaderRole:
         return True
 
     def _consider_transfer(self, now: float) -> None:
-        """Begin a transfer if this leader cannot serve the application."""
+        """Begin a leadership transfer if this leader cannot host, or if its disk is stalled."""
         state = self._state
         if self.transfer is not None:
             return
@@ -376,7 +397,7 @@ class LeaderRole:
             state.policy.disk_timeout.back_off(now)
 
     def _advance_transfer(self, transfer: Transfer, now: float) -> bool:
-        """Take the steps of the transfer that are due. Returns False if it failed after the host had stopped."""
+        """Advance the leadership transfer. Return False if it failed and this leader must step down."""
         state = self._state
         if not transfer.stopped and transfer.to_any:
             transfer.target = self.policy.best(self.policy.successors(now), now) or transfer.target
@@ -404,7 +425,7 @@ class LeaderRole:
         transfer.expires_at = now + state.timing.hand_over_s
         transfer.to_any_at = now + self.promise_s(now)
         transfer.release_at = now if state.host_term is None else self.lease.until(self.membership)
-        self.has_hosted = True  # even if it never began, this term will have no host
+        self.has_hosted = True  # prevents this leader from becoming the host later in this term
         state.stop_hosting(StopReason.HANDED_OVER, transfer.release_at, now)
 
     def _release_for_transfer(self, transfer: Transfer, now: float) -> None:

@@ -38,43 +38,51 @@ from failover.raft.membership import Membership
 from failover.raft.timing import LEASE_FRACTION, Timing
 
 ROUNDS_KEPT = 256
-"""The number of rounds whose send time is kept. A response to an older round does not renew the lease."""
+"""The number of recent heartbeat rounds whose send time is kept. Older responses do not renew the lease."""
 CEILING_HEADROOM = 1.25
-"""A raised ceiling exceeds the requested promise by this factor, so that jitter does not cause more writes."""
+"""The stored limit on promise length is raised to this multiple of the requested length.
+
+The headroom avoids another disk write each time that jitter makes the requested length slightly longer.
+"""
 
 
 class Promise:
-    """This member's promises, which outlast any change of role."""
+    """The promises not to vote that this member has made. They stay in force when its Raft role changes."""
 
     def __init__(self, ceiling_s: float, term: Term, restarted_at: float) -> None:
         self.ceiling_s = ceiling_s
-        """The durable upper bound on the length of a promise."""
+        """The longest promise that this member may grant. This limit is stored on disk."""
         self.ceiling_written_s = ceiling_s
-        """The ceiling that is being written, or the same as `ceiling_s`."""
+        """The higher limit on promise length that is being written to disk, or `ceiling_s` if there is none."""
         self._until = restarted_at + ceiling_s
-        """When the last promise ends. A restarted member has forgotten that, and assumes the worst."""
+        """When the last promise ends. After a restart this is unknown, so the longest possible one is assumed."""
         self._term = term
         """The latest term in which this member may have made a promise."""
         self.granted_s = 0.0
-        """The length of the latest promise."""
+        """The length of the most recent promise not to vote, in seconds."""
         self.released_term = Term(0)
-        """The term of the release that last voided the promises."""
+        """The latest term whose leader is known to have stopped, which canceled this member's promises."""
         self.unwinding_until = -math.inf
-        """After this member has stopped hosting, the end of that lease, until its server function has unwound.
+        """When this member's former lease ends, or -inf once its canceled server function has exited.
 
-        The leader is part of the quorum that backs its own lease. If it stopped with time left on the lease, it
-        could otherwise vote for another host while its own server function is still running.
+        The member does not vote before then. A leader is part of the quorum that backs its own lease, so if it
+        stopped hosting with time left on the lease, its vote could otherwise elect another host while its own
+        server function is still running.
         """
 
     def grant(self, term: Term, asked_s: float, now: float) -> float:
-        """Promise the leader of `term` as much of `asked_s` as the durable ceiling allows, and return that."""
+        """Promise the leader of `term` not to vote for `asked_s` seconds, and return the length granted.
+
+        The length is capped at `ceiling_s`, the limit that is stored on disk.
+        """
         self.granted_s = min(asked_s, self.ceiling_s)
         self._term, self._until = term, max(self._until, now + self.granted_s)
         return self.granted_s
 
     def void(self, term: Term) -> None:
-        """Cancel this member's promises after a release of `term`, unless it has made a promise in a later
-        term.
+        """Cancel this member's promises not to vote, because the leader of `term` has stopped for good.
+
+        Does nothing if the member may have made a promise in a later term.
         """
         if term >= self._term:
             self._until, self.released_term = -math.inf, term
@@ -84,11 +92,11 @@ class Promise:
         return self._until
 
     def withheld_until(self) -> float:
-        """Return until when this member may not vote, not even for itself."""
+        """Return the time before which this member must not vote, even for itself."""
         return max(self.until(), self.unwinding_until)
 
     def raise_ceiling(self, asked_s: float, max_s: float) -> bool:
-        """Raise the ceiling if it is below `asked_s`, and return whether there is a new one to store."""
+        """Raise the limit on promise length if `asked_s` exceeds it. Return True if it must be stored."""
         is_pending = self.ceiling_written_s > self.ceiling_s
         if is_pending or asked_s <= self.ceiling_s or self.ceiling_s >= max_s:
             return False
@@ -96,21 +104,21 @@ class Promise:
         return True
 
     def on_ceiling_stored(self) -> None:
-        """Begin to use the ceiling that has become durable."""
+        """Start using the higher limit on promise length, now that it is on disk."""
         self.ceiling_s = self.ceiling_written_s
 
 
 class Lease:
-    """The promises that the other members have made to one leader in one term."""
+    """A leader's lease for one term, computed from the other members' promises not to vote."""
 
     def __init__(self, me: MemberId, timing: Timing, first_due: float) -> None:
         self._me = me
         self._margin_s = timing.margin_s
         self.round = 0
-        """The latest round of heartbeats."""
+        """The number of the latest round of heartbeats."""
         self._sent: dict[int, float] = {}
         self._asked: dict[int, float] = {}
-        """The longest promise that each round requested. A response that claims more is cut to this."""
+        """The longest promise requested in each heartbeat round. Longer promises in responses are capped at it."""
         self._backed_until: dict[MemberId, float] = {}
         self._first_due = first_due
         """A new leader that has not acquired a lease by this time steps down."""
@@ -127,9 +135,10 @@ class Lease:
         return self.round
 
     def record_promise(self, member: MemberId, round_: int, granted_s: float) -> float | None:
-        """Record a promise, and return when its heartbeat was sent, or None if that is too long ago.
+        """Record a member's promise, and return when the heartbeat that requested it was sent.
 
-        The promise began at some point between the heartbeat and the response, so it counts from the heartbeat.
+        Returns None if that heartbeat is too old to be remembered. The leader cannot know exactly when the promise
+        began, so to be safe it counts the promise from the time when it sent the heartbeat.
         """
         sent = self._sent.get(round_)
         if sent is not None and granted_s > 0:

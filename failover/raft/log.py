@@ -3,7 +3,8 @@
     base_index <= snapshot_index <= applied_index <= commit_index <= last_index, and durable_index <= last_index
 
 `base_index` is the entry just before the first one in memory. It has been compacted, but its term is still known.
-No method takes time in proportion to the length of the log, except that compaction pays for what it deletes.
+No method takes time in proportion to the length of the log; compaction takes amortized time in proportion to the
+number of entries that it deletes.
 """
 
 from __future__ import annotations
@@ -23,11 +24,11 @@ ENTRY_OVERHEAD = 64
 """Bytes that are added to each entry's size, so that limits also apply to empty commands."""
 
 _COMPACTED = Entry(LogIndex(0), Term(0))
-"""Takes the place of a compacted entry until the front of the list is cut off."""
+"""A placeholder for a compacted entry, until the unused front of the entry list is deleted in bulk."""
 
 
 def total_size(entries: Sequence[Entry]) -> int:
-    """Return how many bytes these entries count against windows and limits."""
+    """Return the size of these entries in bytes, as counted for flow control and size limits."""
     return sum([len(entry.command) for entry in entries]) + ENTRY_OVERHEAD * len(entries)
 
 
@@ -40,9 +41,9 @@ class MembershipAt:
 
 
 class LogReader(Protocol):
-    """The part of `Log` that the policy and code outside this package may use."""
+    """The read-only part of `Log`, for use by the `policy` package and by code outside `raft`."""
 
-    # These members are documented in `Log`.
+    # These properties and methods are documented in `Log`.
     @property
     def base_index(self) -> LogIndex: ...
     @property
@@ -60,7 +61,7 @@ class LogReader(Protocol):
 
 
 class Log:
-    """The entries from `base_index + 1` to `last_index`."""
+    """The in-memory Raft log, which holds the entries from `base_index + 1` to `last_index`."""
 
     def __init__(self, snapshot: SnapshotMeta | None, entries: Iterable[Entry]) -> None:
         stored = list(entries)
@@ -68,7 +69,8 @@ class Log:
         """The position of the stored snapshot."""
         self._memberships = [MembershipAt(snapshot.membership_index, snapshot.membership)] if snapshot else []
         if stored and snapshot is not None and stored[0].index <= snapshot.last_index:
-            # Entries were kept behind the snapshot. The term before the first one is unknown, so it is the base.
+            # The stored log starts before the end of the snapshot. Its first entry becomes the base, because the
+            # base's term must be known, and the term of the entry before it is not.
             self._reset(stored[0].index, stored.pop(0).term)
         else:
             self._reset(self.snapshot_index, snapshot.last_term if snapshot else Term(0))
@@ -78,11 +80,14 @@ class Log:
 
     def _reset(self, base_index: LogIndex, base_term: Term) -> None:
         self.base_index = self.last_index = self._origin = base_index
-        """`_origin` is the index before `_entries[0]`. It lags behind `base_index` until the list is cut."""
+        """`_origin` is the log index just before `_entries[0]`.
+
+        It is lower than `base_index` while the list still starts with placeholders for compacted entries.
+        """
         self.base_term = base_term
         self._entries: list[Entry] = []
         self._offsets = [0]
-        """Running totals of the entries' sizes, where item n ends at index `_origin + n`."""
+        """Running totals of entry sizes: item n is the total size of the entries up to log index `_origin + n`."""
         self._on_memberships_changed()
 
     def _on_memberships_changed(self) -> None:
@@ -106,9 +111,10 @@ class Log:
         return next((at for at in reversed(self._memberships) if at.index <= index), None)
 
     def membership_in_doubt(self, commit_index: LogIndex) -> Membership | None:
-        """Return the previous membership, unless the change from it is known to be committed.
+        """Return the previous membership while the latest change is not known to be committed, else None.
 
-        A log holds at most one uncommitted membership. After a restart it is unknown whether the last one is.
+        A log holds at most one uncommitted membership change. After a restart, a member does not know whether its
+        latest change is committed.
         """
         if self.membership_index <= commit_index:
             return None
@@ -116,7 +122,7 @@ class Log:
         return before.membership if before is not None else None
 
     def possible_memberships(self, commit_index: LogIndex) -> tuple[Membership, ...]:
-        """Return the membership in force, and the previous one while the change may still be truncated."""
+        """Return the current membership, plus the previous one if the latest change may be rolled back."""
         both = (self.membership, self.membership_in_doubt(commit_index))
         return tuple(each for each in both if each is not None)
 
@@ -127,7 +133,7 @@ class Log:
         return self.base_term if index == self.base_index else None
 
     def is_up_to_date(self, last_index: LogIndex, last_term: Term) -> bool:
-        """Return whether a log with this last entry is at least as up to date as this one (Raft, 5.4.1)."""
+        """Return whether a log that ends with this entry is at least as up to date as ours (Raft, 5.4.1)."""
         return (last_term, last_index) >= (self.last_term, self.last_index)
 
     def between(self, after: LogIndex, upto: LogIndex) -> Sequence[Entry]:
@@ -140,7 +146,10 @@ class Log:
         return self._offsets[upto - self._origin] - self._offsets[after - self._origin]
 
     def from_index(self, index: LogIndex, size_max: int) -> tuple[Entry, ...]:
-        """Return the entries from `index` on that fit into `size_max` bytes, but at least one if there is any."""
+        """Return as many entries from `index` on as fit into `size_max` bytes.
+
+        The entry at `index`, if there is one, is returned even if it is too large.
+        """
         assert index > self.base_index, "the entries have been compacted"
         start = index - self._origin - 1
         end = bisect_right(self._offsets, self._offsets[start] + size_max, start) - 1
@@ -167,7 +176,8 @@ class Log:
                 self._add_membership(entry.index, entry.membership)
 
     def _add_membership(self, index: LogIndex, membership: Membership) -> None:
-        if index > self.membership_index:  # entries that were kept behind a snapshot may repeat older ones
+        # Skip membership entries that the snapshot already covers. The log may retain such entries.
+        if index > self.membership_index:
             self._memberships.append(MembershipAt(index, membership))
             self._on_memberships_changed()
 
@@ -184,7 +194,8 @@ class Log:
         """Drop the entries up to `index`, which the snapshot covers."""
         term, count = self.term_at(index), index - self._origin
         assert self.base_index <= index <= self.snapshot_index and term is not None
-        # Cutting the list would move all remaining entries each time, so it waits until half of it is unused.
+        # Deleting the front of the list moves all remaining entries, so insert placeholders instead, and delete
+        # them only once they fill half of the list.
         self._entries[self.base_index - self._origin : count] = [_COMPACTED] * (index - self.base_index)
         if 2 * count >= len(self._entries):
             del self._entries[:count], self._offsets[:count]
@@ -194,7 +205,10 @@ class Log:
             self._memberships.pop(0)
 
     def restore(self, snapshot: SnapshotMeta) -> None:
-        """Adopt a snapshot from the leader. Later entries stay if the log matches it (Raft, figure 13, step 6)."""
+        """Adopt a snapshot from the leader (Raft, figure 13, step 6).
+
+        Entries after the snapshot are kept only if the log contains the snapshot's last entry.
+        """
         self.snapshot = snapshot
         if self.term_at(snapshot.last_index) == snapshot.last_term:
             self.compact_to(snapshot.last_index)
@@ -214,7 +228,7 @@ class Log:
         return LogIndex(self._origin + count), self._entries[count - 1].term if count > low else self.base_term
 
     def last_terms(self, count: int) -> list[tuple[LogIndex, Term]]:
-        """Return the last index of each of the latest `count` terms, with that term, starting from the end."""
+        """Return (last index, term) for each of the latest `count` terms in the log, newest first."""
         index, term = self.last_index, self.last_term
         found = [(index, term)]
         while len(found) < count and index > self.base_index and term > 0:

@@ -1,4 +1,7 @@
-"""The state that all roles of one member share. Anything that only one role needs lives in that role's object."""
+"""The state that a member keeps as follower, candidate and leader alike.
+
+State that only one of these roles needs lives in that role's object.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +47,7 @@ class MemberState:
         self.host_term: Term | None = None
         """The term in which this member is the host. Only a leader can be the host."""
         self.host_is_stopped = True
-        """False while a server function runs or unwinds. The member cannot become the host again until then."""
+        """False while a server function is running or exiting. Until it exits, the member cannot host again."""
         self.is_application_busy = False
         self.installing: SnapshotMeta | None = None
         """A snapshot that is being stored and restored. Appends are ignored until it is done."""
@@ -52,15 +55,18 @@ class MemberState:
         """A snapshot that a witness is storing while its log continues to grow."""
         self.is_leaving = False
         self.election_round_trip_s = 0.0
-        """How long a quorum took to respond in this member's latest successful round of votes or pre-votes."""
+        """How long a quorum took to respond in the latest vote or pre-vote that this member won."""
         self.exit_commitment: bytes | None = None
-        """The hash of this process's exit notice, if it has a watchdog."""
+        """The hash of the secret that a watchdog reveals when this process dies, or None without a watchdog."""
         self.crashed_term = Term(0)
         """The latest term whose leader is known to have crashed."""
         self.last_read_number = 0
         self.out = Outbox()
         self.deadline = math.inf
-        """The lease does not expire before this time, so earlier inputs skip the check. -inf forces one."""
+        """A time before which the lease cannot expire, so that `Core` can skip its lease check until then.
+
+        Setting this to -inf forces a check on the next input.
+        """
 
     @property
     def is_witness(self) -> bool:
@@ -77,7 +83,7 @@ class MemberState:
         return self.disk_progress.is_stalled(now, self.timing.write_stall_s)
 
     def begin_term(self, term: Term, voted_for: MemberId | None) -> None:
-        """Enter a higher term with this vote."""
+        """Enter a higher term, and record which candidate, if any, this member has voted for in it."""
         self.term, self.voted_for = term, voted_for
         self.disk_progress.on_vote_changed()
 
@@ -93,14 +99,14 @@ class MemberState:
         self.out.messages_now.append((to, message))
 
     def send_after_store(self, to: MemberId, message: Message) -> None:
-        """Send a message once everything that has been decided so far is durable."""
+        """Send a message once all changes made so far to the log and the hard state are on disk."""
         self.out.messages_after_store.append((to, message))
 
     def stop_hosting(self, reason: StopReason, lease_until: float, now: float) -> None:
-        """Stop being the host, whose lease would have lasted until `lease_until`. Does nothing on others."""
+        """Stop hosting, if this member is the host. `lease_until` is when its lease would have ended."""
         if self.host_term is None:
             return
-        # A lone voter's lease is infinite, because no other member can host without it.
+        # Cap the time for which this member withholds its vote, because the lease of a sole voter never ends.
         self.promise.unwinding_until = min(lease_until, now + self.timing.promise_max_s)
         self.host_term = None
         self.out.stop_host = reason

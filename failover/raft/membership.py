@@ -40,7 +40,7 @@ class Membership:
     """An immutable assignment of members to roles."""
 
     voters: frozenset[MemberId]
-    """In a joint membership, the voters after the change."""
+    """The members that vote. In a joint membership, these are the voters after the change."""
     outgoing: frozenset[MemberId] = frozenset()
     """In a joint membership, the voters before the change. Otherwise empty."""
     learners: frozenset[MemberId] = frozenset()
@@ -64,7 +64,7 @@ class Membership:
 
     @cached_property
     def all_voters(self) -> frozenset[MemberId]:
-        """The members of both voter sets."""
+        """Every member that votes, including the outgoing voters of a joint membership."""
         return self.voters | self.outgoing
 
     @cached_property
@@ -74,11 +74,11 @@ class Membership:
 
     @cached_property
     def voters_that_may_host(self) -> frozenset[MemberId]:
-        """The voters that run the application."""
+        """The voters that can become the host, which excludes witnesses."""
         return self.voters - self.witnesses
 
     def voter_sets(self) -> tuple[frozenset[MemberId], ...]:
-        """Return the one or two sets that must each agree by majority."""
+        """Return the voter sets that each need a majority: two in a joint membership, otherwise one."""
         return (self.voters, self.outgoing) if self.outgoing else (self.voters,)
 
     def has_quorum(self, agreeing: Collection[MemberId]) -> bool:
@@ -90,18 +90,21 @@ class Membership:
         return all(quorum.is_majority(voters, voters - set(refusing)) for voters in self.voter_sets())
 
     def survivable(self, present: Collection[MemberId]) -> int:
-        """Return how many more failures a quorum survives, given the members that are present."""
+        """Return how many more voters can fail without losing the quorum, if only `present` are up."""
         return min(quorum.survivable(voters, present) for voters in self.voter_sets())
 
     def quorum_value(self, value_of: Callable[[MemberId], quorum.Value]) -> quorum.Value:
-        """Return the largest value that a majority of each voter set has reached."""
+        """Return the largest value, such as a log index, that a majority of each voter set has reached."""
         value = quorum.majority_value(map(value_of, self.voters))
         return min(value, quorum.majority_value(map(value_of, self.outgoing))) if self.outgoing else value
 
     def with_learners(
         self, learners: Collection[MemberId], new_witnesses: Collection[MemberId] = frozenset()
     ) -> Membership:
-        """Return this membership with exactly these learners. `new_witnesses` applies only to new members."""
+        """Return a copy of this membership with exactly these learners.
+
+        Ids in `new_witnesses` become witnesses, unless they are already members.
+        """
         assert not self.is_joint
         new_learners = frozenset(learners)
         witnesses = self._witnesses_among(self.voters | new_learners, new_witnesses)

@@ -14,7 +14,10 @@ DIGEST_SIZE = 32
 HINT_MAX = 255
 UNKNOWN_HINT = 0
 RANK_MAX = 63
-"""The codec allows at most 64 voters (`FROZENSET_ITEMS_MAX` in failover/encoding/bounds.py)."""
+"""The highest rank that a voter can have in the order of preferred next hosts.
+
+The codec allows at most 64 voters (`FROZENSET_ITEMS_MAX` in failover/encoding/bounds.py).
+"""
 
 
 @immutable
@@ -24,14 +27,17 @@ class Entry:
     index: LogIndex
     term: Term
     command: bytes = b""
-    """Opaque to the core."""
+    """The entry's payload, which the Raft core does not interpret."""
     membership: Membership | None = None
     """The new membership, if this entry changes it. It takes effect when the entry is appended."""
 
 
 @immutable
 class Release:
-    """States that `leader` has stopped hosting `term` for good, which voids promises up to that term."""
+    """States that `leader` has stopped hosting in `term` for good.
+
+    Voters are then no longer bound by promises not to vote that they made in that term or earlier.
+    """
 
     leader: MemberId
     term: Term
@@ -55,20 +61,23 @@ class VoteRequest:
     last_log_index: LogIndex
     last_log_term: Term
     release: Release | None = None
-    """Set when the leader of `release.term` has handed over, resigned or provably crashed."""
+    """If set, an earlier leader has stopped, so the receiver may vote despite its promise to that leader.
+
+    The leader of `release.term` has either transferred leadership, resigned or provably crashed.
+    """
 
 
 @immutable
 class PreVoteResponse:
-    """The response to a `PreVoteRequest`. A grant does not commit the sender to a vote."""
+    """The response to a `PreVoteRequest`. A granted pre-vote does not bind the sender in the real vote."""
 
     term: Term
     """The responder's own term. If it is higher, the candidate adopts it."""
     request_term: Term
-    """The term of the request, which identifies the round even if `term` is lower."""
+    """The term copied from the request, so that the candidate can match the response to its election round."""
     granted: bool
     retry_after_s: float = 0.0
-    """In a refusal because of a promise or a stalled disk, when the candidate may retry."""
+    """Seconds until the candidate may retry, if the sender has promised not to vote or its disk is stalled."""
 
 
 @immutable
@@ -83,15 +92,18 @@ class VoteResponse:
 
 @immutable
 class Heartbeat:
-    """Requests a promise (see `lease.py`)."""
+    """Sent periodically by the leader, to ask the receiver for a promise not to vote (see `lease.py`)."""
 
     term: Term
     round: int
-    """Echoed in the response, so that the leader can look up when it sent the heartbeat."""
+    """The heartbeat's sequence number. The response echoes it, so that the leader can look up the send time."""
     promise_s: float
-    """The requested promise length. 0 notifies a closing member that it has no vote and is free to exit."""
+    """How long the receiver should promise not to vote.
+
+    0 notifies a closing member that it is not a voter and may exit.
+    """
     commit_index: LogIndex
-    """Never beyond the receiver's match index."""
+    """The leader's commit index, capped at the last entry that the receiver is known to have."""
     rank: int | None = None
     """How many voters the leader prefers to the receiver as the next host, or None for a learner."""
 
@@ -101,14 +113,14 @@ class Heartbeat:
 
 @immutable
 class HeartbeatResponse:
-    """Grants a promise, and reports the sender's state."""
+    """The response to a `Heartbeat`. It promises not to vote for a time, and reports the sender's status."""
 
     term: Term
     round: int
     promise_s: float
-    """The length of the promise, at most as requested. 0 means none."""
+    """How long the sender promises not to vote, which is at most the requested time. 0 means no promise."""
     last_log_index: LogIndex
-    """The end of the sender's log, which need not match the leader's."""
+    """The last index in the sender's log. The entries up to it do not necessarily match the leader's."""
     is_leaving: bool = False
     """The sender is closing, and wants neither to vote nor to host."""
     hint: int = UNKNOWN_HINT
@@ -122,7 +134,10 @@ class HeartbeatResponse:
 
 @immutable
 class AppendEntries:
-    """The entries after (`prev_log_index`, `prev_log_term`) (Raft, 5.3). Without entries it is a probe."""
+    """Carries the log entries that follow `prev_log_index` (Raft, 5.3).
+
+    A message without entries is a probe, which only checks whether the receiver's log matches at that index.
+    """
 
     term: Term
     prev_log_index: LogIndex
@@ -153,14 +168,17 @@ class AppendResponse:
     term: Term
     success: bool
     index: LogIndex
-    """On success, the log matches the leader's up to here. Otherwise the `prev_log_index` that was rejected."""
+    """On success, the index up to which the logs match. On failure, the `prev_log_index` that was rejected."""
     hint_index: LogIndex = LogIndex(0)
     hint_term: Term = Term(0)
-    """In a rejection, the last entry that might match, as `Log.find_conflict` returns it."""
+    """In a rejection, the term of the entry at `hint_index`, the last entry that might match the leader's log."""
 
     @classmethod
     def acknowledgement(cls, term: Term, index: LogIndex, witness_snapshot_index: LogIndex) -> AppendResponse:
-        """Create a successful response. The wire format stores the last argument in the unused hint."""
+        """Create a successful response.
+
+        `witness_snapshot_index` is sent in the `hint_index` field, which a successful response does not need.
+        """
         return cls(term, True, index, witness_snapshot_index)
 
     @property
@@ -171,11 +189,11 @@ class AppendResponse:
 
 @immutable
 class CommitNotice:
-    """Carries a new commit index when there are no entries to carry it."""
+    """Sends a follower the new commit index when there is no `AppendEntries` message to piggyback it on."""
 
     term: Term
     commit_index: LogIndex
-    """Never beyond the receiver's match index."""
+    """The leader's commit index, capped at the last entry that the receiver is known to have."""
 
 
 @immutable
@@ -189,12 +207,15 @@ class InstallSnapshot:
     """The committed membership at `last_index`."""
     membership_index: LogIndex
     size: int
-    """The snapshot's size in bytes, including its own header."""
+    """The snapshot's size in bytes, including the header at the start of the snapshot data."""
 
 
 @immutable
 class HandOver:
-    """The leader has stopped hosting, and asks the receiver to campaign immediately (dissertation, 3.10)."""
+    """Sent by a leader that has stopped hosting, to make the receiver campaign immediately.
+
+    This is the last step of a leadership transfer (Raft dissertation, 3.10).
+    """
 
     term: Term
     release: Release
@@ -202,7 +223,7 @@ class HandOver:
 
 @immutable
 class Ranked:
-    """One member in the leader's ranking."""
+    """One entry in the leader's ranking of the members by their fitness to host."""
 
     member: MemberId
     hint: int
@@ -214,7 +235,7 @@ class Ranked:
 
 @immutable
 class RankingNotice:
-    """The leader's whole ranking. It is sent after a change, and repeated occasionally."""
+    """The leader's ranking of all members by fitness to host. It is sent after a change, and periodically."""
 
     term: Term
     members: tuple[Ranked, ...]
@@ -226,7 +247,10 @@ class RankingNotice:
 
 @immutable
 class ExitCommitment:
-    """The SHA-256 hash of the secret that the leader's watchdog reveals if the leader's process dies."""
+    """The SHA-256 hash of a secret that the leader's watchdog reveals if the leader's process dies.
+
+    Followers keep the hash so that they can verify the watchdog's crash report.
+    """
 
     term: Term
     digest: bytes
@@ -237,11 +261,14 @@ class ExitCommitment:
 
 @immutable
 class ReleaseNotice:
-    """The leader of `term` has stopped for good and named no successor. Each member forwards this once."""
+    """Announces that the leader of `term` has stopped for good without naming a successor.
+
+    Each member forwards the notice to the others once.
+    """
 
     term: Term
     crashed: bool
-    """True if a member verified the leader's exit notice, False if the leader resigned."""
+    """True if the leader's watchdog has proved that its process died, and False if the leader resigned."""
 
 
 Message = (

@@ -22,14 +22,20 @@ RETRANSMIT_MAX_S = 1.0
 """The longest interval between retransmissions to an unresponsive follower."""
 INITIAL_ROUND_TRIP_S = 0.010
 CAUGHT_UP_ENTRIES = 64
-"""A follower that is closer than this to the end of the log counts as caught up."""
+"""A follower counts as caught up if it is fewer than this many entries behind the leader."""
 SNAPSHOT_BACKOFF_FIRST_S = 0.1
 SNAPSHOT_BACKOFF_MAX_S = 10.0
-"""The first failed transfer is retried immediately. After that the delay doubles between these two values."""
+"""The longest delay before a failed snapshot transfer is retried.
+
+The first retry is immediate. After that, the delay doubles from `SNAPSHOT_BACKOFF_FIRST_S` up to this value.
+"""
 REACHABLE_S = 1.0
 """A follower that has responded within this time counts as reachable."""
 FAST_RETRANSMIT_BYTES_MAX = 1024
-"""Larger appends travel as transfers, which retransmit their own chunks."""
+"""The largest append, in bytes, that is retransmitted early when a follower reports a gap.
+
+The network layer splits larger appends into chunks, and retransmits lost chunks itself.
+"""
 
 
 class Sending(Enum):
@@ -45,20 +51,21 @@ PROBE, REPLICATE, SNAPSHOT = Sending.PROBE, Sending.REPLICATE, Sending.SNAPSHOT 
 
 @mutable
 class Sent:
-    """An append in flight."""
+    """An `AppendEntries` message that has been sent but not yet acknowledged."""
 
     last_index: LogIndex
     size: int
     at: float
     """When the append was last sent."""
     is_retransmitted: bool = False
-    """After a retransmission, a response may belong to either copy, so it is not an RTT sample (Karn's
-    algorithm).
+    """Whether the append was sent more than once. If so, its response is not used to measure the round trip.
+
+    The response could belong to either copy (Karn's algorithm).
     """
 
 
 class Progress:
-    """One follower, as one leader sees it."""
+    """The leader's record of one follower: its replication progress, flow control and health."""
 
     def __init__(self, timing: Timing, last_index: LogIndex) -> None:
         self._timing = timing
@@ -72,11 +79,12 @@ class Progress:
 
         # What the follower reports in its heartbeat responses.
         self.reported_index = LogIndex(0)
-        """The end of the follower's log, which need not be durable or match the leader's."""
+        """The last log index that the follower reported. Its entries may not be durable or match the leader's."""
         self.is_leaving = self.is_deprioritized = False
         self._leaving_round = 0
-        """The heartbeat round during which the follower reported closing. Only a later round's response can undo
-        that.
+        """The heartbeat round that was current when the follower last reported that it is closing.
+
+        Only a response to a later round can clear `is_leaving`, since responses may arrive out of order.
         """
         self.hint: int | None = None
         self._caught_up_at = -math.inf
@@ -88,11 +96,12 @@ class Progress:
         self.heartbeat_attempts = 0
         self.heartbeat_round_trip = RoundTrip(INITIAL_ROUND_TRIP_S)
         self.commitment_acks = 0
-        """The number of heartbeats that the follower has answered since the exit commitment began to accompany
-        them.
-        """
+        """How many heartbeats the follower has answered since `ExitCommitment` began to be sent with them."""
         self.first_commitment_round = 0
-        """Earlier heartbeats did not bring the commitment to this process, so their responses do not count."""
+        """The first heartbeat round that counts toward `commitment_acks`.
+
+        Earlier rounds did not deliver `ExitCommitment` to the follower's current process.
+        """
 
         # Appends.
         self._append_round_trip = RoundTrip(2 * INITIAL_ROUND_TRIP_S)
@@ -100,19 +109,22 @@ class Progress:
         self._in_flight_bytes = 0
         self._probe_in_flight = False
         self._waiting_since = math.inf
-        """When the oldest unanswered append was first sent. A probe's round trip is measured from here."""
+        """When the oldest unanswered append was first sent. A probe's round-trip time is measured from then."""
         self._backoff_factor = 1
         self.retransmit_at = math.inf
 
         # Snapshots.
         self._snapshot_index, self._snapshot_term = LogIndex(0), Term(0)
-        """In SNAPSHOT, the snapshot in transfer covers at least this entry."""
+        """The index and term of the last entry that the snapshot being sent is known to cover."""
         self._has_snapshot_arrived = False
         self.should_have_snapshot = False
-        """True once the follower has been probed after the snapshot arrived. A rejection then means that it did
-        not install the snapshot, because it crashed or was busy with another one."""
+        """True once the follower has been probed after the snapshot arrived.
+
+        If the follower rejects that probe, it did not install the snapshot, because it crashed or was busy with
+        another snapshot.
+        """
         self.offered_index = self._held_index = LogIndex(0)
-        """For a witness, the latest snapshot that it was sent, and the latest that it has reported."""
+        """For a witness, the last index of the newest snapshot sent to it, and of the newest one it holds."""
         self._snapshot_due = -math.inf
         self._snapshot_backoff_s = 0.0
 
@@ -128,11 +140,11 @@ class Progress:
         return self.heard_at > now - REACHABLE_S
 
     def is_caught_up(self, last_index: LogIndex) -> bool:
-        """Return whether the follower is close enough that its vote would not delay commits."""
+        """Return whether the follower is so nearly up to date that it would not delay commits as a voter."""
         return self.sending is REPLICATE and self.match_index + CAUGHT_UP_ENTRIES > last_index
 
     def record_contact(self, now: float) -> None:
-        """Record a response of any kind. This ends the backoff, so a follower that is back need not wait."""
+        """Record any response from the follower, and reset the retransmission backoff so that it catches up."""
         self.heard_at = now
         if self._backoff_factor > 1 or not self._append_round_trip.is_measured:
             self._backoff_factor = 1
@@ -140,7 +152,7 @@ class Progress:
                 self.retransmit_at = min(self.retransmit_at, now + self._timeout_s())
 
     def record_report(self, response: HeartbeatResponse, current_round: int) -> bool:
-        """Record what the follower reports about itself, and return whether its willingness to host changed."""
+        """Record the status in a heartbeat response. Return True if the follower's willingness to host changed."""
         self.reported_index = response.last_log_index
         if response.is_leaving:
             self._leaving_round = current_round
@@ -152,7 +164,7 @@ class Progress:
         return before != (self.is_leaving, self.is_deprioritized)
 
     def update_readiness(self, last_index: LogIndex, now: float) -> float:
-        """Return since when the follower has been reachable and caught up, or inf if it is not.
+        """Return the time at which the follower became reachable and caught up, or inf if it is not both.
 
         Call this periodically. A follower that is briefly behind after a burst of entries still counts as ready.
         """
@@ -165,7 +177,7 @@ class Progress:
     # --- appends ---
 
     def may_send(self) -> bool:
-        """Return whether another append fits into the window."""
+        """Return whether the flow control window allows sending another append to the follower."""
         if self.sending is PROBE:
             return not self._probe_in_flight
         return (
@@ -190,9 +202,9 @@ class Progress:
         self.next_index = LogIndex(sent.last_index + 1)
 
     def record_match(self, index: LogIndex, now: float) -> bool:
-        """Record that the follower's log matches up to `index`, and return whether that is further than before.
+        """Record that the follower's log matches up to `index`. Return True if the match index advanced.
 
-        Delayed and duplicated responses never move anything back.
+        Delayed and duplicated responses never lower the match index or the next index.
         """
         has_advanced = index > self.match_index
         if index < self.match_index or (not has_advanced and self.sending is REPLICATE):
@@ -209,7 +221,7 @@ class Progress:
         return has_advanced
 
     def _acknowledge(self, index: LogIndex, now: float) -> None:
-        """Remove the appends up to `index` from the window, and measure the round trip of the last one."""
+        """Remove the acknowledged appends from the window, and measure the last one's round-trip time."""
         in_flight, last, is_ambiguous = self._in_flight, None, False
         while in_flight and in_flight[0].last_index <= index:
             last = in_flight.popleft()
@@ -225,10 +237,10 @@ class Progress:
             self._waiting_since = self.retransmit_at = math.inf
 
     def record_rejection(self, at: LogIndex, next_index: LogIndex) -> bool:
-        """Record that the log does not match at `at`. Returns False if the rejection is stale."""
+        """Record that the follower's log does not match at index `at`. Return False for a stale rejection."""
         if self.sending is REPLICATE:
             if at <= self.match_index:
-                return False  # a match is never undone within a term
+                return False  # stale, because entries that have matched keep matching for the rest of the term
         elif self.sending is SNAPSHOT or at != self.next_index - 1:
             return False
         self._enter(PROBE)
@@ -236,10 +248,11 @@ class Progress:
         return True
 
     def fast_retransmit(self, after: LogIndex, end: LogIndex, now: float) -> LogIndex | None:
-        """Return up to where to retransmit, given that the follower lacks the entries from `after + 1` to `end`.
+        """Decide whether to retransmit early, because the follower lacks the entries `after + 1` to `end`.
 
-        Returns None if they were retransmitted less than a round trip ago, if the two appends were sent so close
-        together that one may merely have overtaken the other, or if the missing one is a transfer.
+        Returns the last index to retransmit. Returns None if the missing append was retransmitted less than a
+        round trip ago, if the next append was sent so soon after it that the two may merely have been reordered,
+        or if it is so large that the network layer retransmits it in chunks.
         """
         missing = next((sent for sent in self._in_flight if sent.last_index > after), None)
         beyond = next((sent for sent in self._in_flight if sent.last_index > end), None)
@@ -258,21 +271,26 @@ class Progress:
     def on_timeout(self, base_index: LogIndex) -> None:
         """Treat the appends in flight as lost: probe from the last known match, and double the timeout.
 
-        The probe never goes below `base_index`. A snapshot is sent only once the follower responds, because for an
-        unreachable one it would be read and sent over and over.
+        The probe never goes below `base_index`, the start of the compacted log. A snapshot is sent only once the
+        follower responds, because otherwise the leader would read and send it over and over to an unreachable
+        follower.
         """
         waiting_since = self._waiting_since
         self._enter(PROBE)
         if self.match_index:
             self.next_index = LogIndex(self.match_index + 1)
         self.next_index = LogIndex(max(self.next_index, base_index + 1))
-        self._waiting_since = waiting_since  # so that a slow response is measured as slow
+        # Keep the original send time, so that a late response yields its true round-trip time.
+        self._waiting_since = waiting_since
         self._backoff_factor = min(2 * self._backoff_factor, 256)
 
     # --- snapshots ---
 
     def begin_snapshot(self, last_index: LogIndex, last_term: Term, now: float) -> bool:
-        """Enter SNAPSHOT and return True, unless recent failures require a delay and another probe first."""
+        """Enter the SNAPSHOT state and return True, or return False to back off after failed attempts.
+
+        When the backoff ends, the follower is probed again before a snapshot is sent.
+        """
         if now < self._snapshot_due:
             self._enter(PROBE)
             self._probe_in_flight, self.retransmit_at = True, self._snapshot_due
@@ -283,30 +301,30 @@ class Progress:
         return True
 
     def record_snapshot_probe(self, now: float) -> None:
-        """Record a periodic probe during a transfer, which is needed if the acknowledgement gets lost."""
+        """Record a probe sent during a snapshot transfer, in case the follower's acknowledgement was lost."""
         self.retransmit_at = now + RETRANSMIT_MAX_S
         self.should_have_snapshot = self._has_snapshot_arrived
 
     def on_snapshot_arrived(self) -> None:
-        """Record that the transfer is complete, although the follower may not have stored the snapshot yet."""
+        """Record that the whole snapshot has reached the follower, which may not have stored it yet."""
         self._has_snapshot_arrived = self.sending is SNAPSHOT
 
     def predates_snapshot(self, index: LogIndex) -> bool:
-        """Return whether a match up to `index` falls short of the snapshot in transfer."""
+        """Return whether a snapshot is being sent, and `index` comes before that snapshot's last entry."""
         return self.sending is SNAPSHOT and index < self._snapshot_index
 
     def has_snapshot(self, hint_index: LogIndex, hint_term: Term) -> bool:
-        """Return whether a log with this last entry includes the snapshot in transfer."""
+        """Return whether a follower whose log ends with this entry already has the snapshot being sent."""
         return self.sending is SNAPSHOT and hint_index >= self._snapshot_index and hint_term >= self._snapshot_term
 
     def end_snapshot(self, last_index: LogIndex) -> None:
-        """Stop waiting for the snapshot and probe again, which may lead to another transfer."""
+        """Stop waiting for the snapshot transfer and probe the follower, which may need another snapshot."""
         if self.sending is SNAPSHOT:
             self._enter(PROBE)
             self.next_index = LogIndex(max(self.match_index, last_index) + 1)
 
     def on_snapshot_failed(self, last_index: LogIndex, now: float) -> None:
-        """Like `end_snapshot`, but back off, because each transfer reads a whole snapshot."""
+        """End a failed snapshot transfer, and delay the next attempt, since each reads the whole snapshot."""
         backoff_s = self._snapshot_backoff_s
         self._snapshot_due = now + backoff_s
         self._snapshot_backoff_s = min(max(2 * backoff_s, SNAPSHOT_BACKOFF_FIRST_S), SNAPSHOT_BACKOFF_MAX_S)
@@ -314,7 +332,10 @@ class Progress:
         self.end_snapshot(last_index)
 
     def offer_snapshot(self, held_index: LogIndex, last_index: LogIndex, now: float) -> bool:
-        """Return True, once, if a witness whose snapshot ends at `held_index` should get that at `last_index`."""
+        """Return True if a witness should be sent the leader's snapshot now. Each snapshot is offered once.
+
+        The witness's own snapshot ends at `held_index`, and the leader's ends at `last_index`.
+        """
         if held_index > self._held_index:
             self._held_index, self._snapshot_backoff_s = held_index, 0.0
         is_useful = self.sending is REPLICATE and max(held_index, self.offered_index) < last_index
@@ -334,6 +355,7 @@ class Progress:
         least_s = self._timing.repeat_min_s
         timeout_s = self._append_round_trip.timeout_s(least_s)
         if not self._append_round_trip.is_measured:
-            # The disk's latency is still a guess, but a lost first append must not delay a new host for long.
+            # No append has been timed yet, so base the timeout on the heartbeat round trip. Otherwise a lost first
+            # append would keep a new leader from hosting for too long.
             timeout_s = min(timeout_s, self.heartbeat_round_trip.timeout_s(least_s) + INITIAL_ROUND_TRIP_S)
         return min(RETRANSMIT_MAX_S, timeout_s * self._backoff_factor)

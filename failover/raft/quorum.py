@@ -21,7 +21,7 @@ def is_majority(voters: Collection[MemberId], agreeing: Collection[MemberId]) ->
 
 
 def survivable(voters: Collection[MemberId], present: Collection[MemberId]) -> int:
-    """Return how many more failures a majority of `voters` survives, given the members that are present."""
+    """Return how many more voters can fail without losing the majority, if only `present` are up."""
     return sum(voter in present for voter in voters) - majority(len(voters))
 
 

@@ -16,7 +16,7 @@ from failover.raft.effects import Outbox, ReadAnswer
 from failover.raft.membership import Membership
 
 READS_MAX = 1024
-"""Reads beyond this many are refused, and the member that requested them retries."""
+"""The most reads that may await confirmation. Further reads are refused, and the requesting member retries."""
 
 
 @immutable
@@ -27,7 +27,7 @@ class _Read:
 
 
 class PendingReads:
-    """The reads that wait for confirmation in one term as leader."""
+    """The linearizable reads that are waiting for a quorum to confirm that this member is still the leader."""
 
     def __init__(self, me: MemberId, out: Outbox) -> None:
         self._me = me
@@ -41,7 +41,7 @@ class PendingReads:
         return len(self.waiting) >= READS_MAX
 
     def add(self, number: int, index: LogIndex, first_round: int) -> None:
-        """Add a read that responses to heartbeats from `first_round` on can confirm."""
+        """Queue a read, to be confirmed by responses to heartbeat round `first_round` or any later round."""
         self.waiting.append(_Read(number, index, first_round))
 
     def needs_round(self, current_round: int) -> bool:
@@ -49,11 +49,11 @@ class PendingReads:
         return bool(self.waiting) and self.waiting[0].first_round > current_round
 
     def record_response(self, member: MemberId, round_: int) -> None:
-        """Record that `member` had not voted for a later leader when it received this round's heartbeat."""
+        """Record a heartbeat response, which shows that `member` still followed this leader in `round_`."""
         self._latest_rounds[member] = max(round_, self._latest_rounds.get(member, 0))
 
     def confirm(self, membership: Membership) -> None:
-        """Answer the reads whose round a quorum has responded to."""
+        """Complete each waiting read whose round of heartbeats has been answered by a quorum."""
         confirmed = membership.quorum_value(lambda m: math.inf if m == self._me else self._latest_rounds.get(m, 0))
         while self.waiting and self.waiting[0].first_round <= confirmed:
             read = self.waiting.popleft()

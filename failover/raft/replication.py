@@ -19,12 +19,12 @@ class Replication:
         self.progress: dict[MemberId, Progress] = {}
         self._witnesses: frozenset[MemberId] = frozenset()
         self.notice_at = math.inf
-        """When to send the commit index to the followers that have not received it with entries."""
+        """When to send a `CommitNotice` to the followers that no append has brought the new commit index to."""
         assert state.log.membership is not None
         self.set_membership(state.log.membership)
 
     def set_membership(self, membership: Membership) -> None:
-        """Add and remove followers. The progress of the others is kept."""
+        """Start tracking new followers and forget removed ones. Existing followers keep their progress."""
         self._witnesses = membership.witnesses
         followers = membership.members - {self._state.me}
         for member in self.progress.keys() - followers:
@@ -33,7 +33,7 @@ class Replication:
             self.progress[member] = Progress(self._state.timing, self._state.log.last_index)
 
     def match_index(self, member: MemberId) -> LogIndex:
-        """Return up to where a member, possibly this one, is known to have the leader's log on disk."""
+        """Return how far `member`, which may be the leader itself, is known to have stored the leader's log."""
         progress = self.progress.get(member)
         if progress is not None:
             return progress.match_index
@@ -51,7 +51,7 @@ class Replication:
         index = min(message.index, log.last_index)
         if index < log.base_index and progress.predates_snapshot(index):
             if index > progress.match_index:
-                progress.end_snapshot(log.last_index)  # it installed an older snapshot, and ignored this one
+                progress.end_snapshot(log.last_index)  # the follower installed an older snapshot instead
             return
         if progress.record_match(index, now):
             if index > self._state.commit_index:
@@ -64,7 +64,8 @@ class Replication:
     def _on_rejection(self, sender: MemberId, progress: Progress, message: AppendResponse, now: float) -> None:
         log = self._state.log
         if progress.has_snapshot(message.hint_index, message.hint_term):
-            progress.end_snapshot(log.last_index)  # it arrived, but more has been compacted since
+            # The follower has the snapshot, but the leader has compacted more of its log since sending it.
+            progress.end_snapshot(log.last_index)
             return
         if progress.should_have_snapshot:
             progress.on_snapshot_failed(log.last_index, now)
@@ -79,7 +80,8 @@ class Replication:
                 return
         needs_snapshot = hint_index < log.base_index or found_term > message.hint_term
         if found_index >= message.index and not needs_snapshot:
-            return  # no earlier entry would match either, so wait for the timer instead of probing again now
+            # The follower's response suggests no earlier index to try, so leave the next probe to the timer.
+            return
         if progress.record_rejection(message.index, LogIndex(found_index + 1)) and needs_snapshot:
             self._begin_snapshot(sender, progress, now)
 
@@ -99,7 +101,7 @@ class Replication:
             self._state.out.send_snapshot.append(member)
 
     def _update_witness(self, witness: MemberId, progress: Progress, held_index: LogIndex, now: float) -> None:
-        """Send each new snapshot to a witness, which takes none itself and could not compact its log."""
+        """Send each new snapshot to a witness, which takes no snapshots but needs one to compact its log."""
         snapshot = self._state.log.snapshot
         if snapshot is not None and progress.offer_snapshot(held_index, snapshot.last_index, now):
             self._state.out.send_snapshot.append(witness)
@@ -115,10 +117,13 @@ class Replication:
     # --- committing ---
 
     def advance_commit(self, now: float) -> None:
-        """Commit what a quorum holds, counting replicas only for entries of this term (Raft, figure 8).
+        """Commit the entries that a quorum has stored.
 
-        Nothing is committed while the application is busy. The others would apply the entries and reply to
-        requests, and the server function would then continue with a state that is older than those replies.
+        Replicas are counted only for entries of the current term (Raft, figure 8).
+
+        Nothing is committed while the application is blocking its thread. Otherwise the other members would apply
+        the entries and reply to requests, and the server function would then continue with a state that is older
+        than those replies.
         """
         state, membership = self._state, self._state.log.membership
         if state.is_application_busy:
@@ -136,7 +141,7 @@ class Replication:
     # --- sending ---
 
     def tick(self, now: float) -> None:
-        """Handle retransmission timeouts, and send the commit index if no entries have carried it."""
+        """Handle retransmission timeouts, and send the commit index to followers that still lack it."""
         state, log = self._state, self._state.log
         for member, progress in self.progress.items():
             if progress.retransmit_at > now:
@@ -148,7 +153,8 @@ class Replication:
                 progress.on_timeout(log.base_index)
         if now >= self.notice_at:
             self.notice_at = math.inf
-            notice = CommitNotice(state.term, state.commit_index)  # shared, so that it is encoded once
+            # Followers share one message object, so that it is encoded only once.
+            notice = CommitNotice(state.term, state.commit_index)
             for member, progress in self.progress.items():
                 index = min(state.commit_index, progress.match_index)
                 if index > progress.commit_sent:
@@ -166,7 +172,7 @@ class Replication:
         return True
 
     def flush(self, now: float) -> None:
-        """Fill each follower's window. All entries that were proposed since the last call travel together."""
+        """Send each follower as many entries as its window allows, batching the newly proposed entries."""
         state, log = self._state, self._state.log
         shared: dict[LogIndex, AppendEntries] = {}
         for member, progress in self.progress.items():
@@ -176,7 +182,8 @@ class Replication:
                 if after < log.base_index:
                     self._begin_snapshot(member, progress, now)
                     break
-                if progress.is_unresponsive:  # find out whether it is back before sending its backlog
+                # Send an empty probe first, to check that the follower is reachable before sending it any entries.
+                if progress.is_unresponsive:
                     message = self._append_after(after, ())
                 elif after in shared:
                     message = shared[after]

@@ -29,7 +29,7 @@ class QuorumLoss:
 
 
 class CoreView(NamedTuple):
-    """The current role, leader and membership. They rarely change, and are cheap to compare after every input."""
+    """The current role, leader and membership. These rarely change, so the driver checks for changes cheaply."""
 
     role: Role
     term: Term
@@ -38,33 +38,33 @@ class CoreView(NamedTuple):
     """The membership in force; None until a joiner has received its first entry."""
     membership_index: LogIndex
     previous_membership: Membership | None
-    """The previous membership, for as long as the change from it is not known to be committed."""
+    """The previous membership while the latest change is not known to be committed. Otherwise None."""
     quorum_loss: QuorumLoss | None
     crashed_term: Term
     """The latest term whose leader is known to have crashed."""
     released_term: Term
-    """The latest term whose leader released this member from its promises."""
+    """The latest term whose leader is known to have stopped, which ended this member's promise not to vote."""
 
     @property
     def host(self) -> MemberId | None:
-        """The leader, unless it is a witness, which only leads until it can hand over."""
+        """The leader, or None if there is none or it is a witness. A witness can lead, but never hosts."""
         is_witness = self.membership is not None and self.leader in self.membership.witnesses
         return None if is_witness else self.leader
 
     @property
     def memberships(self) -> tuple[Membership, ...]:
-        """The memberships that may turn out to be in force."""
+        """The current membership, plus the previous one if the latest change may still be rolled back."""
         return tuple(each for each in (self.membership, self.previous_membership) if each is not None)
 
     @property
     def members(self) -> frozenset[MemberId]:
-        """The members of all possible memberships. A departing member is included while its vote may be needed."""
+        """Every member of `memberships`, which includes a departing member while its vote may be needed."""
         return frozenset().union(*(each.members for each in self.memberships))
 
 
 @immutable
 class CoreStatus:
-    """The log's indexes and the policy's results at one moment."""
+    """A point-in-time report of a member's log indexes, the fitness scores and the likely next hosts."""
 
     last_index: LogIndex
     last_term: Term
@@ -73,12 +73,12 @@ class CoreStatus:
     durable_index: LogIndex
     snapshot_index: LogIndex
     leader_commit_index: LogIndex
-    """The highest commit index that a leader has reported, even if this log is shorter."""
+    """The highest commit index that a leader has reported. It may be beyond the end of the local log."""
     fitness: Mapping[MemberId, int]
-    """This member's own fitness hint, and the others' as the leader last announced them."""
+    """Each member's fitness to host. The scores of other members are those that the leader last announced."""
     next_hosts: tuple[MemberId, ...]
     """The voters in the order in which they would campaign if the leader failed."""
     promise_s: float
-    """On the leader, the longest promise that it requests from a voter; otherwise 0."""
+    """On the leader, the longest time for which it asks a voter to promise not to vote. Otherwise 0."""
     closing: frozenset[MemberId]
     """On the leader, the members whose last message announced that they are closing."""

@@ -36,11 +36,11 @@ _BOUNDS: Final = {
     "swap_margin": (1, HINT_MAX),
     "fitter_margin": (0, HINT_MAX),
 }
-"""The minimum and maximum of each field, regardless of the other fields."""
+"""The allowed range of each `Timing` field. Constraints between fields are checked separately."""
 
 
 class _Default(float):
-    """A value that the user did not choose, and that may therefore be adjusted to fit the ones they did.
+    """Marks a value as a default, which `Timing` may adjust to fit the values that the user has set.
 
     The type survives `dataclasses.replace`, so `replace(Timing(), promise_s=0.1)` equals `Timing(promise_s=0.1)`.
     """
@@ -61,8 +61,9 @@ class Timing:
     """
 
     heartbeat_s: float = _HEARTBEAT_S
-    """The interval between the host's heartbeats. If not set, it shrinks with `promise_s`, to a minimum of
-    0.02.
+    """The interval between the host's heartbeats.
+
+    If not set, it is shortened automatically to suit a shorter `promise_s`, but never below 0.02 s.
     """
     promise_s: float = _PROMISE_S
     """The election timeout: how long voters wait for an unresponsive host before replacing it, excluding latency.
@@ -71,15 +72,19 @@ class Timing:
     `lease_s - heartbeat_s`, which is 0.54 s by default. If not set, the value is capped at `promise_max_s`.
     """
     promise_max_s: float = 1.5
-    """The upper limit on the election timeout, which grows with latency and stalls. Must be equal on all
-    members.
+    """The upper limit on the election timeout, which grows with latency and after network stalls.
+
+    All members must use the same value.
     """
     promise_ceiling_first_s: float = 0.100
-    """The longest promise not to vote that a new member may grant before it has stored a higher limit on disk."""
+    """The initial limit on how long a new member may promise not to vote.
+
+    The member must store a higher limit on disk before it grants a longer promise.
+    """
     margin_s: float = 0.010
     """A safety margin: the host's server function is canceled this long before its lease expires."""
     stagger_s: float = 0.012
-    """The delay between the campaigns of consecutively ranked voters, which avoids split votes."""
+    """How much later each voter campaigns than the voter ranked just above it. This avoids split votes."""
     repeat_min_s: float = 0.005
     """The minimum retransmission timeout for heartbeats, log entries and leadership transfer requests."""
     notice_s: float = 0.002
@@ -104,19 +109,18 @@ class Timing:
     snapshot_bytes: int = 8 * 1024 * 1024
     """A snapshot is also taken once this many command bytes have been applied since the previous one."""
     kept_entries: int = 5_000
-    """The number of log entries retained after compaction, so that a briefly disconnected follower can catch up
-    without a snapshot. Must not exceed `snapshot_entries`.
+    """The number of log entries retained after compaction. Must not exceed `snapshot_entries`.
+
+    These entries let a briefly disconnected follower catch up without a snapshot.
     """
     kept_bytes: int = 64 * 1024 * 1024
     """The maximum size of the log entries retained after compaction, in memory and on disk.
 
-    A follower that installs a snapshot also needs the entries appended during the transfer. If this limit were
-    only a few times `snapshot_bytes`, such a follower would never catch up under load.
+    A follower that installs a snapshot also needs the entries appended while the snapshot was being sent. If this
+    limit were only a few times `snapshot_bytes`, such a follower would never catch up under load.
     """
     voter_grace_s: float = 2.0
-    """A voter that is unresponsive for longer than this is replaced by a learner, if that improves fault
-    tolerance.
-    """
+    """How long a voter may be unresponsive before a learner replaces it, if that improves fault tolerance."""
     voters_kept: int = 1
     """The minimum number of voters that remain when the members of a cluster of three or more close one by one.
 
@@ -124,16 +128,16 @@ class Timing:
     of the last three members can restart the cluster, but a single member cannot continue alone.
     """
     swap_margin: int = 48
-    """A learner replaces a voter if its fitness score (1 to 255) is higher by at least this much for
-    `swap_dwell_s`.
+    """How much higher than a voter's fitness score (1 to 255) a learner's must be to replace that voter.
+
+    The difference must last for `swap_dwell_s`.
     """
     swap_dwell_s: float = 30.0
-    """How long a learner must stay fitter than a voter by `swap_margin` before it takes over that voter's vote."""
+    """How long a learner must stay fitter than a voter by `swap_margin` before it replaces that voter."""
     fitter_margin: int = 64
-    """A healthy host hands over to a voter whose fitness score (1 to 255) is at least this much higher than its
-    own.
+    """How much higher than the host's fitness score (1 to 255) a voter's must be to take over as host.
 
-    0 disables these transfers. See also `fitter_dwell_s` and `fitter_rest_s`.
+    0 disables these leadership transfers. See also `fitter_dwell_s` and `fitter_rest_s`.
     """
     fitter_dwell_s: float = 30.0
     """How long a voter must stay fitter than the host by `fitter_margin` before the host hands over to it.
@@ -141,20 +145,22 @@ class Timing:
     The default is long enough to ignore a burst of congestion.
     """
     fitter_rest_s: float = 30.0
-    """The cooldown before a host may hand over to a fitter voter, counted from its election or its last attempt.
+    """The cooldown before a host may transfer leadership to a fitter voter.
 
-    Each attempt doubles that member's cooldown.
+    It is counted from the host's election or from its last such attempt. Each attempt doubles that member's
+    cooldown.
     """
 
     @property
     def lease_s(self) -> float:
-        """The usable length of the lease that one heartbeat gives the host, at the minimum promise of
-        `promise_s`.
+        """How long one answered heartbeat lets the host keep running, when voters promise `promise_s`.
+
+        This is a minimum, because the host requests longer promises on slow or stalling networks.
         """
         return self.promise_s * LEASE_FRACTION - self.margin_s
 
     def __post_init__(self) -> None:
-        """Fit the defaults to the given values, and reject combinations that cannot work."""
+        """Adjust the defaults to suit the values that were set, and reject combinations that cannot work."""
         if isinstance(self.promise_s, _Default):
             object.__setattr__(self, "promise_s", _Default(min(_PROMISE_S, self.promise_max_s)))
         if isinstance(self.heartbeat_s, _Default):

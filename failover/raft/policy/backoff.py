@@ -7,39 +7,45 @@ import math
 from failover.ids import MemberId
 
 FAILED_TRANSFER_S = 5.0
-"""For this long after a failed transfer, its target is the last choice for the next one."""
+"""For this long after a failed leadership transfer, its target is the last choice as successor."""
 COMMIT_TIMEOUT_S = 5.0
 COMMIT_TIMEOUT_MAX_S = 80.0
-"""How long a leader may go without committing; a slow link needs seconds for a full window. The timeout doubles
-each time it expires, and is reset by the next commit."""
+"""The upper limit on how long a leader may fail to commit pending entries before it steps down.
+
+The timeout starts at `COMMIT_TIMEOUT_S`, because a slow link needs seconds to deliver a full window of entries. It
+doubles each time it expires, and is reset by the next commit.
+"""
 DISK_TIMEOUT_S = 2.0
-"""How long a leader's write may take before it hands over. A shared disk occasionally takes a second. Players do
-not notice that, because the other members commit without it, but they do notice a host migration.
+"""How long a leader's disk write may take before the leader transfers leadership.
+
+A shared disk occasionally takes a second. Players do not notice that, because the other members can commit without
+the leader's disk, but they do notice a host migration.
 """
 DISK_TIMEOUT_MAX_S = 16.0
 DISK_TIMEOUT_RESET_S = 600.0
 
 
 class FailedTransfers:
-    """The members that recently failed to take over."""
+    """The members that recently failed to take over in a leadership transfer."""
 
     def __init__(self) -> None:
         self._until: dict[MemberId, float] = {}
 
     def add(self, member: MemberId, now: float) -> None:
-        """Record a failed transfer to `member`."""
+        """Record a failed leadership transfer to `member`."""
         self._until = {each: until for each, until in self._until.items() if until > now}
         self._until[member] = now + FAILED_TRANSFER_S
 
     def has(self, member: MemberId, now: float) -> bool:
-        """Return whether a transfer to `member` failed recently."""
+        """Return whether a leadership transfer to `member` failed recently."""
         return self._until.get(member, -math.inf) > now
 
 
 class DiskTimeout:
-    """How long a write may take before the leader hands over to a member with a faster disk.
+    """How long a write may take before the leader transfers leadership to a member with a faster disk.
 
-    It doubles with each such hand-over. If all disks were slow, the host would otherwise change on every write.
+    The timeout doubles with each such leadership transfer. Otherwise, if all disks were slow, the host would
+    change on every write.
     """
 
     def __init__(self, least_s: float) -> None:
@@ -51,5 +57,5 @@ class DiskTimeout:
         return self._first_s if now > self._backed_off_at + DISK_TIMEOUT_RESET_S else self._seconds
 
     def back_off(self, now: float) -> None:
-        """Record a hand-over that the disk caused."""
+        """Double the timeout, after a slow disk has caused a leadership transfer."""
         self._seconds, self._backed_off_at = min(2 * self.seconds(now), DISK_TIMEOUT_MAX_S), now

@@ -1,7 +1,7 @@
-"""Advises a leader on its ranking, its voters and its successor, and on when to step down.
+"""Advises a leader on ranking the members, selecting voters, choosing a successor and stepping down.
 
-Each voter's rank travels with its heartbeats. The whole ranking, which is mainly for display, has a message of its
-own that is sent after a change and repeated occasionally in case it was lost.
+Each voter receives its own rank in the leader's heartbeats. The whole ranking, which is mainly for display, has a
+message of its own that is sent after a change and repeated occasionally in case it was lost.
 """
 
 from __future__ import annotations
@@ -23,18 +23,21 @@ from failover.raft.timing import Timing
 REVIEW_INTERVAL_S = 0.1
 RETRY_DELAY_S = 0.005
 STEADY_S = 0.5
-"""A learner must have been ready for this long to get a vote, since an unsteady voter could cost the quorum."""
+"""How long a learner must have been reachable and caught up before it is promoted to voter.
+
+An unreliable voter could cost the cluster its quorum.
+"""
 HEARTBEATS_MISSED_MAX = 4
-"""A learner that has missed more gets no vote, however steady it was, because it may have closed."""
+"""A learner that has missed more heartbeats than this is not promoted to voter, because it may have closed."""
 LATE_LEARNER_S = 0.25
-"""A closing voter keeps its vote this much longer if a learner that could replace it has not responded yet."""
+"""How long to delay demoting a closing voter while a learner that could replace it has not responded yet."""
 ANNOUNCE_CHANGE_S = 0.5
 ANNOUNCE_AGAIN_S = 5.0
-"""The intervals between announcements of the ranking, with and without a change."""
+"""The interval at which the leader resends an unchanged ranking. `ANNOUNCE_CHANGE_S` applies after a change."""
 
 
 class PolicyState:
-    """What the policy remembers across terms."""
+    """The fitness ranking and the adaptive timeouts, which a member keeps from one term to the next."""
 
     def __init__(self, timing: Timing) -> None:
         self.fitness = Fitness()
@@ -43,7 +46,7 @@ class PolicyState:
         self.disk_timeout = DiskTimeout(timing.write_stall_s)
         self.commit_timeout_s = COMMIT_TIMEOUT_S
         self.fitter_rest_s = timing.fitter_rest_s
-        """How long this member hosts before it may hand over to a fitter voter."""
+        """How long this member must lead before it may transfer leadership to a fitter voter."""
         self.deprioritized_until = -math.inf
 
     def deprioritize(self, until: float) -> None:
@@ -53,7 +56,10 @@ class PolicyState:
 
 @immutable
 class Advice:
-    """What a leader should do after a review. None means no action of that kind."""
+    """What `LeaderPolicy.review` recommends: a ranking to announce, new voters, or a successor.
+
+    A field is None if no such action is needed.
+    """
 
     ranking: tuple[Ranked, ...] | None = None
     voters: frozenset[MemberId] | None = None
@@ -61,7 +67,7 @@ class Advice:
 
 
 class LeaderPolicy:
-    """The policy for one term as leader. It watches the log and the followers' progress."""
+    """Advises the leader during one term, based on the log and on the followers' replication progress."""
 
     def __init__(
         self,
@@ -91,13 +97,13 @@ class LeaderPolicy:
         return self._log.membership
 
     def is_new_leader(self, now: float) -> bool:
-        """Return whether the election is so recent that reachable members may not have responded yet."""
+        """Return whether this leader was elected so recently that members may not have responded to it yet."""
         return now < self.elected_at + REACHABLE_S
 
     # --- ranking and voters ---
 
     def review(self, now: float, *, is_leaving: bool, is_host: bool) -> Advice:
-        """Rank the members, and advise on the voters and on a fitter host."""
+        """Rank the members, and recommend any change of voters or leadership transfer to a fitter member."""
         self.review_at = now + REVIEW_INTERVAL_S
         membership = self._membership
         health = self._health(membership, now, is_leaving=is_leaving)
@@ -106,19 +112,19 @@ class LeaderPolicy:
         if now >= self._announced_at + (ANNOUNCE_CHANGE_S if self._has_ranking_changed else ANNOUNCE_AGAIN_S):
             self._announced_at, self._has_ranking_changed, ranking = now, False, self.ranking.order
         if self._me not in membership.voters:
-            return Advice(ranking)  # this leader hands over as soon as it can
+            return Advice(ranking)  # this leader is being demoted, so leave other decisions to its successor
         voters = self._better_voters(membership, health, now)
         return Advice(ranking, voters, self._fitter_host(membership, health, now) if is_host else None)
 
     def retry_soon(self, now: float) -> None:
-        """Review again shortly, because the advised change could not begin yet."""
+        """Schedule another review soon, because the recommended change of voters could not begin yet."""
         self.review_at = now + RETRY_DELAY_S
 
     def _health(self, membership: Membership, now: float, *, is_leaving: bool) -> dict[MemberId, MemberHealth]:
         me, timing, witnesses = self._me, self._timing, membership.witnesses
-        # A closing voter and a leading witness need a replacement quickly, so they wait neither for unresponsive
-        # voters to return nor for learners to prove steady. A closing learner is not urgent, or short-lived
-        # visitors would be given votes in passing.
+        # Changing the voters is urgent if a voter is closing or if the leader is a witness. In those cases, wait
+        # neither for unresponsive voters to return nor for learners to prove reliable. A closing learner does not
+        # make it urgent, or members that join only briefly would be promoted needlessly.
         is_closing = any(each.is_leaving for m, each in self._progress.items() if m in membership.all_voters)
         is_urgent = is_leaving or me in witnesses or is_closing
         grace_s, steady_s = (REACHABLE_S, 0.0) if is_urgent else (timing.voter_grace_s, STEADY_S)
@@ -163,7 +169,9 @@ class LeaderPolicy:
         fitter = voter_selection.fitter_host(membership, me=self._me, health=health, margin=timing.fitter_margin)
         if self._fitter.update(fitter, now) < timing.fitter_dwell_s or fitter is None or now < self._rests_until:
             return None
-        self._state.fitter_rest_s *= 2  # if hosting is what makes a member unfit, the hand-overs must die out
+        # Double the cooldown. If hosting itself lowers a member's fitness, leadership would otherwise keep moving
+        # between members at the same rate forever.
+        self._state.fitter_rest_s *= 2
         self._rests_until = now + self._state.fitter_rest_s
         return fitter
 
@@ -190,17 +198,17 @@ class LeaderPolicy:
         return max(members, key=score, default=None)
 
     def has_successor(self, now: float) -> bool:
-        """Return whether a member can take over now, or soon after it has been given a vote."""
+        """Return whether another member could take over, either now or after being promoted to voter."""
         others = self._membership.members - self._membership.witnesses - {self._me}
         return any(self.is_new_leader(now) or self._is_staying(member, now) for member in others)
 
     def others_can_elect(self, now: float) -> bool:
-        """Return whether the reachable voters form a quorum without this member, and one of them can host."""
+        """Return whether the other reachable voters form a quorum that includes a member able to host."""
         reachable = [member for member, progress in self._progress.items() if progress.is_reachable(now)]
         return self._membership.has_quorum(reachable) and bool(self.successors(now))
 
     def can_commit_without_disk(self, durable_index: LogIndex, now: float) -> bool:
-        """Return whether handing over would help a leader whose disk is stalled at `durable_index`."""
+        """Return whether a leadership transfer would help, given a local disk stalled at `durable_index`."""
         target = self.best(self.successors(now), now)
         is_ahead = target is not None and self._progress[target].match_index > durable_index
         return is_ahead and self.others_can_elect(now)
@@ -212,11 +220,14 @@ class LeaderPolicy:
     # --- stalled commits ---
 
     def check_stalled(self, commit_index: LogIndex, now: float) -> bool:
-        """Return True, and back off, if uncommitted entries have not reached a quorum within the commit timeout.
+        """Return True if the leader should step down because its entries are not reaching a quorum.
 
-        Heartbeats are small and appends are not, so a link may carry the former and lose the latter. Such a leader
+        In that case, this also doubles the commit timeout and makes this member campaign last for a while.
+
+        Heartbeats are small and appends are not, so a link may deliver heartbeats and lose appends. Such a leader
         would keep its lease and block the election of a better one forever (cockroachdb/cockroach#107060 describes
-        a similar case). Entries that have arrived and wait for a disk, and snapshots in flight, count as progress.
+        a similar case). Entries that a follower has received but not yet stored count as progress, and so do
+        snapshots in flight.
         """
         state = self._state
         has_advanced = self._commit_index is not None and commit_index > self._commit_index

@@ -20,7 +20,7 @@ BACKOFF_HALF_LIFE_S = 600.0
 
 
 class PromiseLength:
-    """Applies the rule above. It belongs to the member, so the backoff outlasts a term."""
+    """Computes the length of the promises that a leader requests. The backoff carries over to later terms."""
 
     def __init__(self, timing: Timing) -> None:
         self._timing = timing
@@ -28,16 +28,16 @@ class PromiseLength:
         self._lease_lost_at = -math.inf
 
     def seconds(self, round_trip_s: float, now: float) -> float:
-        """Return the promise to request from a member with this round-trip time."""
+        """Return how long a member with this round-trip time should be asked to promise not to vote."""
         wanted_s = self._timing.promise_s + self._backoff.value(now) + round_trip_s / LEASE_FRACTION
         return min(wanted_s, self._timing.promise_max_s)
 
     def on_lease_lost(self, now: float) -> None:
-        """Record the start of an outage."""
+        """Record when this member lost its lease, so that the length of the outage can be measured."""
         self._lease_lost_at = now
 
     def on_leader_known(self, now: float) -> None:
-        """Record the end of an outage, and back off if it was only a stall."""
+        """Record that there is a leader again. If the outage was brief, request longer promises in future."""
         if now - self._lease_lost_at < self._timing.promise_max_s:
             self._backoff.add(2 * self.seconds(0.0, now) - self._timing.promise_s, now)
         self._lease_lost_at = -math.inf

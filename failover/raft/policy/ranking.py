@@ -14,7 +14,7 @@ from failover.raft.membership import Membership
 from failover.raft.messages import HINT_MAX, UNKNOWN_HINT, Ranked
 
 HINT_STEP = 16
-"""A hint must change by this much to count, so that noise does not reorder the members."""
+"""A fitness score must change by at least this much to take effect, so that noise does not reorder members."""
 
 
 @immutable
@@ -27,9 +27,9 @@ class MemberHealth:
     is_ready: bool = True
     """True if the member is reachable and holds nearly the whole log."""
     is_steady: bool = True
-    """True if the member has been ready for long enough to be given a vote."""
+    """True if the member has been reachable and caught up for long enough to be promoted to voter."""
     has_failed: bool = False
-    """True if the member has been unresponsive for so long that another member should get its vote."""
+    """True if the member has been unresponsive for so long that it should be replaced as a voter."""
     is_leaving: bool = False
     is_deprioritized: bool = False
     """True if the member's server function failed recently, or its application is busy."""
@@ -51,7 +51,7 @@ def fittest_first(health: Iterable[MemberHealth], voters: Collection[MemberId]) 
 
 
 class Ranking:
-    """The order that one leader maintains. It starts from the hints that the previous leader announced."""
+    """A leader's ranking of the members by fitness. It starts from the previous leader's fitness scores."""
 
     def __init__(self, me: MemberId, previous: Iterable[Ranked]) -> None:
         self._me = me
@@ -60,7 +60,7 @@ class Ranking:
         self._ranks: dict[MemberId, int] = {}
 
     def smooth(self, member: MemberId, hint: int | None) -> int:
-        """Return the hint to use for `member`, given the one that it last reported, if any."""
+        """Return the fitness score to use for `member`, ignoring small changes in the reported score `hint`."""
         known = self._hints.get(member, UNKNOWN_HINT)
         if hint is None or (UNKNOWN_HINT not in (known, hint) and abs(hint - known) < HINT_STEP):
             return known
@@ -68,7 +68,7 @@ class Ranking:
         return hint
 
     def update(self, health: Collection[MemberHealth], voters: Collection[MemberId]) -> bool:
-        """Sort the members again, and return whether the order or a hint has changed."""
+        """Sort the members again, and return whether the order or any fitness score has changed."""
         order = tuple([Ranked(each.member, each.hint) for each in fittest_first(health, voters)])
         if order == self.order:
             return False
@@ -79,28 +79,31 @@ class Ranking:
         return True
 
     def rank(self, member: MemberId) -> int | None:
-        """Return how many voters should campaign before `member`, or None if it has no vote."""
+        """Return how many voters should campaign before `member`, or None if `member` is not a voter."""
         return self._ranks.get(member)
 
 
 class Fitness:
-    """What a member in any role knows about the ranking."""
+    """This member's own fitness to host, and its copy of the leader's ranking of all members."""
 
     def __init__(self) -> None:
         self.hint = UNKNOWN_HINT
-        """This member's own fitness."""
+        """This member's own fitness to host, from 1 to 255, or 0 if unknown."""
         self.rank: int | None = None
-        """This member's rank from the last heartbeat. Without one, it campaigns last."""
+        """How many voters should campaign before this member, according to the last heartbeat.
+
+        If this is None, the member campaigns after all ranked voters.
+        """
         self.order: tuple[Ranked, ...] = ()
-        """The latest ranking of the current or previous leader."""
+        """The members from the fittest to the least fit, as last ranked by the current or previous leader."""
 
     def set_hint(self, hint: int) -> None:
-        """Set this member's own fitness."""
+        """Set this member's own fitness to host, from 1 to 255, or 0 if unknown."""
         assert UNKNOWN_HINT <= hint <= HINT_MAX
         self.hint = hint
 
     def position(self, member: MemberId) -> int:
-        """Return a member's position in the order; members that are not in it share the last one."""
+        """Return the position of `member` in the ranking. Unranked members all share the last position."""
         return next((place for place, each in enumerate(self.order) if each.member == member), len(self.order))
 
     def next_hosts(self, membership: Membership | None, leader: MemberId | None) -> tuple[MemberId, ...]:
@@ -117,9 +120,7 @@ class Debounce:
         self._since = 0.0
 
     def update(self, value: object, now: float) -> float:
-        """Record the current value, and return for how many seconds it has been unchanged. None always returns
-        0.
-        """
+        """Record the current value, and return the seconds since it last changed, or 0 if it is None."""
         if value is None or value != self._value:
             self._value, self._since = value, now
         return now - self._since

@@ -1,14 +1,14 @@
 """Decides which members should vote, as a pure function of the membership and the members' health.
 
-- The voters are an odd number, at most five, of the fittest members that are present. With only two members both
-  vote, and a witness makes them three.
-- A voter that has failed or is closing gives its vote to a learner. A failed voter also loses its vote if the
-  others can then survive more failures.
-- If `Timing.voters_kept` asks for it, the voters that close last keep their votes.
+- The voters are the fittest available members. Their number is odd, and at most five. As an exception, both
+  members of a two-member cluster vote, and adding a witness to such a cluster gives it three voters.
+- A voter that has failed or is closing is replaced by a learner. A failed voter is also demoted without a
+  replacement if the others can then survive more failures.
+- Closing voters are not demoted if that would leave fewer voters than `Timing.voters_kept`.
 - All other members are learners. No member is ever removed here.
 
-A set of n voters of which p are present survives p - majority(n) more failures. No change lowers that number, and
-every change improves `_score`, so the changes cannot continue forever.
+A set of n voters of which p are available survives p - majority(n) more failures. No change lowers that number,
+and every change improves `_score`, so the changes cannot continue forever.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from failover.raft.policy.ranking import MemberHealth
 from failover.raft.quorum import survivable
 
 VOTERS_MAX = 5
-"""More voters would make every commit wait for more disks, to survive failures that games rarely see."""
+"""The most voters to select. More would slow down every commit, to survive failures that games rarely see."""
 Swap = tuple[MemberId, MemberId]
 """A voter, and the learner that replaces it."""
 Health = Mapping[MemberId, MemberHealth]
@@ -35,10 +35,10 @@ def voters_wanted(
 
     Args:
         membership: the membership in force.
-        me: the leader, which stays a voter because it hands over before it leaves.
-        health: of every member, including the leader.
-        swap: a voter, and a learner that has been clearly fitter for long enough.
-        kept: `Timing.voters_kept`.
+        me: the leader. It always stays a voter, because it transfers leadership before it leaves.
+        health: the health of every member, including the leader.
+        swap: a voter to replace, and a learner that has been clearly fitter than that voter for long enough.
+        kept: the minimum number of voters to keep as members close (`Timing.voters_kept`).
     """
     if membership.is_joint or _should_defer_to_player(membership, me, health):
         return None
@@ -47,7 +47,9 @@ def voters_wanted(
     available = _by_preference(present | spare, present, me, health)
     size = _voter_count(available, health, at_most=max(VOTERS_MAX, len(present)))
     wanted = frozenset(available[:size])
-    if size == 2:  # a third vote costs nothing, and is useful as soon as its member reconnects
+    # Keep a failed member as a third voter. The quorum is two either way, and fault tolerance returns as soon as
+    # that member reconnects.
+    if size == 2:
         failed = {voter for voter in membership.voters - present if not health[voter].is_leaving}
         wanted |= frozenset(_by_preference(failed, failed, me, health)[:1])
     if len(wanted) < kept <= len(membership.voters):
@@ -63,10 +65,10 @@ def voters_wanted(
 
 
 def overlooks_late_learner(membership: Membership, voters: Collection[MemberId], health: Health) -> bool:
-    """Return whether a closing voter would go unreplaced, although a learner may simply not have responded yet.
+    """Return whether `voters` drops a closing voter that a slow learner might still replace.
 
-    A leader that has just taken over hears from the members one by one. If it went from three voters to two before
-    the fourth player responded, its own crash would end the game.
+    A leader that has just taken over receives the members' first responses one by one. If it reduced three voters
+    to two before a fourth member had responded, its own crash would leave the cluster without a quorum.
     """
     return (
         len(voters) < len(membership.voters)
@@ -76,7 +78,7 @@ def overlooks_late_learner(membership: Membership, voters: Collection[MemberId],
 
 
 def fitness_swap(membership: Membership, *, me: MemberId, health: Health, margin: int) -> Swap | None:
-    """Return the least fit voter and the fittest learner, if their hints differ by at least `margin`."""
+    """Return the least fit voter and the fittest learner, if the learner scores at least `margin` higher."""
     voters = _comparable(membership.voters - {me}, health)
     learners = [each for each in _comparable(membership.learners, health) if not each.is_deprioritized]
     if membership.is_joint or not voters or not learners:
@@ -87,7 +89,7 @@ def fitness_swap(membership: Membership, *, me: MemberId, health: Health, margin
 
 
 def fitter_host(membership: Membership, *, me: MemberId, health: Health, margin: int) -> MemberId | None:
-    """Return the fittest voter, if its hint exceeds the leader's by at least `margin`."""
+    """Return the fittest voter, if its fitness score exceeds the leader's by at least `margin`."""
     voters = [each for each in _comparable(membership.voters - {me}, health) if not each.is_deprioritized]
     best = max(voters, key=lambda each: each.hint, default=None)
     mine = health[me].hint
@@ -103,7 +105,7 @@ def _comparable(members: Iterable[MemberId], health: Health) -> list[MemberHealt
 
 
 def _should_defer_to_player(membership: Membership, me: MemberId, health: Health) -> bool:
-    """Return whether the leader is a witness that can hand over, so that its successor should decide."""
+    """Return whether the leader is a witness that should leave the choice of voters to its successor."""
     voters = (health[voter] for voter in membership.voters)
     return health[me].is_witness and any(h.is_ready and not h.is_witness and not h.is_absent for h in voters)
 
@@ -118,7 +120,7 @@ def _voter_count(available: Collection[MemberId], health: Health, *, at_most: in
 def _by_preference(
     members: Iterable[MemberId], voters: Collection[MemberId], me: MemberId, health: Health
 ) -> list[MemberId]:
-    """Sort members by their claim to a vote: the leader, then the current voters, then the fittest."""
+    """Sort members by preference as voters: the leader, then the current voters, then the fittest."""
 
     def key(member: MemberId) -> tuple[bool, bool, bool, bool, bool, int, MemberId]:
         h = health[member]
@@ -138,12 +140,13 @@ def _by_preference(
 def _score(
     voters: frozenset[MemberId], available: Collection[MemberId], health: Health
 ) -> tuple[int, int, bool, int, int]:
-    """Rate a set of voters, with the most important criterion first."""
+    """Return a score for a set of voters, as a tuple with the most important criterion first. Higher is better."""
     present = [voter for voter in voters if voter in available]
     return (
         -sum(health[voter].is_leaving for voter in voters),
         survivable(voters, available),
-        # Four voters survive no more failures than three. A player and a witness would each depend on the other.
+        # Prefer an odd number of voters, since four survive no more failures than three. Two voters are also
+        # acceptable, unless one is a witness, on which the only possible host would then depend.
         len(voters) % 2 == 1 or (len(voters) == 2 and not any(health[voter].is_witness for voter in voters)),
         sum(not health[voter].is_witness for voter in present),
         len(present),
