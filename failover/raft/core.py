@@ -73,7 +73,7 @@ class Core:
         Args:
             me: this member's id.
             timing: timeouts and limits.
-            hard_state: the stored term, vote and promise ceiling.
+            hard_state: the stored term and vote, and the stored upper bound on promise length.
             snapshot: the position of the stored snapshot, from which the state machine has been restored.
             entries: the stored log.
             rng: returns uniform random numbers in [0, 1).

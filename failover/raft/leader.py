@@ -384,7 +384,7 @@ class LeaderRole:
             return
         if self._is_caretaker:
             must_transfer = self.has_committed_in_term
-        else:  # an earlier server function that never unwinds would leave the cluster without a host
+        else:  # this leader cannot host while its previous server function is still running
             is_unwinding = not state.host_is_stopped and state.host_term is None
             must_transfer = is_unwinding and now > self.policy.elected_at + state.timing.hand_over_s
         if must_transfer:

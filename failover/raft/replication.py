@@ -56,7 +56,7 @@ class Replication:
         if progress.record_match(index, now):
             if index > self._state.commit_index:
                 self.advance_commit(now)
-            elif index > progress.commit_sent:  # it was too late for the notice that the others received
+            elif index > progress.commit_sent:  # this follower has not been sent the commit index yet
                 self._schedule_notice(now)
         if sender in self._witnesses:
             self._update_witness(sender, progress, message.witness_snapshot_index, now)
