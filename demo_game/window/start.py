@@ -27,14 +27,16 @@ TableOf = Callable[[], "tuple[TableOpening, tuple[Command, ...]]"]
 PLAYERS = 4
 ROUNDS = 30
 AUTO_FRAME_S = 1 / 15
-"""Frame interval for autoplay windows. Several of them share one computer, and with software rendering, a full
-frame rate could starve the host enough to trigger a host migration.
+"""Seconds between frames in windows that play automatically.
+
+Several such windows share one computer. With software rendering, a full frame rate could starve the host of CPU
+time and trigger a host migration.
 """
 
 
 @dataclass(frozen=True, slots=True)
 class DisplayOptions:
-    """Display options from the command line. None keeps the player's saved setting or the default."""
+    """Display options from the command line. An option that is None keeps its saved or default value."""
 
     size: tuple[int, int] = (1280, 720)
     sound: bool = True
@@ -55,10 +57,11 @@ class LaunchOptions:
     ticket: str | None = None
     replay: Path | None = None
     data: Path | None = None
-    """The data folder from the command line. The window resumes the game in it and stores new games there."""
+    """The data folder given on the command line. The window resumes any game in it and stores new ones there."""
     auto: Path | None = None
-    """In autoplay mode, a separate folder for settings and the game list, so that the player's own stay
-    unchanged.
+    """A separate folder for the settings and the game list when the window plays automatically.
+
+    This keeps the player's own settings and game list unchanged.
     """
 
     @property
@@ -69,7 +72,7 @@ class LaunchOptions:
 
     @property
     def is_table(self) -> bool:
-        """True if the window starts at a table rather than the menu."""
+        """True if the window goes straight to creating, joining or resuming a game, and skips the menu."""
         return self.creates or self.solo or self.ticket is not None or self.folder is not None
 
 
@@ -88,9 +91,9 @@ def show(looks: DisplayOptions, first: LaunchOptions, table: TableOf, named: str
     Args:
         looks: The display options.
         first: What to open first.
-        table: Returns the `SessionConfig` that is the template for all tables, and the setup commands for the
-            first table. It is called when the first table is opened. Choices in the menu override its ticket and
-            folder.
+        table: A function that is called when the first game is opened. It returns the `SessionConfig` that serves
+            as the template for all games, and the commands that set up the first game's lobby. Choices in the menu
+            override the template's ticket and folder.
         named: The player's name from the command line, or None to use the saved name.
     """
     try:
@@ -133,7 +136,7 @@ def show(looks: DisplayOptions, first: LaunchOptions, table: TableOf, named: str
 
 
 class _Opener:
-    """Builds each table's `SessionConfig`: first from the command-line options, later from the menu's choices."""
+    """Builds the `SessionConfig` for each game, from the command-line options and the choices in the menu."""
 
     def __init__(self, saved: Saved, table: TableOf, named: Path | None) -> None:
         self._saved, self._table, self._named = saved, table, named
@@ -145,7 +148,7 @@ class _Opener:
         wishes: tuple[Command, ...] = ()
         if self._template is None:
             self._template, wishes = self._table()
-        # Reuse the first folder until it holds a game, so that failed joins do not use up folders.
+        # Reuse the initial data folder until it holds a game, so that failed joins do not each create a folder.
         first = self._template.data
         data = folder or (new_data_folder(self._named) if has_game(first) else first)
         founds = ticket is None and folder is None
@@ -163,7 +166,10 @@ class _Opener:
 
 
 def close_on_signals(end: Callable[[], None]) -> None:
-    """Close the window cleanly on Ctrl+C, SIGTERM or a closed terminal. A repeated signal exits immediately."""
+    """Close the window cleanly on Ctrl+C, SIGTERM or a closed terminal.
+
+    Receiving the same signal a second time ends the process immediately.
+    """
 
     def handler(number: int, frame: object) -> None:
         del frame

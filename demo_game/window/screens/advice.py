@@ -1,4 +1,4 @@
-"""Hints shown above the board: first-game tips, and a suggestion to give up in a hopeless position."""
+"""Hints shown above the board: tips for beginners, and a suggestion to give up a hopeless game."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ END = "End your turn to get one die per territory in your largest region."
 BOT_PLAYS = "A bot is playing for you. Click the map to take over."
 FEW_WIN = "A comeback is unlikely. Give up and see how it ends?"
 HAS_ATTACKED, HAS_ENDED = 1, 2
-"""Values of `Settings.learned`: the player has attacked, or has also ended a turn."""
+"""Values of `Settings.learned`, which records the player's progress through the tips for beginners.
+
+`HAS_ATTACKED` means that the player has made an attack, and `HAS_ENDED` that they have also ended a turn.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,7 +29,7 @@ class Advice:
 
     words: str
     number: int = 0
-    """The step number (1 to 3) of a first-game tip, or 0 for any other hint."""
+    """The step number (1 to 3) if this is one of the tips for beginners, or 0 for any other hint."""
     gives_up: bool = False
     """True if the hint includes a Give up button."""
 
@@ -35,7 +38,7 @@ def advice(table: Table, place: int, learned: int, *, has_chosen: bool) -> Advic
     """Return the hint to show to a player, or None if no hint applies.
 
     Args:
-        table: The current table.
+        table: The current game state.
         place: The player's seat index, or -1 for a spectator.
         learned: The player's progress through the tips, from `Settings.learned`.
         has_chosen: True if the player has selected a territory to attack from.
@@ -54,7 +57,7 @@ def advice(table: Table, place: int, learned: int, *, has_chosen: bool) -> Advic
 
 
 def draw_advice(page: Page, box: Box, given: Advice) -> None:
-    """Add a hint, centered in `box`."""
+    """Draw a hint, centered in `box`."""
     button = 118.0 if given.gives_up else 0.0
     before = 40.0 if given.number else 20.0
     words = page.truncated(given.words, 16.0, box.width - before - button - 20)

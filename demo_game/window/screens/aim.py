@@ -16,7 +16,10 @@ _DIRECTIONS = {"left": (-1.0, 0.0), "right": (1.0, 0.0), "up": (0.0, -1.0), "dow
 
 @dataclass(slots=True)
 class Aim:
-    """The selected, focused and hovered territories. Each is a territory index, or `SEA` for none."""
+    """The territories that are selected, under the keyboard cursor and under the mouse pointer.
+
+    Each field is a territory index, or `SEA` if there is no such territory.
+    """
 
     chosen: int = SEA
     """The player's territory that is selected to attack from."""
@@ -36,7 +39,9 @@ class Aim:
             self.chosen = SEA
 
     def press(self, position: Position, territory: int) -> rules.Attack | str:
-        """Handle a click on a territory. Return an attack, an error message, or "" if only the selection
+        """Handle a click on a territory.
+
+        Returns the attack that the click makes, an error message for the player, or "" if only the selection
         changed.
         """
         own = position.owners[territory] == position.seat
@@ -57,7 +62,7 @@ class Aim:
         return attack if objection is None else f"{objection[:1].upper()}{objection[1:]}."
 
     def step(self, position: Position, chart: MapLayout, way: str) -> None:
-        """Move the cursor to the nearest territory in a direction."""
+        """Move the keyboard cursor to the nearest territory to the left, to the right, above or below."""
         if self.cursor == SEA:
             self.cursor = next(iter(attackers(position)), 0)
             return
@@ -74,8 +79,9 @@ class Aim:
         self.cursor = best
 
     def tab(self, position: Position, chart: MapLayout, by: int) -> None:
-        """Cycle the cursor through the territories that can attack, or through the selected territory's
-        targets.
+        """Move the keyboard cursor to the next (`by` = 1) or previous (`by` = -1) usable territory.
+
+        The cursor cycles through the territories that can attack or, once one is selected, through its targets.
         """
         found = targets(position, self.chosen) if self.chosen != SEA else attackers(position)
         row = sorted(found, key=lambda t: (round(chart.label_at(t)[1] / 40), chart.label_at(t)[0]))
@@ -95,7 +101,10 @@ def targets(position: Position, source: int) -> list[int]:
 
 
 def odds(position: Position, source: int, target: int) -> str:
-    """Format the probability of winning an attack as a percentage. Only certain outcomes show as 0% or 100%."""
+    """Format the probability of winning an attack as a percentage.
+
+    The result is 0% or 100% only if the outcome is certain. Near-certain outcomes show as `<1%` or `>99%`.
+    """
     part = chance(position.dice[source], position.dice[target])
     if 0 < part < CERTAIN // 100:
         return "<1%"

@@ -1,4 +1,4 @@
-"""Animates attacks one at a time, so the display lags slightly behind the replicated table."""
+"""Animates attacks one at a time, which makes the display lag slightly behind the real game state."""
 
 from __future__ import annotations
 
@@ -9,17 +9,17 @@ from demo_game.rules.rules import Battle, Position
 from demo_game.table.table import Table
 
 QUEUED_MAX = 3
-"""Maximum number of queued attacks. With more, the animation skips ahead to the current position."""
+"""Maximum number of attacks waiting to be animated. If there are more, all of them are skipped."""
 ROLL_PART = 0.62
-"""Fraction of the animation during which the dice roll. The remainder shows the result."""
+"""Fraction of an attack's animation during which the dice roll. The rest of the time shows the result."""
 
 
 @dataclass(frozen=True, slots=True)
 class ShownPosition:
-    """The position and attack to draw in one frame."""
+    """The game position and the attack to draw in one frame."""
 
     position: Position
-    """The position to draw. During an animation, this is the position before the attack."""
+    """The game position to draw. During an animation, this is the position before the attack."""
     battle: Battle | None
     """The attack being animated, or else the most recent attack."""
     running: bool
@@ -39,17 +39,17 @@ class AttackAnimation:
         self._before: Position | None = None
         self._last: Battle | None = None
         self.ended: Battle | None = None
-        """The attack whose animation just finished. The board clears this field when it plays the sound."""
+        """The attack whose animation just finished. The board plays its sound and then resets this to None."""
 
     def add(self, tables: list[Table]) -> None:
-        """Queue attacks for animation, given the table after each one, oldest first."""
+        """Queue attacks for animation. `tables` holds the game state after each attack, oldest first."""
         self._waiting.extend(tables)
 
     def shown(self, table: Table, now: float, each_s: float) -> ShownPosition | None:
         """Advance the animation and return what to draw, or None if there is no game.
 
         Args:
-            table: The current table.
+            table: The current game state.
             now: The current time in seconds.
             each_s: Seconds per attack, or 0 to turn animation off.
         """

@@ -36,11 +36,14 @@ PULSE_S = 0.9
 WAIT_SHOWN_S = 0.12
 DEFERRED_INPUT_S = 0.5
 BLOCK_S = 2.0
-"""Seconds for which the B key blocks the window's thread under `--dev`. This must not cause a host migration."""
+"""Seconds for which the B key freezes the window's thread when the game runs with `--dev`.
+
+The key demonstrates that a frozen user interface does not cause a host migration.
+"""
 _SHORTCUTS = {"escape": "pause", "g": "give up", "t": "chat", "n": "network", "f1": "rules", "f2": "network"}
 """Keyboard shortcuts, mapped to the actions that they trigger."""
 CLOCK_STEP_S = 0.25
-"""Seconds between redraws of the clock bar while nothing else changes."""
+"""Seconds between redraws of the turn timer when nothing else on the screen changes."""
 
 
 class Board(Screen):
@@ -57,7 +60,7 @@ class Board(Screen):
         self._aim = Aim()
         self._changes = RecentChanges()
         self.chart: MapLayout | None = None
-        """The map's layout on the page, or None before the first frame."""
+        """The position and scale at which the map is drawn, or None before the first frame."""
         self._shows_cursor = False
         self._clock_at = 0.0
         self._turn_seen = -1
@@ -65,8 +68,9 @@ class Board(Screen):
         self._over_shown = self._is_noted = False
         self._tables: tuple[Table | None, int] = (None, -1)
         self._pending_capture: tuple[int, int, int] | None = None
-        """The (turn, step, territory) of this player's latest capture, which is selected once it is applied
-        locally.
+        """The player's latest successful attack, as (turn, step, captured territory), or None.
+
+        The captured territory is selected automatically once this member has applied the attack.
         """
         self._deferred_input: tuple[float, Callable[[], None]] | None = None
         self.fields = {"chat": Field(length_max=200)}
@@ -97,7 +101,7 @@ class Board(Screen):
         self.chart = hexes.chart(shown.position.land, land)
         mine = self._may_move()
         self._aim.clear_stale_selection(table.position, mine)
-        # Most replies arrive almost instantly, so show a pending move only once the delay is noticeable.
+        # Most replies arrive almost instantly, so show a move as pending only once the delay is noticeable.
         pending = link.pending if link.pending_s >= WAIT_SHOWN_S else None
         if link.pending is not None:
             page.redraw_in(WAIT_SHOWN_S)
@@ -128,10 +132,10 @@ class Board(Screen):
             dice_strip(page, strip, table, shown, place=link.place, waits=waits is not None, rolls=rolls)
         end_button(page, Box(foot.right - 204, foot.y, 204, foot.height), link, shown.position, mine=mine)
         self._side.draw(page, side, shown.position, self.fields["chat"])
-        # Without a quorum, the banner also takes the space of the turn label.
+        # When the quorum is lost, the banner is wider and covers the label that shows whose turn it is.
         left = 24 if link.host_changes.quorum is not None else 290
         above = Box(left, 34, side.x - 24 - left, 46)
-        reader = link.place if link.opening.plays is None else -1  # autoplay needs no hints
+        reader = link.place if link.opening.plays is None else -1  # no hints when the seat is played automatically
         given = advice(table, reader, settings.learned, has_chosen=self._aim.chosen != SEA)
         if not banner(page, self._context, above) and given is not None:
             draw_advice(page, above, given)
@@ -139,7 +143,7 @@ class Board(Screen):
 
     @property
     def needs_attention(self) -> bool:
-        """True if it is the player's turn and autoplay is off."""
+        """True if it is the player's turn, unless the seat is being played automatically."""
         link = self._context.link
         return link is not None and link.opening.plays is None and self._may_move()
 
@@ -222,7 +226,7 @@ class Board(Screen):
         link.ask(attack, lambda reply: self._on_attack_reply(attack, reply))
 
     def _on_attack_reply(self, attack: Attack, reply: Reply) -> None:
-        """Handle the reply to an attack, and remember a captured territory so that it can be selected next."""
+        """Handle the reply to an attack. If it captured a territory, arrange to select that territory next."""
         link = self._context.link
         if link is None or not isinstance(reply, Accepted) or reply.battle is None:
             return
@@ -231,8 +235,9 @@ class Board(Screen):
         self._pending_capture = (attack.turn, attack.step, attack.target) if reply.battle.captured else None
 
     def _select_capture(self, table: Table) -> None:
-        """Select the captured territory once the attack is applied locally, which can be after its reply
-        arrives.
+        """Select the territory that the player just captured, so that they can continue attacking from it.
+
+        This waits until this member has applied the attack, which can happen after the attack's reply arrives.
         """
         if self._pending_capture is None or table.position is None:
             return
@@ -245,8 +250,10 @@ class Board(Screen):
                     self._aim.cursor = target
 
     def _has_to_wait(self, act: Callable[[], None]) -> bool:
-        """Return True if the previous move is still pending. If it was only just sent, defer `act` until its
-        reply.
+        """Return True if the player must wait because their previous move has not been answered yet.
+
+        If that move was only just sent, `act` is deferred until the reply arrives. Otherwise a toast asks the
+        player to wait.
         """
         link = self._context.link
         if link is None or link.pending is None:
@@ -258,7 +265,7 @@ class Board(Screen):
         return True
 
     def _run_deferred_input(self, now: float) -> None:
-        """Run the deferred input once the previous move has finished, or drop the input if it is too old."""
+        """Run a click or key press that was deferred until the previous move finished, unless it is too old."""
         link = self._context.link
         if (
             self._deferred_input is not None
@@ -302,7 +309,7 @@ class Board(Screen):
                 self._record_hint_progress(HAS_ENDED)
 
     def _record_hint_progress(self, what: int) -> None:
-        """Save the player's progress through the hints, so that no later game repeats them."""
+        """Save the player's progress through the hints for beginners, so that later games do not repeat them."""
         if self._context.saved.settings.learned < what:
             self._context.saved.change(learned=what)
 
@@ -320,7 +327,7 @@ class Board(Screen):
             case "escape" if self._aim.chosen != SEA:
                 self._aim.chosen = SEA
             case "b" if self._context.dev:
-                time.sleep(BLOCK_S)  # simulates dragging the window on Windows
+                time.sleep(BLOCK_S)  # simulates Windows, where dragging a window blocks its thread
             case _ if key in _SHORTCUTS:
                 self.act(_SHORTCUTS[key])
             case "w" | "c" if self._has_no_quorum():
@@ -404,7 +411,7 @@ class Board(Screen):
         if link is not None and link.is_open and link.is_known:
             self._context.go("opening" if link.solo else "table")
             return True
-        return False  # the member is reopening, so keep showing the board
+        return False  # the member is reconnecting, so keep showing the board
 
     def _sounds(self, table: Table) -> None:
         ended, self._animation.ended = self._animation.ended, None

@@ -46,8 +46,9 @@ class ChatBox:
             y += LINE
 
     def _format_line(self, table: Table, kind: LineKind, colour: int, text: str) -> tuple[str, Colour] | None:
-        """Return a chat line's text and color, or None for a host migration, which the caller formats with its
-        timing.
+        """Return the text and color with which to draw a chat line.
+
+        Returns None for a line about a host migration. The caller formats those lines itself, to add the duration.
         """
         if kind is LineKind.HOST:
             return None
@@ -58,7 +59,7 @@ class ChatBox:
         return f"{name}: {text}", mixed(SEATS[colour], TEXT, 55)
 
     def act(self, name: str, typed: Field) -> None:
-        """Send the typed message if the action is `send chat`."""
+        """Handle a UI action: if `name` is `send chat`, send the message that the player has typed."""
         link = self._context.link
         if name == "send chat" and link is not None:
             text = typed.clear().strip()
@@ -68,6 +69,6 @@ class ChatBox:
 
 
 def _put_back(reply: Reply, typed: Field, text: str) -> None:
-    """Restore a refused message to the input field, unless the player has started typing another."""
+    """Put a refused chat message back into the input field, unless the player has started a new message."""
     if isinstance(reply, Refused) and not typed.text:
         typed.put(text)

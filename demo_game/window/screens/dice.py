@@ -1,4 +1,4 @@
-"""The strip below the board, which shows attack rolls, toasts or recent territory losses."""
+"""The strip below the board, which shows attack rolls, toasts or the territories recently lost."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ from demo_game.window.screens.attack_animation import ShownPosition
 
 ROW_DICE = 5
 ROLLS = 9
-"""Number of faces that a die shows while it rolls."""
+"""Number of different faces that a die shows in turn during the rolling animation."""
 LINES_MAX = 3
 
 
 def dice_strip(
     page: Page, box: Box, table: Table, shown: ShownPosition, *, place: int, waits: bool, rolls: bool
 ) -> None:
-    """Add the strip that shows both sides' dice and the result of an attack.
+    """Draw the strip that shows both sides' dice and the result of an attack.
 
     Args:
         page: The page to draw on.
         box: The strip's bounds.
-        table: The table, which supplies the seat colors.
+        table: The game state, which supplies the seat colors.
         shown: The attack to show.
         place: The viewer's seat index, or -1 for a spectator.
         waits: True if the viewer's attack is awaiting a reply.
@@ -74,7 +74,7 @@ def _write_message(page: Page, box: Box, words: str) -> None:
 
 
 def toast_strip(page: Page, box: Box, told: Sequence[str]) -> None:
-    """Add the toasts in place of the dice strip, where they do not cover the map."""
+    """Draw the toast messages in place of the dice strip, so that they do not cover the map."""
     page.panel(box, (66, 52, 22), layer=0)
     lines = [line for words in told for line in page.wrapped(words, 15.0, box.width - 40)][-LINES_MAX:]
     y = box.middle[1] - 10 * (len(lines) - 1)
@@ -84,12 +84,12 @@ def toast_strip(page: Page, box: Box, told: Sequence[str]) -> None:
 
 
 def taken_strip(page: Page, box: Box, table: Table, taken: Mapping[int, int]) -> None:
-    """Add a summary of the territories that each opponent has captured from the player since their last turn.
+    """Draw a summary of how many territories each opponent has taken since the player's last turn.
 
     Args:
         page: The page to draw on.
         box: The strip's bounds.
-        table: The table, which supplies the seat colors and names.
+        table: The game state, which supplies the seat colors and names.
         taken: Maps each lost territory to the seat that captured it.
     """
     page.card(box)
@@ -110,7 +110,7 @@ def taken_strip(page: Page, box: Box, table: Table, taken: Mapping[int, int]) ->
 def _side(
     page: Page, box: Box, table: Table, battle: Battle, shown: ShownPosition, *, attacks: bool, rolling: bool
 ) -> None:
-    """Add the attacker's or defender's symbol and dice. More than five dice are split into two rows."""
+    """Draw the attacker's or defender's symbol and dice. More than five dice are split into two rows."""
     dice = battle.attack if attacks else battle.defence
     seat = battle.seat if attacks else battle.foe
     if seat >= len(table.seats):
@@ -131,6 +131,9 @@ def _side(
 
 
 def _rolling(face: int, number: int, part: float, attacks: bool) -> int:
-    """Return a pseudorandom face for a rolling die. It changes several times and does not reveal the result."""
+    """Return the face that a die shows at one moment of the rolling animation.
+
+    The face is pseudorandom, changes several times during the roll, and gives no hint of the final result.
+    """
     turn = int(part * ROLLS * 1.6)
     return hashlib.blake2s(bytes([face, number, turn, attacks])).digest()[0] % 6 + 1

@@ -1,4 +1,7 @@
-"""Draws the status banner: amber while the host is unresponsive, green after a migration, red without a quorum."""
+"""Draws the banner that reports the host's status.
+
+The banner is amber while the host is unresponsive, green after a host migration, and red without a quorum.
+"""
 
 from __future__ import annotations
 
@@ -10,13 +13,14 @@ from demo_game.window.screens.screen import ScreenContext
 _BACKGROUNDS: dict[str, Colour] = {"silent": (122, 78, 12), "moved": (26, 104, 70), "alone": (130, 40, 36)}
 LAYER = 8
 SIZES = (18.0, 16.0, 14.0)
-"""Font sizes to try, in order. A smaller size is used only if shortening the names is not enough."""
+"""Font sizes for the banner, largest first. A smaller one is used only if shortened names do not fit."""
 
 
 def banner(page: Page, context: ScreenContext, box: Box) -> bool:
-    """Add the current banner, if any, and return True if one was added.
+    """Draw the current status banner, if there is one, and return True if a banner was drawn.
 
-    The banner is sized to its text and centered in `box`. Long names are shortened rather than the message.
+    The banner is sized to its text and centered in `box`. If the text is too long, the player names are shortened
+    and the rest of the message is kept.
     """
     link = context.link
     shown = link.host_changes.banner(page.look.now, link.table) if link is not None else None

@@ -1,5 +1,6 @@
-"""The lobby screen: seats, invites, game options and chat. The lobby is replicated, so it survives host
-migration.
+"""The lobby screen: seats, invites, game options and chat.
+
+The lobby's state is replicated, so it survives a host migration.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ ROUNDS = (5, 10, 15, 20, 30, 40, 60, 99)
 
 
 class Lobby(Screen):
-    """The lobby screen, which also covers the two seconds in which the players reveal their nonces."""
+    """The lobby screen. It also stays visible for the moment in which the players seed the dice."""
 
     name = "lobby"
 
@@ -52,8 +53,9 @@ class Lobby(Screen):
         self._previous_game = next(
             (game for game in left if game.people and time.time() - game.at < REJOIN_OFFER_S), None
         )
-        """A recent multiplayer game that may still be running, offered in case the player opened this lobby by
-        mistake.
+        """A recent multiplayer game that may still be running, or None.
+
+        The lobby offers to rejoin that game, in case the player opened a new lobby by mistake.
         """
 
     def page(self, look: FrameContext) -> Page:
@@ -283,7 +285,7 @@ class Lobby(Screen):
                 self._act_other(name)
 
     def _act_other(self, name: str) -> None:
-        """Handle the actions of the navigation buttons, the banner and the chat."""
+        """Handle a press of a navigation button or a banner button, or pass the action on to the chat box."""
         context, link = self._context, self._context.link
         match name:
             case "pause":
@@ -366,7 +368,7 @@ class Lobby(Screen):
 
 
 def _next(values: tuple[int, ...], value: int, by: int) -> int:
-    """Return the entry `by` steps from the one closest to `value`, wrapping around at the ends."""
+    """Find the item of `values` closest to `value`, and return the item `by` steps from it, wrapping around."""
     here = min(range(len(values)), key=lambda k: abs(values[k] - value))
     return values[(here + by) % len(values)]
 
@@ -378,7 +380,7 @@ def qr(text: str, x: float, y: float, width: float) -> Mesh:
     side = width / len(rows)
     dark = ink((12, 16, 24))
     squares = [
-        # Enlarge each square slightly to hide the seams.
+        # Enlarge each square slightly so that no gaps show between adjacent squares.
         shapes.rectangle(x + side * column, y + side * row, side + 0.05, side + 0.05, dark)
         for row, line in enumerate(rows)
         for column, bit in enumerate(line)

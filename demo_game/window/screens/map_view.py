@@ -17,7 +17,7 @@ from demo_game.window.screens.aim import Aim, attackers, odds, targets
 from demo_game.window.screens.attack_animation import ShownPosition
 
 DIM_PERCENT = 34
-"""Percentage of the background color that is blended into territories that the player cannot use."""
+"""How strongly the territories that the player cannot use are dimmed, in percent of background color."""
 _INK: Colour = (18, 22, 30)
 
 
@@ -39,7 +39,10 @@ class MapView:
     colour: int
     """The viewer's seat color, or -1 for a spectator."""
     pulse: float
-    """Highlight intensity, which oscillates between 0 and 1. It stays at 1 with reduced motion."""
+    """Intensity of the outline around an attack's two territories, which pulses between 0 and 1.
+
+    It stays at 1 if the player has turned on the reduced motion setting.
+    """
     shows_cursor: bool
 
 
@@ -78,7 +81,7 @@ def draw_map(page: Page, chart: MapLayout, view: MapView) -> None:
 
 
 def _attack_territories(view: MapView) -> tuple[int, ...]:
-    """Return the source and target of the animated or pending attack, or () if there is none."""
+    """Return the two territories of the attack that is being animated or awaiting a reply, or () if none is."""
     battle: Battle | None = view.shown.battle
     if view.shown.running and battle is not None:
         return battle.source, battle.target
@@ -86,7 +89,7 @@ def _attack_territories(view: MapView) -> tuple[int, ...]:
 
 
 def label(page: Page, chart: MapLayout, territory: int, colour: int, dice: int, *, lit: bool = True) -> None:
-    """Add a pill-shaped label with the owner's symbol and the dice count at a territory's center."""
+    """Draw a pill-shaped label with the owner's symbol and the dice count at a territory's center."""
     x, y = chart.label_at(territory)
     unit = min(1.25, chart.step / 29.0)
     width, height = 44 * unit, 23 * unit
@@ -97,7 +100,7 @@ def label(page: Page, chart: MapLayout, territory: int, colour: int, dice: int, 
 
 
 def _new_dice_badge(page: Page, chart: MapLayout, territory: int, count: int) -> None:
-    """Add a "+N" reinforcement badge above a territory's label."""
+    """Draw a "+N" badge above a territory's label, to show how many dice the territory just received."""
     x, y = chart.label_at(territory)
     unit = min(1.25, chart.step / 29.0)
     words, size = f"+{count}", 14.0 * unit
@@ -108,7 +111,7 @@ def _new_dice_badge(page: Page, chart: MapLayout, territory: int, count: int) ->
 
 
 def _cursor_and_odds(page: Page, chart: MapLayout, view: MapView, reach: set[int]) -> None:
-    """Add the keyboard cursor's outline, and the odds of attacking the hovered or focused territory."""
+    """Draw the keyboard cursor, and the odds of attacking the territory under the pointer or cursor."""
     looked = view.aim.highlighted
     if view.shows_cursor and view.aim.cursor != SEA:
         page.draw(hexes.outline(chart, view.aim.cursor, 2.4, ink((255, 255, 255))), 8)

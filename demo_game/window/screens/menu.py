@@ -1,4 +1,4 @@
-"""The main menu: host, join, resume or play solo, and browse replays and statistics."""
+"""The main menu, where the player hosts, joins or resumes a game, plays solo, or views past games."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ ROW_HEIGHT = 50
 
 
 def draw_symbols(page: Page, x: float, y: float) -> None:
-    """Add a decorative row of the eight seat symbols."""
+    """Draw a decorative row of the eight seat symbols."""
     for colour, shade in enumerate(SEATS):
         page.draw(glyphs.glyph(colour, x + 44 * colour, y, 24.0, ink(shade, 190)))
 
@@ -69,7 +69,7 @@ class Menu(Screen):
         return page
 
     def _error_panel(self, page: Page, right: float, middle: float) -> None:
-        """Add a panel for an error that is unrelated to the code or ticket field."""
+        """Draw an error message at the top of the menu. Errors from joining go below the ticket field instead."""
         lines = page.wrapped(self._error, 15.0, 600.0)[:3]
         wide = 40 + max(page.look.measure(line, 15.0, False) for line in lines)
         high = 24.0 + 22 * len(lines)
@@ -116,9 +116,10 @@ class Menu(Screen):
         self._nearby(page, Box(inner.x, y, inner.width, inner.bottom - y))
 
     def _nearby(self, page: Page, box: Box) -> None:
-        """Add as many of the open games on the local network as fit in `box`."""
+        """Draw the list of open games on the local network, with as many games as fit in `box`."""
         page.write("Games on this network", box.x, box.y, 15.0, QUIET, room=box.width)
-        # Remember the list as drawn, because it may change before the player clicks a row.
+        # Remember the list as drawn, so that a click selects the game that the player saw even if the list has
+        # changed since.
         games = self._listed = self._context.browser.games
         fit = int((box.height - 12) // ROW_HEIGHT)
         shown = len(games) if len(games) <= fit else max(0, int((box.height - 34) // ROW_HEIGHT))
@@ -209,8 +210,12 @@ class Menu(Screen):
         return True
 
     def step(self, now: float) -> bool:
-        """Start discovering local games, and return True if the list has changed."""
+        """Make sure that the search for games on the local network is running.
+
+        Returns True if the list of games has changed.
+        """
         del now
-        self._context.browser.start()  # started here so that its 0.5 s of imports do not delay the first frame
+        # Discovery starts here and not in `__init__`, so that its 0.5 s of imports do not delay the first frame.
+        self._context.browser.start()
         seen, self._seen = self._seen, (self._context.browser.games, self._context.browser.error)
         return seen != self._seen

@@ -1,4 +1,4 @@
-"""Creates screens by name, so that screens can switch with `ScreenContext.go` without importing each other."""
+"""Creates screens by name, so that one screen can switch to another without importing it."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def new_screen(context: ScreenContext, name: ScreenName, given: str = "") -> Scr
 
     Args:
         context: The game that owns the screen.
-        name: The screen's name. `table` means the lobby or the board, depending on the table's phase.
+        name: The screen's name. `table` means the board if a game has started, and the lobby otherwise.
         given: An error message for the menu, or the file path for a replay.
     """
     match name:

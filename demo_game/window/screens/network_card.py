@@ -114,6 +114,6 @@ class Network(Card):
         return False
 
     def step(self, now: float) -> bool:
-        """Request a redraw on every poll, because the dialog shows live timings."""
+        """Always return True, which requests a redraw, because the dialog shows live timings."""
         del now
         return True

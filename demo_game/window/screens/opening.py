@@ -12,7 +12,7 @@ from demo_game.window.screens.screen import Screen, ScreenContext
 
 
 class OpeningScreen(Screen):
-    """The loading screen that is shown while a table is being created, joined or resumed."""
+    """The loading screen that is shown while a game is being created, joined or resumed."""
 
     name = "opening"
 
@@ -52,7 +52,7 @@ class OpeningScreen(Screen):
         return False
 
     def step(self, now: float) -> bool:
-        """Switch to the table once it is ready, or to the menu after an error."""
+        """Switch to the lobby or board once the game is ready, or to the menu after an error."""
         del now
         link = self._context.link
         if link is None:

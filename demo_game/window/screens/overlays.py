@@ -1,4 +1,7 @@
-"""The settings dialog, the pause menu, and confirmations for giving up, continuing alone and removing a member."""
+"""The settings dialog, the pause menu and three confirmation dialogs.
+
+The player must confirm giving up, continuing without a quorum, and removing a member.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +58,7 @@ class SettingsCard(Card):
             super().act(name)
 
     def _step_volume(self, by: int) -> None:
-        """Change the volume by one 10% step, between off and 100%, and play a sample sound."""
+        """Raise or lower the volume by one 10% step, where 0% turns sound off, and play a sample sound."""
         saved, settings = self.context.saved, self.context.saved.settings
         volume = (settings.volume if settings.sound else 0) + by
         if 0 <= volume <= VOLUME_MAX:
@@ -64,7 +67,7 @@ class SettingsCard(Card):
 
 
 class Pause(Card):
-    """The pause menu, with settings, help, tickets and ways to leave the table."""
+    """The pause menu, from which the player can open settings or help, copy a ticket, give up or leave."""
 
     name = "pause"
     heading = "Hexhold"
@@ -193,7 +196,7 @@ class ContinueAloneCard(Card):
         page.button("go on", Box(box.right - 250, middle, 250, 54), "Continue alone", kind=alone)
 
     def _lost(self) -> int | None:
-        """Return the number of committed entries known to be missing locally, or None if that is not known."""
+        """Return how many committed log entries this member is known to be missing, or None if unknown."""
         if self._loss is None or not self._loss.done() or self._loss.exception() is not None:
             return None
         return self._loss.result().entries

@@ -177,8 +177,9 @@ class Playback(Screen):
 
 
 def _playback_steps(replay: Replay) -> list[Table]:
-    """Return the replay's playback steps: the first table, the table after each move or phase change, and the
-    last.
+    """Return the game states that playback steps through.
+
+    These are the initial state, the state after each move or phase change, and the final state.
     """
     shown = [replay.start]
     last = replay.start

@@ -10,19 +10,26 @@ from demo_game.table.table import Seat, Table
 
 SHOWN = 2
 WEIGHT_MIN = 0.3
-"""Reasons at or below this weight are not shown. Weights put different statistics on a common scale."""
+"""A reason for a win or loss is shown only if its weight exceeds this value.
+
+A weight scores how much a statistic explains the result, on a scale that is shared by all statistics.
+"""
 LUCK_MIN = 0.5
-"""Attack results within this many standard deviations of the expected value do not count as luck."""
+"""Minimum distance from the expected number of attacks won, in standard deviations, that counts as luck."""
 NAME_MAX = 18
 Reason = tuple[float, str]
 _VARIANCE = 35 / 12
 """Variance of one roll of a six-sided die."""
 _LUCK = ((-2.0, "Very bad"), (-1.0, "Bad"), (1.0, "Average"), (2.0, "Good"), (math.inf, "Very good"))
-"""Luck labels by upper limit, in standard deviations of a seat's dice total. Two thirds of games are average."""
+"""Pairs of (upper limit, label) for rating a seat's luck with the dice.
+
+The limits are in standard deviations from the expected sum of all the seat's rolls. About two thirds of games are
+rated "Average".
+"""
 
 
 def luck(seat: Seat) -> str:
-    """Return a label that rates a seat's dice rolls over the whole game."""
+    """Return a label, such as "Good" or "Very bad", for how lucky a seat's rolls were over the whole game."""
     if not seat.dice_thrown:
         return "–"
     off = (seat.pips - 3.5 * seat.dice_thrown) / math.sqrt(_VARIANCE * seat.dice_thrown)
@@ -30,10 +37,10 @@ def luck(seat: Seat) -> str:
 
 
 def reasons(table: Table, place: int, seats: list[SeatStats]) -> list[str]:
-    """Return the main reasons that a seat won or lost, most important first.
+    """Return sentences that explain why a seat won or lost, most important first.
 
     Args:
-        table: The table at the end of the game.
+        table: The state at the end of the game.
         place: The viewer's seat index.
         seats: The statistics of every seat.
     """
@@ -47,10 +54,13 @@ def reasons(table: Table, place: int, seats: list[SeatStats]) -> list[str]:
 
 
 def _compared(mine: SeatStats, theirs: SeatStats, name: str, has_won: bool) -> list[Reason]:
-    """Compare a seat with its rival by reinforcements per turn and by attacks per turn."""
+    """Return possible reasons for the result, by comparing a seat with its main rival.
+
+    The comparison covers reinforcements per turn and attacks per turn.
+    """
     sign = 1 if has_won else -1
-    # Compare only the turns that both played. The winner's last turns are the richest, but do not explain the
-    # result.
+    # Compare only the turns that both players had. The winner earns the most dice in the last turns, but by then
+    # the game is already decided.
     turns = max(1, min(len(mine.reinforcements), len(theirs.reinforcements)))
     ours, others = sum(mine.reinforcements[:turns]) / turns, sum(theirs.reinforcements[:turns]) / turns
     brought = (
@@ -106,6 +116,9 @@ def _percent(part: float) -> str:
 
 
 def best_moment(mine: SeatStats) -> str:
-    """Return a sentence about the seat's peak territory count, or "" if the peak was in the first round."""
+    """Return a sentence that reports the most territories that a seat held.
+
+    Returns "" if the seat never held more than it did in the first round.
+    """
     most, number = mine.best
     return f"You peaked at {most} territories in round {number}." if number > 1 else ""

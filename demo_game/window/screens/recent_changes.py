@@ -10,7 +10,7 @@ from demo_game.table.table import Table
 from demo_game.window.member.attack_queue import NewDice
 
 OWN_DICE_S, OTHERS_DICE_S = 5.0, 1.6
-"""Seconds for which the player's own and the other players' reinforcements stay highlighted."""
+"""Seconds for which new reinforcement dice stay highlighted: the player's own, and those of opponents."""
 
 
 @dataclass(slots=True)
@@ -32,14 +32,14 @@ class RecentChanges:
         """Record the attacks and reinforcements since the previous call.
 
         Args:
-            attacks: The table after each attack.
+            attacks: The game state after each attack.
             ends: The reinforcements from each finished turn.
             place: The player's seat index, or -1 for a spectator.
             now: The current time in seconds.
         """
         for end in ends:
-            # Keep only the player's latest turn and the latest opponent's turn. Otherwise fast bots would cover
-            # the map in markers.
+            # Highlight the reinforcements of only two turns: the player's latest and the latest by any opponent.
+            # Otherwise fast bots would cover the map in markers.
             is_own = end.seat == place
             self._marked = [each for each in self._marked if each.is_own != is_own]
             self._marked.append(_Marked(is_own, now + (OWN_DICE_S if is_own else OTHERS_DICE_S), dict(end.dice)))
@@ -52,7 +52,7 @@ class RecentChanges:
 
     def _record_battle(self, battle: Battle, place: int) -> None:
         if battle.seat == place:
-            self.taken = {}  # the player has attacked, so they have seen their losses
+            self.taken = {}  # stop highlighting the losses: a player who attacks has seen them
         elif battle.captured and battle.foe == place:
             self.taken[battle.target] = battle.seat
 

@@ -104,7 +104,7 @@ class Replays(Card):
             self.context.go("replay", path)
 
     def step(self, now: float) -> bool:
-        """Load one missing preview per poll, because each takes several milliseconds."""
+        """Load the next missing replay preview. Each takes several milliseconds, so one call loads only one."""
         del now
         path = next((path for path in self._shown if path not in self._previews), None)
         if path is None:

@@ -1,4 +1,4 @@
-"""The results dialog: the player's rank and the reasons for it, a territory chart and each seat's luck."""
+"""The results dialog: the player's rank, why they won or lost, a territory chart and each seat's luck."""
 
 from __future__ import annotations
 
@@ -53,11 +53,12 @@ class Results(Card):
         self._account: list[SeatStats] = []
         self._is_new = False
         link = context.link
-        if link is not None and link.place >= 0 and link.opening.plays is None:  # autoplay needs no analysis
+        # Skip the analysis if the seat was played automatically.
+        if link is not None and link.place >= 0 and link.opening.plays is None:
             link.store_replay(self._analyze)
 
     def _analyze(self, replay: Replay) -> None:
-        """Analyze the replay. This runs in a background thread because long games take a while."""
+        """Compute each seat's statistics from the replay. This can be slow, so it runs in a background thread."""
         with suppress(BadReplay):  # if the replay is unusable, show the results without the analysis
             self._account, self._is_new = seat_stats(replay), True
 
@@ -79,7 +80,7 @@ class Results(Card):
         return ranked(table).index(place) + 1
 
     def _confetti(self, page: Page) -> None:
-        """Add seat symbols that fall behind the dialog like confetti. With reduced motion they do not move."""
+        """Draw seat symbols that fall behind the dialog like confetti, or stay still in reduced motion mode."""
         gone_s = page.look.now - self._since
         still = self.context.saved.settings.low_motion
         if not still and gone_s < CONFETTI_S:
@@ -117,7 +118,7 @@ class Results(Card):
         page.button("menu", Box(box.right - 230, foot, 230, 56), "Leave table")
 
     def _heading(self, page: Page, box: Box, table: Table, place: int) -> None:
-        """Add the local player's result, with the game's overall outcome below it."""
+        """Draw the heading: the local player's result and, below that, how the game ended."""
         assert table.position is not None and table.position.outcome is not None
         rank, outcome = self._rank(table, place), table.position.outcome
         winner, x = table.seats[outcome.winner].name, box.x
@@ -144,7 +145,7 @@ class Results(Card):
         page.write(how, x, box.y + 56, 16.0, QUIET, room=box.right - x, layer=2)
 
     def _analysis(self, page: Page, box: Box, table: Table, place: int) -> None:
-        """Add the reasons for the result, once the analysis has finished."""
+        """Draw the reasons why the player won or lost, once the background analysis has finished."""
         if len(self._account) != len(table.seats) or not self._rank(table, place):
             return
         said = reasons(table, place, self._account)
@@ -156,7 +157,7 @@ class Results(Card):
             y = page.paragraph(words, Box(box.x + 18, y, box.width - 18, 46), 15.0, layer=2) + 3
 
     def _chart(self, page: Page, box: Box, table: Table) -> None:
-        """Add a line chart of each seat's territory count by round."""
+        """Draw a line chart of each seat's territory count by round."""
         page.write("Territories", box.x, box.y + 6, 14.0, QUIET, room=200, layer=2)
         plot = Box(box.x + 30, box.y + 24, box.width - 40, box.height - 52)
         most = max(max(row) for row in table.history) if table.history else 1
@@ -180,7 +181,7 @@ class Results(Card):
         page.write(f"Round {rounds}", plot.right, plot.bottom + 16, 12.5, QUIET, room=90, anchor="right", layer=2)
 
     def _ranks(self, page: Page, box: Box, table: Table, place: int) -> None:
-        """Add the final standings, with each seat's territory count and luck."""
+        """Draw the final standings, with each seat's territory count and luck."""
         assert table.position is not None
         page.write("Land", box.right - 96, box.y + 12, 13.0, QUIET, room=60, anchor="right", layer=2)
         page.write("Luck", box.right - 8, box.y + 12, 13.0, QUIET, room=80, anchor="right", layer=2)
@@ -211,7 +212,7 @@ class Results(Card):
                 context.back()
 
     def key(self, key: str) -> bool:
-        """Ignore Enter and Space just after the dialog opens, because they were probably meant for the board."""
+        """Ignore Enter and Space just after the dialog opens, because they were probably meant for the game."""
         return key in ("enter", "space") and self.context.now() - self._since < INPUT_DELAY_S
 
     def _save(self) -> None:

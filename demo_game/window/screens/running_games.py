@@ -18,11 +18,11 @@ SHOWN = 3
 GAP = 16.0
 SMALL = 13.0
 ROWS = 10
-"""Rows in each of the dialog's two columns."""
+"""Number of rows in each of the two columns of the saved games dialog."""
 
 
 def running_games(saved: Saved) -> list[SavedGame]:
-    """Return the games to offer for resuming: all games in progress, and any others that have other players."""
+    """Return the saved games that the menu offers to resume: those in progress or with other human players."""
     return [game for game in saved.games() if game.is_running or game.people]
 
 
@@ -32,7 +32,7 @@ def rejoin(context: ScreenContext, game: SavedGame) -> None:
 
 
 def _with_whom(page: Page, game: SavedGame, size: float, room: float) -> str:
-    """Describe a game's other players, omitting or shortening names to fit `room`."""
+    """Return a phrase such as "With Ada and 2 more", omitting or shortening names to fit the width `room`."""
     if not game.people:
         return "Against bots"
     for count in range(len(game.people), 0, -1):
@@ -51,7 +51,7 @@ def _when(game: SavedGame) -> str:
 
 
 def rejoin_button(page: Page, name: str, box: Box, game: SavedGame) -> None:
-    """Add a button that rejoins a saved game."""
+    """Draw a button that rejoins a saved game."""
     when = f" · {_when(game)}"
     room = box.width - 24 - page.look.measure(when, SMALL, False)
     words = f"Rejoin your {'game' if game.is_running else 'table'} ({game.words})"
@@ -59,10 +59,10 @@ def rejoin_button(page: Page, name: str, box: Box, game: SavedGame) -> None:
 
 
 def strip(page: Page, box: Box, games: list[SavedGame]) -> None:
-    """Add a row of resume buttons, whose action names are `rejoin`, `rejoin 1` and so on."""
+    """Draw a row of buttons that resume saved games. Their actions are named `rejoin`, `rejoin 1` and so on."""
     shown = games if len(games) <= SHOWN else games[: SHOWN - 1]
     count = min(len(games), SHOWN)
-    gap = 40.0 if count == 2 else GAP  # align two buttons with the menu's two cards
+    gap = 40.0 if count == 2 else GAP  # two buttons line up with the menu's two panels below them
     wide = (box.width - gap * (count - 1)) / count
     for number, game in enumerate(shown):
         spot = Box(box.x + number * (wide + gap), box.y, wide, box.height)

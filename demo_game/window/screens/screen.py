@@ -18,31 +18,31 @@ ScreenName = Literal["menu", "opening", "table", "replay"]
 
 
 class Screen:
-    """Base class for screens and overlays. A screen builds a page for each frame and handles input."""
+    """Base class for screens and overlays. A screen lays out each frame as a `Page` and handles input."""
 
     name = "scene"
-    """Identifies the screen to the game and to tests."""
+    """A name for the screen, which `Game` and tests use to tell which screen is showing."""
     is_overlay = False
     shows_toasts = False
-    """True if the screen draws the toasts (`ScreenContext.toast_messages`) itself."""
+    """True if the screen draws toast messages itself. Otherwise `Game` draws them on top of the screen."""
 
     @property
     def needs_attention(self) -> bool:
-        """True if the game is waiting for the player, in which case a background window requests attention."""
+        """True if the game is waiting for the player. A window in the background then flashes in the taskbar."""
         return False
 
     def __init__(self) -> None:
         self.fields: dict[str, Field] = {}
-        """The screen's text fields, by target name."""
+        """The screen's text fields, keyed by the name of each field's clickable area."""
         self.first_focus = ""
-        """Name of the target that has keyboard focus when the screen opens."""
+        """Name of the button or field that has keyboard focus when the screen opens."""
 
     def page(self, look: FrameContext) -> Page:
-        """Build the page for the current frame."""
+        """Return a `Page` with the shapes, text and clickable areas of the current frame."""
         raise NotImplementedError
 
     def act(self, name: str) -> None:
-        """Handle a press of the named button or other target."""
+        """Handle a press of the button or other clickable area with this name."""
 
     def key(self, key: str) -> bool:
         """Handle a key that no text field consumed, and return True if the screen used it."""
@@ -55,13 +55,13 @@ class Screen:
         return False
 
     def pressed_at(self, x: float, y: float) -> None:
-        """Handle a click outside all targets."""
+        """Handle a click that is not on any button, field or other clickable area."""
 
     def pressed_on(self, name: str, x: float) -> None:
-        """Handle a click on the named target, given its x coordinate. Called after `act`."""
+        """Handle a click on the named clickable area when its x coordinate matters. Called after `act`."""
 
     def enter(self, name: str) -> None:
-        """Handle Enter in the named text field."""
+        """Handle a press of the Enter key in the named text field."""
 
     def step(self, now: float) -> bool:
         """Process background changes, and return True if the screen needs a redraw."""
@@ -77,9 +77,9 @@ class ScreenContext(Protocol):
     link: Link | None
     dev: bool
     focus: str
-    """Name of the target that has keyboard focus."""
+    """Name of the button, field or other clickable area that has keyboard focus."""
     hover: str
-    """Name of the target under the mouse pointer."""
+    """Name of the button, field or other clickable area under the mouse pointer."""
     overlays: list[Screen]
     typed: str
     """The ticket or code from the last join attempt. It is cleared once the join succeeds."""
@@ -110,10 +110,10 @@ class ScreenContext(Protocol):
         """Copy text to the clipboard."""
 
     def open_table(self, *, ticket: str | None = None, solo: bool = False, folder: Path | None = None) -> None:
-        """Create, join or resume a table, and show the loading screen."""
+        """Create, join or resume a game, and show the loading screen."""
 
     def leave_table(self, *, for_good: bool) -> None:
-        """Leave the table and show the menu."""
+        """Leave the game and show the menu. The player keeps their seat unless `for_good` is True."""
 
     def end(self) -> None:
         """Close the window."""

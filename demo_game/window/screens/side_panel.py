@@ -17,7 +17,7 @@ from demo_game.window.screens.screen import ScreenContext
 
 WIDTH = 308.0
 TURN_PERCENT = 20
-"""Percentage of the seat color that is blended into the current player's row."""
+"""How strongly the current player's row is tinted with their seat color, in percent."""
 
 
 class SidePanel:
@@ -46,7 +46,7 @@ class SidePanel:
         self._chat.draw(page, Box(inner.x, y, inner.width, inner.bottom - y), typed, card=False)
 
     def act(self, name: str, typed: Field) -> None:
-        """Handle an action from the panel's crash button or chat."""
+        """Handle a press of the button that crashes the host, or pass the action on to the chat box."""
         link = self._context.link
         if name == "plug" and link is not None:
             link.crash_host()
@@ -54,7 +54,7 @@ class SidePanel:
             self._chat.act(name, typed)
 
     def _cluster_ms(self, link: Link, now: float) -> int:
-        """Estimate the current cluster time, which is needed to show how long players have been away."""
+        """Estimate the current time on the cluster's shared clock, to show how long players have been away."""
         clock = link.table.clock
         return clock.mark_ms + link.used_ms(now) - clock.used_ms
 
@@ -95,7 +95,10 @@ class SidePanel:
         return note
 
     def _network(self, page: Page, row: Box, link: Link) -> float:
-        """Add the network status row, which opens the network dialog, and return the y coordinate below it."""
+        """Draw the network status row, and return the y coordinate below it.
+
+        Clicking the row opens the network dialog.
+        """
         if link.status is None or link.solo:
             return row.y
         said, names = texts.network_problem(link.status)

@@ -57,7 +57,7 @@ class StatisticsCard(Card):
         self._last(page, Box(box.x, box.bottom - 74, box.width, 74), seen)
 
     def _opponents(self, page: Page, box: Box, seen: Statistics) -> None:
-        """Add the win counts against human opponents and against each bot difficulty."""
+        """Draw the win counts against human opponents and against each bot difficulty."""
         for number, (skill, label) in enumerate(_AGAINST):
             y = box.y + 18 + 38 * number
             games, wins = seen.by_skill.get(skill, (0, 0))
@@ -70,7 +70,7 @@ class StatisticsCard(Card):
             page.write(said, box.right, y, 15.0, QUIET, room=150, anchor="right", layer=2)
 
     def _last(self, page: Page, box: Box, seen: Statistics) -> None:
-        """Add the player's rank in each recent game, with the newest on the right."""
+        """Draw the player's rank in each recent game, with the newest game on the right."""
         page.write("Your rank in recent games", box.x, box.y + 8, 14.0, QUIET, room=box.width, layer=2)
         for number, rank in enumerate(seen.last):
             spot = Box(box.x + 33 * number, box.y + 28, 27, 34)

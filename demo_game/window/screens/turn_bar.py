@@ -1,4 +1,4 @@
-"""The turn clock, the current player's label and the End turn button."""
+"""Draws the turn timer, the name of the player whose turn it is, and the End turn button."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ LAST_SECONDS_MS = 6_000
 
 
 def clock_bar(page: Page, bar: Box, link: Link) -> None:
-    """Add the turn clock bar and the current player's name. Without a quorum, the banner replaces the name."""
+    """Draw the turn timer and the current player's name.
+
+    While the quorum is lost, the name is left out to make room for the status banner.
+    """
     table = link.table
     seat = table.on_turn
     if seat is None:
@@ -38,12 +41,14 @@ def clock_bar(page: Page, bar: Box, link: Link) -> None:
 
 
 def end_button(page: Page, box: Box, link: Link, shown: Position, *, mine: bool) -> None:
-    """Add the End turn button, which shows the player's status when disabled and opens the results after the game.
+    """Draw the End turn button.
+
+    When the player cannot move, the button is disabled and shows why. After the game, it opens the results.
 
     Args:
         page: The page to draw on.
         box: The button's bounds.
-        link: The connection to the table.
+        link: The window's connection to the game.
         shown: The position currently on screen.
         mine: True if the local player can move.
     """

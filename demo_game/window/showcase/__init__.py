@@ -1,1 +1,1 @@
-"""The windowed showcase: an overview window with live measurements, next to the players' windows."""
+"""The graphical failover demonstration: a window with live measurements, next to the players' windows."""

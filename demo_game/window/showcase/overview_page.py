@@ -34,7 +34,7 @@ class PlayerRow:
 
 @dataclass(frozen=True, slots=True)
 class Overview:
-    """The data for one frame of the overview page. Every value is measured in the current run."""
+    """The data for one frame of the overview window. All figures are measured live during the showcase."""
 
     failovers: tuple[Failover, ...] = ()
     moves: int = 0
@@ -42,7 +42,10 @@ class Overview:
     """Number of acknowledged moves that were lost, or None if not yet known."""
     doubled: int | None = None
     agreed: tuple[str, int, int] | None = None
-    """The latest digest reported by all running players, as (digest, players that agree, running players)."""
+    """The latest state digest that every running player has reported, or None if there is none yet.
+
+    The tuple is (digest, number of players that agree, number of running players).
+    """
     players: tuple[PlayerRow, ...] = ()
     story: tuple[tuple[int, str], ...] = ()
     """The event log, as (milliseconds since the start, message) pairs."""
@@ -94,11 +97,11 @@ def _heading(page: Page, box: Box, shown: Overview) -> None:
 
 
 Figure = tuple[str, str, str, Colour]
-"""One statistic tile, as (value, label, caption, color of the value)."""
+"""The contents of one tile that displays a statistic, as (value, label, caption, color of the value)."""
 
 
 def _large_tiles(shown: Overview) -> tuple[Figure, ...]:
-    """Return a tile with the median failover time for each way that the host can leave."""
+    """Return three tiles, with the median failover time after the host quit, crashed or froze."""
     figures = []
     for departure, (when, how) in _CAPTIONS.items():
         median = gap_at(shown.failovers, departure, 0.5)
@@ -131,7 +134,7 @@ def _count(count: int | None) -> str:
 
 
 def _zero(count: int | None) -> Colour:
-    """Return the color for a count that should be zero: green if it is, red if not, and neutral if unknown."""
+    """Return the color for an error count: green if it is zero, red if not, and neutral if it is unknown."""
     return TEXT if count is None else RED if count else GREEN
 
 
@@ -144,7 +147,7 @@ def _figure(page: Page, box: Box, value: str, label: str, under: str, colour: Co
 
 
 def _changes(page: Page, box: Box, shown: Overview) -> None:
-    """Add the recent host migrations, with a bar for the duration of each."""
+    """Draw the recent host migrations, each with a bar that shows how long it took."""
     page.card(box)
     page.write("HOST MIGRATIONS", box.x + 18, box.y + 22, 14.0, QUIET, room=box.width - 36, bold=True)
     worst = max((each.gap_ms for each in shown.failovers), default=1.0)
@@ -168,7 +171,7 @@ def _changes(page: Page, box: Box, shown: Overview) -> None:
 
 
 def _player_list(page: Page, box: Box, shown: Overview) -> None:
-    """Add the player list, marking the host and any disconnected players."""
+    """Draw the player list, marking the host and any disconnected players."""
     page.card(box)
     page.write("PLAYERS", box.x + 18, box.y + 22, 14.0, QUIET, room=box.width - 36, bold=True)
     step = min(32.0, (box.height - 46) / max(1, len(shown.players)))
@@ -188,7 +191,7 @@ def _player_list(page: Page, box: Box, shown: Overview) -> None:
 
 
 def _event_log(page: Page, box: Box, shown: Overview) -> None:
-    """Add the most recent lines of the event log."""
+    """Draw the most recent lines of the event log."""
     page.card(box)
     page.write("EVENT LOG", box.x + 18, box.y + 22, 14.0, QUIET, room=box.width - 36, bold=True)
     rows: list[tuple[str, str]] = []
@@ -204,7 +207,7 @@ def _event_log(page: Page, box: Box, shown: Overview) -> None:
 
 
 def _foot(page: Page, box: Box, shown: Overview) -> None:
-    """Add the footer, which shows errors, the final result, the latest announcement or how to exit."""
+    """Draw the footer, which shows errors, the final result, the latest announcement or how to exit."""
     words, ground = shown.banner, (26, 104, 70)
     if shown.complaints:
         words, ground = "; ".join(shown.complaints), (130, 40, 36)

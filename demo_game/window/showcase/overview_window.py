@@ -32,7 +32,7 @@ from demo_game.window.showcase.window_display import NoWindow, WindowDisplay
 FRAME_S = 1 / 30
 POLL_S = 0.1
 SCREENSHOT_WIDTH = 1280
-"""Maximum window width while recording screenshots, so that they look alike on every display."""
+"""Maximum window width in pixels while recording screenshots, so that they look alike on every display."""
 RESULTS_SHOWN_S = 12.0
 """Seconds for which the final results stay visible before the window closes itself."""
 
@@ -52,14 +52,14 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
         self.kill_now = threading.Event()
         """Set when the user asks to kill the host immediately."""
         self.close_requested = False
-        """Set by `close_soon`. The window closes at its next poll."""
+        """Set by `close_soon`. The window closes when its periodic timer next fires."""
         self.set_visible(True)
         # X11 window managers choose their own position when a window is first shown.
         self.set_location(area.x, area.y)
         self._fit()
 
     def publish(self, shown: Overview) -> None:
-        """Set the overview to show at the next poll. Safe to call from any thread."""
+        """Set the data that the window shows from its next update on. Safe to call from any thread."""
         self._next = shown
 
     @property
@@ -78,7 +78,7 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
         self._shown = self._next
 
     def close_soon(self, _: float = 0.0) -> None:
-        """Close the window at the next poll. Safe to call from a signal handler."""
+        """Close the window at the next timer tick. Safe to call from a signal handler."""
         self.close_requested = True
 
     def draw(self, dt: float) -> None:
@@ -112,7 +112,7 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
     _hover = ""
 
     def _name_at(self, x: float, y: float) -> str:
-        """Return the name of the target at a point in the window, or "" if there is none."""
+        """Return the name of the clickable area at a point in the window, or "" if there is none."""
         width, height = self.get_size()
         look = self._page.look if self._page is not None else None
         if self._page is None or look is None:
@@ -128,7 +128,7 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
             self.kill_now.set()
 
     def on_key_press(self, symbol: int, modifiers: int) -> None:
-        """Kill the host on P, and end the showcase on Esc."""
+        """Handle a key press: P kills the current host, and Esc ends the showcase."""
         if symbol == pyglet.window.key.P:
             self.kill_now.set()
         elif symbol == pyglet.window.key.ESCAPE:
@@ -139,7 +139,7 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
 
 
 def run_in_windows(show: ShowcaseConfig) -> Figures:
-    """Run the showcase in windows and return its measurements.
+    """Run the showcase with a graphical display, and return its measurements.
 
     Raises:
         NoWindow: If no window can be opened. No player has been started at that point.
@@ -169,11 +169,12 @@ def run_in_windows(show: ShowcaseConfig) -> Figures:
             pyglet.clock.schedule_interval(overview.on_poll_timer, POLL_S)
             pyglet.clock.schedule_once(overview.close_soon, 0.0 if show.record is not None else RESULTS_SHOWN_S)
 
-    for number in shutdown_signals():  # repeated signals have no extra effect, since shutdown takes only seconds
+    # A second signal does not force an exit, because a clean shutdown takes only seconds.
+    for number in shutdown_signals():
         signal.signal(number, lambda *_: overview.close_soon())
     thread.start()
     pyglet.clock.schedule_interval(look, POLL_S)
-    if overlap:  # the players' windows open on top of the overview, so raise it again
+    if overlap:  # the players' windows open on top of the overview, so raise the overview again
         pyglet.clock.schedule_once(lambda _: overview.context and overview.activate(), 6.0)
     try:
         pyglet.app.run(FRAME_S)
@@ -184,7 +185,7 @@ def run_in_windows(show: ShowcaseConfig) -> Figures:
 
 
 def _last(overview: OverviewWindow, figures: Figures) -> Overview:
-    """Return the final overview, with the verdict computed from the players' complete journals."""
+    """Return the final overview, with the counts of lost and duplicated moves from the complete journals."""
     shown, verdict = overview.published, figures.verdict
     return replace(
         shown,
@@ -197,7 +198,7 @@ def _last(overview: OverviewWindow, figures: Figures) -> Overview:
 
 
 def _window_areas(show: ShowcaseConfig) -> tuple[list[Area], bool]:
-    """Return the window areas, with the overview's last, and whether any of them overlap."""
+    """Return (screen area of each window, whether any areas overlap). The overview's area comes last."""
     pyglet.options.dpi_scaling = dpi_scaling(in_pixels=True)
     try:
         screen = pyglet.display.get_display().get_default_screen()

@@ -1,4 +1,4 @@
-"""Arranges windows on a screen: side by side if they fit, and otherwise overlapping so that each stays visible.
+"""Arranges windows on a screen: side by side if they fit, or else overlapping but each partly visible.
 
 The functions are pure, and all lengths are in pixels.
 """
@@ -15,12 +15,15 @@ TITLE_BAR_HEIGHT = 30
 
 
 def tiles(screen: Area, windows: int, *, below_title: bool = False, width_max: int = 10_000) -> list[Area]:
-    """Return an area for each window, row by row. Each is 16:9, as large as possible and at least 960x540.
+    """Return a screen area for each window, row by row.
+
+    Each area has a 16:9 aspect ratio, is as large as possible, and measures at least 960x540.
 
     Args:
         screen: The usable part of the desktop.
         windows: The number of windows, at least 1.
-        below_title: True if a position refers to the window's content, or False if to its frame, as on macOS.
+        below_title: True if the platform positions a window by its content, below the title bar. False if it
+            positions the whole frame, as macOS does.
         width_max: The maximum window width.
     """
     columns = max(range(1, windows + 1), key=lambda columns: _width(screen, windows, columns))

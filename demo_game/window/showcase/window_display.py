@@ -80,7 +80,8 @@ class WindowDisplay:
         """Build an `Overview` of the current state."""
         players, now, verdict = self._players, time.monotonic(), self._running.verdict
         digest = players.digest().split()
-        # Keep the previous comparison until a reconnected player has a digest in common with the others.
+        # Keep showing the previous result if there is no digest to compare, which happens until a reconnected
+        # player has caught up with the others.
         if digest:
             self._agreed = (digest[0], int(digest[2]), int(digest[4]))
         position = players.table.position
@@ -100,7 +101,10 @@ class WindowDisplay:
     # --- screenshots ---
 
     def take_picture(self, name: str) -> None:
-        """If recording, save a screenshot of a player's window. For `banner`, also save one of the overview."""
+        """If the showcase is being recorded, save a screenshot of one player's window as `<name>.png`.
+
+        If `name` is `banner`, this also saves a screenshot of the overview window.
+        """
         into, player = self._show.record, self._player_to_show()
         if into is None or player is None:
             return
@@ -111,10 +115,10 @@ class WindowDisplay:
             self._request_screenshot(into, "director")
 
     def _player_to_show(self) -> str | None:
-        """Return the player whose window to capture, or None if no window is left.
+        """Return the name of the player whose window to capture, or None if no window is left.
 
-        The host is the last choice: a screenshot takes about 0.1 s of CPU time on a computer that all players
-        share, which could distort the measurements.
+        The host's window is used only as a last resort. A screenshot takes about 0.1 s of CPU time, on a computer
+        that all players share, and delaying the host could distort the measurements.
         """
         living = [m for m in self._players.network_rows() if m.role != "gone" and self._players.has_window(m.name)]
         return next((m.name for m in living if m.role != "host"), living[0].name if living else None)
