@@ -51,7 +51,7 @@ from failover.testing.simulation.faults import FaultKind, Faults
 from failover.testing.simulation.simulate import Report, simulate
 from failover.testing.simulation.simulated_network import Link
 
-# The names in earlier releases.
+# Aliases that keep the names from earlier releases working.
 Stroke = FaultKind
 made_up_member = fake_member_id
 

@@ -33,7 +33,9 @@ class Checked(Generic[View]):
     """
 
     def __init__(self, make: Callable[[], StateMachine[View]], *, restore_every: int = 8) -> None:
-        """Create both copies of the state machine. Anything that its `apply` prints appears twice.
+        """Create the two copies of the state machine that are compared.
+
+        Both copies apply every command, so anything that the state machine's `apply` prints appears twice.
 
         Args:
             make: A callable that returns a new state machine, such as its class.
@@ -64,7 +66,8 @@ class Checked(Generic[View]):
                 "callers cannot modify the state"
             )
         reply = self._machine.apply(command, context)
-        other = self._copy.apply(command, replace(context))  # the new context has its own RNG with the same seed
+        # Copy the context, so that the second state machine gets its own RNG with the same seed.
+        other = self._copy.apply(command, replace(context))
         if reply != other:
             raise Violation(
                 f"{what} returned {reply!r:.80} on one copy and {other!r:.80} on the other. {DETERMINISM_HINT}"
@@ -78,7 +81,7 @@ class Checked(Generic[View]):
         return reply
 
     def _restored(self, what: str) -> StateMachine[View]:
-        """Return a new state machine restored from a snapshot of the primary copy, after verifying its state."""
+        """Restore a new state machine from the primary copy's snapshot, check that they match, and return it."""
         restored = self._make()
         restored.restore(iter([b"".join(self._machine.snapshot())]))
         where = difference(self._machine, restored)
@@ -90,7 +93,7 @@ class Checked(Generic[View]):
         return restored
 
     def view(self) -> View:
-        """Return the view of the wrapped state machine."""
+        """Return the wrapped state machine's read-only view of its state."""
         return self._machine.view()
 
     def snapshot(self) -> Iterator[bytes]:

@@ -38,7 +38,7 @@ def quorum_of(membership: Membership, agreeing: Collection[MemberId]) -> bool:
 
 
 class OneHost:
-    """Checks that at most one member is host at any instant, and that a term has at most one host session."""
+    """Checks that at most one member is host at any instant, and that hosting starts at most once per term."""
 
     def __init__(self) -> None:
         self._running: dict[MemberId, float] = {}
@@ -47,7 +47,7 @@ class OneHost:
         self.tenures = 0
 
     def begins(self, member: MemberId, term: Term, now: float, lease_ends: float) -> None:
-        """Record the start of a host session at simulation time `now`."""
+        """Record that `member` became the host at simulation time `now`."""
         for other, ends in self._running.items():
             if other != member and ends > now:
                 raise TwoHosts(
@@ -73,7 +73,8 @@ class OneHost:
     def ends(self, member: MemberId) -> None:
         """Record that the member's server function returned or its process died.
 
-        Between `StopHost` and this call, the member counts as host for as long as its lease lasts.
+        A member that has been asked to stop hosting still counts as host until this call, or until its lease
+        expires.
         """
         self._running.pop(member, None)
 
@@ -120,7 +121,7 @@ class OneVotePerTerm:
             self._record_vote(sender, message.request_term, to)
 
     def leads(self, member: MemberId, term: Term) -> None:
-        """Record the vote for itself that `member` counted when it won `term`."""
+        """Record that `member` voted for itself in `term`, which is implied by its winning that term."""
         self._record_vote(member, term, member)
 
     def is_elected(self, member: MemberId, term: Term, membership: Membership) -> None:
@@ -148,14 +149,12 @@ class OneHistory:
         self.membership: Membership | None = None
         """The latest committed membership configuration."""
         self._led = Term(0)
-        """The highest term that has had a leader."""
+        """The highest term in which a leader has been elected so far."""
         self._committed_by: list[Term] = []
         """For each committed entry, an upper bound on the term in which it was committed."""
 
     def applies(self, member: MemberId, entries: Iterable[Entry]) -> None:
-        """Check that the entries that `member` applies match the committed log, and append new entries to that
-        log.
-        """
+        """Check the entries that `member` applies against the committed log, and record any new ones."""
         for entry in entries:
             position, value = entry.index - 1, (entry.term, entry.command, entry.membership)
             if position < len(self.committed):
@@ -209,7 +208,10 @@ class MonotonicIndexes:
         self._seen: dict[tuple[MemberId, int], tuple[int, int, int]] = {}
 
     def observe(self, member: MemberId, life: int, term: Term, commit: LogIndex, applied: LogIndex) -> None:
-        """Record the current term and indexes of `member`. `life` counts the member's process starts."""
+        """Check that the term and indexes of `member` have not decreased since the last call.
+
+        `life` identifies the member's current process: it is the number of times that the member has started.
+        """
         key, now = (member, life), (term, commit, applied)
         before = self._seen.get(key)
         if before == now:
@@ -232,7 +234,10 @@ class DurableOnQuorum:
     def commits(
         self, member: MemberId, index: LogIndex, memberships: Iterable[Membership], holders: Iterable[MemberId]
     ) -> None:
-        """Check that `holders`, the members with `index` on disk, form a quorum of one of `memberships`."""
+        """Check that the members that have stored entry `index` (`holders`) are a quorum of some membership.
+
+        Only the memberships in `memberships` are considered.
+        """
         holding = frozenset(holders)
         if not any(quorum_of(membership, holding) for membership in memberships):
             raise Violation(f"{member!r} committed index {index}, which is durable only on {sorted(holding)}")

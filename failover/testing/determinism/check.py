@@ -39,13 +39,16 @@ class Command:
     body: bytes
     """The bytes that are passed to the state machine's `apply`."""
     sender: int | None = 0
-    """The sender's number, which `fake_member_id` turns into a member ID. None means a command from the host."""
+    """A number that identifies the sending member (see `fake_member_id`), or None for a command from the host."""
     after_s: float = 0.05
-    """Seconds of cluster time between the previous command and this command."""
+    """How many seconds `Context.time` advances between the previous command and this command."""
 
 
 Commands = Iterable[bytes | Command] | Callable[[Random], Iterable[bytes | Command]]
-"""A sequence of commands, or a function that generates them. In a generator, `yield` returns the reply."""
+"""A sequence of commands, or a function that generates them.
+
+In a generator function, each `yield` evaluates to the state machine's reply to the yielded command.
+"""
 
 
 @dataclass(slots=True)
@@ -59,7 +62,10 @@ class DeterminismReport:
     pieces: int = 0
     """Total number of chunks in the restored snapshots."""
     slowest_piece_ms: float = 0.0
-    """CPU time of the slowest snapshot chunk, in milliseconds. More than 5 ms delays a member's heartbeats."""
+    """The most CPU time taken to produce one snapshot chunk, in milliseconds.
+
+    A chunk that takes more than 5 ms delays a member's heartbeats.
+    """
 
     def add(self, copied: SnapshotResult) -> None:
         """Add the measurements of one restored snapshot to the report."""
@@ -121,7 +127,8 @@ def check_deterministic(
         try:
             return _run(one, two, _contexts(_generate(commands, seed), asked), restores=True)
         except _Mismatch as difference:
-            try:  # rerun without snapshots: a restore may have lost state that the digest does not cover
+            # Rerun without snapshots, to find out whether a restore lost state that the digest does not cover.
+            try:
                 _run(one, two, _contexts(_replay(asked), []), restores=False)
             except _Mismatch as again:
                 raise Violation(f"{again}\n{DETERMINISM_HINT}") from None
@@ -152,7 +159,8 @@ def _run(one: WorkerProcess, two: WorkerProcess, asking: _CommandStream, *, rest
         one.begin_apply(command.body, context)
         two.begin_apply(command.body, context)
         reply = _compare(report.commands, command, one, two)
-        if restores and report.commands & (report.commands - 1) == 0:  # after 1, 2, 4, 8, ...
+        # Check snapshots after commands 1, 2, 4, 8, ...
+        if restores and report.commands & (report.commands - 1) == 0:
             if report.commands > 1:
                 report.add(_check_interleaved_snapshot(one))
             one.begin_snapshot(report.commands)
@@ -185,7 +193,7 @@ def _compare(number: int, command: Command, one: WorkerProcess, two: WorkerProce
 
 
 def _check_restore(number: int, twin: WorkerProcess) -> SnapshotResult:
-    """Check a snapshot taken with no commands in between. The process continues from the restored state."""
+    """Check that a snapshot restores to the same digest. The worker continues from the restored state."""
     copied = twin.restore_from_snapshot()
     if copied.error:
         raise Violation(f"the snapshot after command {number}: {copied.error}")
@@ -199,7 +207,7 @@ def _check_restore(number: int, twin: WorkerProcess) -> SnapshotResult:
 
 
 def _check_interleaved_snapshot(twin: WorkerProcess) -> SnapshotResult:
-    """Check a snapshot whose chunks were read one at a time, with a command applied between them."""
+    """Check that a snapshot was not affected by the commands applied while its chunks were being read."""
     copied = twin.end_snapshot()
     if copied.error:
         raise Violation(f"the snapshot started after command {copied.begun_after}: {copied.error}")
@@ -241,7 +249,8 @@ def _contexts(commands: Generator[Command, bytes, None], asked: list[Command]) -
         asked.append(replace(command))
         time_us += max(0, round(command.after_s * 1_000_000))
         sender = None if command.sender is None else fake_member_id(command.sender)
-        # As in a real log, the library's own entries leave gaps in the indexes, and the term changes occasionally.
+        # Imitate a real log, in which the term changes occasionally and internal entries leave gaps in the
+        # indexes.
         epoch = Epoch(generation, Term(1 + index // 50))
         reply = yield command, Context(LogIndex(index), epoch, sender, time_us / 1_000_000)
         try:

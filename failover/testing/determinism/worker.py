@@ -25,7 +25,7 @@ RESPONSE_TIMEOUT_S = 120.0
 """Maximum time to wait for a response from a worker process."""
 REPLY_SIZE_MAX = 65_536
 BALLAST = 10_007
-"""Number of extra objects that one of the two workers allocates, so that their memory addresses differ."""
+"""Number of extra objects that one worker allocates, so that the two workers use different memory addresses."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -235,7 +235,8 @@ class _PendingSnapshot:
             self._pieces = machine.snapshot()
         except Exception as error:
             self._error = f"`snapshot` raised {type(error).__name__}: {error}"
-        self.read_chunk()  # as in a real member: a generator captures no state until its first chunk is read
+        # Read the first chunk now, as a real member does, because a generator captures no state until then.
+        self.read_chunk()
 
     def read_chunk(self) -> bool:
         """Read the next chunk. Return False if the snapshot is exhausted or has failed."""
@@ -274,14 +275,17 @@ class _PendingSnapshot:
 
 
 def _rechunk(pieces: list[bytes]) -> Iterator[bytes]:
-    """Split the same bytes at different boundaries, as a member's disk and network code may do."""
+    """Split the snapshot into different chunks, as a member's disk and network code may do."""
     data = b"".join(pieces)
     step = max(1, min(len(data) // 3 + 1, 60_000))
     return (data[at : at + step] for at in range(0, len(data), step))
 
 
 def _processor_time() -> float:
-    """Return this thread's CPU time, which excludes other load, or wall time if the CPU clock is too coarse."""
+    """Return this thread's CPU time, or wall-clock time if the CPU clock is too coarse.
+
+    CPU time is preferred because other load on the computer does not affect it.
+    """
     if time.get_clock_info("thread_time").resolution <= 0.001:
         return time.thread_time()
     return time.perf_counter()

@@ -28,9 +28,9 @@ from failover.testing.linearizability.search import Search
 STEPS_MAX = 500_000
 """Default limit on calls to `Model.apply` in one check. Reaching it takes a few seconds."""
 EXPLAINING_STEPS_MAX = 50_000
-"""Limit on calls to `Model.apply` in each of the searches that minimize a counterexample."""
+"""Limit on calls to `Model.apply` in each search for a shorter counterexample, once a violation is found."""
 SHOWN_MAX = 12
-"""Maximum number of operations that an explanation lists before the failing operation, and concurrent with it."""
+"""Maximum number of preceding operations, and of concurrent ones, to list when explaining a violation."""
 
 
 class Undecided(Exception):
@@ -104,14 +104,15 @@ def check_linearizable(operations: Iterable[Operation], model: Model, *, steps_m
 def check_order(operations: Iterable[Operation], model: Model) -> None:
     """Check that the order given by `Operation.place` is a valid linearization.
 
-    This is stricter than `check_linearizable`, which accepts any valid order, and it needs no search. Every
+    An operation's place is its position in the order that the cluster reported, such as its log index. This check
+    is stricter than `check_linearizable`, which accepts any valid order, and it needs no search. Every
     acknowledged operation must have a place, and an operation without a place is treated as not executed.
     Operations with the same place are ordered by invocation. For example, a read served after log index 7 was
     applied has place 7, like the write at that index.
 
     Raises:
         Violation: A reply differs from the model's, an acknowledged operation has no place, a refused operation
-            has one, or the order contradicts real time.
+            has a place, or the order contradicts real time.
     """
     everything = list(operations)
     order = [(each.place, each.invoked_event, each) for each in everything if each.place is not None]
@@ -163,7 +164,7 @@ def check_exactly_once(operations: Iterable[Operation], effects: Iterable[int]) 
 
 
 def _check_real_time(order: Iterable[Operation]) -> None:
-    """Check that no operation is ordered after an operation that was invoked only after it had completed."""
+    """Check that `order` respects real time: if A completed before B was invoked, A must come first."""
     latest: Operation | None = None
     for each in order:
         if latest is not None and each.ends_event < latest.invoked_event:
@@ -216,7 +217,7 @@ def _explain_violation(
 
 
 def _describe_failure(beginning: list[Operation], culprit: Operation, model: Model, effort: int) -> list[str]:
-    """Describe a valid order of the operations before the failing response, and why that response is invalid."""
+    """Explain a violation: list a valid order of the earlier operations, then the response that cannot fit."""
     search = Search(prefix(beginning, culprit.answered_event - 1), model, effort)
     lines = []
     if search.run():
@@ -238,7 +239,10 @@ def _describe_failure(beginning: list[Operation], culprit: Operation, model: Mod
 
 
 def _reply_of(culprit: Operation, order: list[Operation], model: Model) -> object:
-    """Return the model's reply to `culprit` at its position in `order`, or at the end if it is not in `order`."""
+    """Return the reply that the model gives to `culprit` when the operations are applied in `order`.
+
+    If `culprit` is not in `order`, it is applied last.
+    """
     state: Hashable = model.initial()
     for each in order:
         after, reply = model.apply(state, each.asked)

@@ -27,7 +27,7 @@ class Outcome(Enum):
     REFUSED = "refused"
     """The operation was rejected: it did not take effect and never will."""
     UNKNOWN = "unknown"
-    """The operation takes effect at most once, at any time after its invocation, even after the client gave up."""
+    """The client does not know the outcome. The operation may take effect once, at any later time, or never."""
     UNANSWERED = "unanswered"
     """The client never received a response. The checkers treat this like `UNKNOWN`."""
 
@@ -55,7 +55,7 @@ class Operation:
     invoked_s: float
     """Time of the invocation in seconds, on the clock shared by the whole history."""
     invoked_event: int
-    """Sequence number of the invocation among all invocations and responses. It orders events with equal times."""
+    """The invocation's sequence number among all invocations and responses, which breaks ties in time."""
     outcome: Outcome = Outcome.UNANSWERED
     """The outcome that the client observed."""
     reply: object = None
@@ -63,9 +63,7 @@ class Operation:
     answered_s: float = math.inf
     """Time in seconds at which the client received the outcome, or infinity if it never did."""
     answered_event: float = math.inf
-    """Sequence number of the response among all invocations and responses, or infinity if there was no
-    response.
-    """
+    """The response's sequence number among all invocations and responses, or infinity if there was none."""
     place: float | None = None
     """The operation's position in the order reported by the cluster, such as its log index, or None if unknown.
 
@@ -79,7 +77,7 @@ class Operation:
 
     @property
     def ends_event(self) -> float:
-        """The event number by which the operation must have taken effect, or infinity if it got no reply."""
+        """The sequence number of the reply, by which the operation took effect, or infinity without a reply."""
         return self.answered_event if self.is_certain else math.inf
 
     @property
@@ -146,8 +144,9 @@ class History:
         self._answered(number, Outcome.UNKNOWN, None, now)
 
     def placed(self, number: int, place: float) -> None:
-        """Record the operation's position in the cluster's order, such as its log index, regardless of its
-        outcome.
+        """Record the operation's position in the cluster's order of execution, such as its log index.
+
+        The position can be recorded whatever the operation's outcome is.
         """
         self._operations[number] = replace(self._operations[number], place=place)
 

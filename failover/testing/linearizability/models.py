@@ -15,8 +15,9 @@ from failover.testing.linearizability.history import Operation
 
 
 class Model(Protocol):
-    """A sequential specification that a history is checked against. Implement its four methods for a custom
-    model.
+    """A sequential specification that a history is checked against.
+
+    To write a custom model, implement its four methods.
     """
 
     def initial(self) -> Hashable:
@@ -35,26 +36,32 @@ class Model(Protocol):
         """
 
     def part(self, asked: Any) -> Hashable:
-        """Return the partition of the state that the operation `asked` accesses, such as its key, or None for all
-        of it.
+        """Return the partition of the state that the operation `asked` accesses, such as its key.
 
-        If every operation accesses a single partition, the partitions are checked separately, which is much
-        faster. A history is linearizable if and only if each partition's history is (locality: Herlihy and Wing
-        1990, theorem 1).
+        Return None if the operation may access the whole state. If every operation accesses a single partition,
+        the partitions are checked separately, which is much faster. A history is linearizable if and only if each
+        partition's history is (locality: Herlihy and Wing 1990, theorem 1).
         """
 
 
 @runtime_checkable
 class OnlyGrows(Protocol):
-    """A model with monotonically growing state. Its replies reveal the order of operations, which prunes the
-    search.
+    """A model whose state only grows, so that its replies reveal the order of operations.
+
+    The linearizability search uses that order to rule out alternatives early.
     """
 
     def shown_places(self, operations: Collection[Operation]) -> Mapping[int, float]:
-        """Map operation numbers to the positions that the replies imply. The result is a hint and may be wrong."""
+        """Map each operation's number to its likely position in the order, as inferred from the replies.
+
+        The search tries this order first, so a wrong result only makes it slower.
+        """
 
     def is_too_late(self, state: Any, asked: Any, reply: object) -> bool:
-        """Return True if `asked` cannot return `reply` in `state` or any later state. Return False if in doubt."""
+        """Return True if the operation `asked` cannot return `reply` in `state` or in any later state.
+
+        Return False if in doubt.
+        """
 
 
 @dataclass(frozen=True, slots=True)
@@ -156,9 +163,7 @@ class Append:
     """An `AppendOnlyList` operation that appends `item` and returns the new length."""
 
     item: Hashable
-    """The item to append. Use a unique item for each operation, so that lost and duplicated appends are
-    visible.
-    """
+    """The item to append. Make each item unique, so that lost and duplicated appends can be detected."""
 
 
 class Chain:
@@ -198,9 +203,7 @@ class Chain:
             at = at._before
 
     def may_become(self, items: tuple[Hashable, ...]) -> bool:
-        """Return True if this list could be a prefix of `items`. Only the length and the last item are
-        compared.
-        """
+        """Return True if this list could be a prefix of `items`, judging only by its length and last item."""
         return self.length <= len(items) and (not self.length or items[self.length - 1] == self._item)
 
     def items(self) -> tuple[Hashable, ...]:
@@ -231,7 +234,11 @@ class AppendOnlyList:
         return None
 
     def shown_places(self, operations: Collection[Operation]) -> Mapping[int, float]:
-        """Map each `Append` to its item's position in the longest list that was read, or else to its reply."""
+        """Map each `Append` operation's number to the position of its item in the list.
+
+        The position comes from the longest list that any `Read` returned or, failing that, from the reply to the
+        `Append`.
+        """
         longest: tuple[Hashable, ...] = ()
         for each in operations:
             if isinstance(each.asked, Read) and isinstance(each.reply, tuple) and len(each.reply) > len(longest):
@@ -246,7 +253,7 @@ class AppendOnlyList:
         return places
 
     def is_too_late(self, state: Chain, asked: Append | Read, reply: object) -> bool:
-        """Return True if the list is already too long for `reply`, or its last item contradicts the items read."""
+        """Return True if the list `state` can no longer grow into one in which `asked` returns `reply`."""
         if isinstance(asked, Read):
             return not isinstance(reply, tuple) or not state.may_become(reply)
         return not isinstance(reply, int | float) or reply <= state.length

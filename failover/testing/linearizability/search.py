@@ -22,7 +22,7 @@ class _SearchNode:
     low: int
     window: int
     options: int
-    """Bitmask of the optional operations that have been linearized."""
+    """Bitmask of the operations with an unknown outcome that have been linearized so far."""
     state: Hashable
 
     def with_certain(self, number: int, state: Hashable) -> _SearchNode:
@@ -58,8 +58,9 @@ class Search:
         """The model state after applying the operations in `order`."""
 
     def _places_of(self, operations: list[Operation]) -> Mapping[int, float]:
-        """Return the positions to try first: those reported by the cluster, or else those implied by the
-        replies.
+        """Return each operation's likely position in the order, which the search tries first.
+
+        The positions are those that the cluster reported or, if there are none, those that the replies imply.
         """
         claimed = {each.number: each.place for each in operations if each.place is not None}
         if not claimed and self._grows is not None:
@@ -90,7 +91,7 @@ class Search:
         return True
 
     def _find_final_read(self) -> Operation | None:
-        """Return the read that was invoked after all other certain operations completed, if there is one.
+        """Return the read that was invoked after all other acknowledged operations completed, if any.
 
         Such a read must be linearized last, so its reply constrains every earlier state.
         """
@@ -113,21 +114,25 @@ class Search:
                 continue
             after = place.with_certain(number, state[0])
             if self._model.changes_nothing(each.asked, each.reply):
-                # A read-only operation that is valid here gains nothing from a later position, so skip the
-                # alternatives.
+                # A read-only operation that is valid here gains nothing from a later position, so linearize it now
+                # and try no other operation at this point.
                 yield each, after
                 return
             steps.append((each, after))
         claimed, others = self._open_options(place, limit)
         steps += [step for number in claimed for step in self._option(place, number)]
-        # Try the suggested order first, and fall back to the order of responses.
+        # Try the operations in order of their likely positions, and otherwise in the order of their responses.
         steps.sort(key=lambda step: (self._places.get(step[0].number, math.inf), step[0].answered_event))
         yield from steps
         for number in others:
             yield from self._option(place, number)
 
     def _due(self, place: _SearchNode) -> tuple[float, list[int]]:
-        """Return the earliest response among the remaining certain operations, and those invoked before it."""
+        """Return a deadline, and the acknowledged operations that may be linearized next.
+
+        The deadline is the earliest response of any acknowledged operation that is not linearized yet. Only
+        operations that were invoked before it may come next.
+        """
         limit, due = math.inf, []
         window, number = place.window, place.low
         while number < len(self._certain) and self._certain[number].invoked_event < limit:
@@ -138,7 +143,7 @@ class Search:
         return limit, due
 
     def _is_dead_end(self, place: _SearchNode, due: list[int]) -> bool:
-        """Return True if a due operation or the final read can no longer produce its recorded reply."""
+        """Return True if an operation in `due`, or the final read, can no longer return its recorded reply."""
         if self._grows is None:
             return False
         must_follow = [self._certain[number] for number in due]
@@ -150,11 +155,10 @@ class Search:
         )
 
     def _open_options(self, place: _SearchNode, limit: float) -> tuple[Iterable[int], Iterable[int]]:
-        """Return the optional operations that can come next, split into those with and without a suggested
-        position.
+        """Return the operations with an unknown outcome that may be linearized next, in two groups.
 
-        Optional operations have no deadline, so equal operations, such as two `Add(1)`, are interchangeable and
-        only one is returned.
+        The first group has a likely position in the order, and the second does not. These operations have no
+        deadline, so equal operations, such as two `Add(1)`, are interchangeable and only one of them is returned.
         """
         claimed: dict[object, int] = {}
         others: dict[object, int] = {}
@@ -173,13 +177,14 @@ class Search:
     def _option(self, place: _SearchNode, number: int) -> Iterator[Step]:
         each = self._options[number]
         state = self._apply(place, each)
-        # An optional operation with no effect here can be skipped.
+        # Skip an operation with an unknown outcome if it would not change the state, since it may be left out.
         if state is not None and state[0] != place.state:
             yield each, place.with_option(number, state[0])
 
     def _apply(self, place: _SearchNode, each: Operation) -> tuple[Hashable] | None:
-        """Return the state after `each` as a 1-tuple, or None if the model's reply differs from the recorded
-        reply.
+        """Apply the operation `each`, and return the new model state as a 1-tuple.
+
+        Returns None if the model's reply differs from the recorded reply.
         """
         self.steps += 1
         state, reply = self._model.apply(place.state, each.asked)

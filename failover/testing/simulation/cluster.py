@@ -27,7 +27,7 @@ OPEN_TIMEOUT_S = 60.0
 
 
 class SimulatedCluster(World):
-    """A `World` whose computers form one cluster. Use it as a context manager.
+    """A simulation whose computers form one cluster. Use it as a context manager.
 
     Args:
         seed: Determines every random choice. See `World` for `program`, `link`, `clock_rates` and `trace`.
@@ -90,9 +90,7 @@ class SimulatedCluster(World):
         self.run_until(lambda: self.observer.host() is not None, OPEN_TIMEOUT_S)
 
     def join_computers(self, computers: list[Computer]) -> None:
-        """Join `computers` to the cluster with a ticket from the first computer, and wait until their members
-        open.
-        """
+        """Join `computers` to the cluster with a ticket from the first computer, and wait for all of them."""
         tickets: list[Any] = []
         opener = self.computers[0].process
         assert opener is not None

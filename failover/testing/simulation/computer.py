@@ -33,11 +33,11 @@ EXIT_NOTICE_DELAYS_S = (0.0, 0.02, 0.06, 0.15)
 EXPECTED_ERRORS = (Unreachable, NotAdmitted, StorageFailed, StorageMissing)
 """Errors that a member may legitimately fail with while faults are being injected."""
 BLOCKED_S = 0.004
-"""How late the main loop must be for the simulated heartbeat thread to step the engine."""
+"""Seconds by which a member's main loop must be overdue before the simulated heartbeat thread takes over."""
 
 
 def core_of(node: Components) -> Core:
-    """Return a member's core. A simulation has only one thread, so it may bypass the engine's lock."""
+    """Return a member's Raft core without taking its lock, which is safe in a single-threaded simulation."""
     return node.engine._core
 
 
@@ -45,7 +45,7 @@ class Watcher(Protocol):
     """Receives the lifecycle callbacks of simulated processes. `Observer` implements this protocol."""
 
     def begins(self, process: MemberProcess, node: Components) -> None:
-        """Called when the components of a process's member have been constructed."""
+        """Called when a process has constructed its member's internal components."""
 
     def stepped(self, process: MemberProcess) -> None:
         """Called after a process has run all tasks that were ready at the current instant."""
@@ -94,7 +94,7 @@ class Computer:
         self.is_founder = False
         self.is_witness = program.machine is WitnessMachine
         self.has_opened = False
-        """True once any process on this computer has opened its member successfully."""
+        """True once `open_member` has succeeded in any process on this computer."""
         self.member: MemberId | None = None
         """The member ID in this computer's storage, or None until a process has loaded it."""
         self.is_gone = False
@@ -120,7 +120,11 @@ class Computer:
             self.start()
 
     def crash(self, *, silently: bool = False) -> None:
-        """Kill its process, if there is one. `silently` kills the watchdog too, as a power failure would."""
+        """Kill this computer's process, if there is one.
+
+        With `silently`, the watchdog that would report the crash to the other members dies too, as in a power
+        failure.
+        """
         if self.process is not None:
             self.world.trace(f"{self} crashes{' silently' if silently else ''}")
             self.process.has_watchdog &= not silently
@@ -133,7 +137,7 @@ class Computer:
 
     @property
     def is_open(self) -> bool:
-        """True if the computer has a running process whose member has finished opening."""
+        """True if the computer has a running process in which `open_member` has succeeded."""
         return self.is_running and self.process is not None and self.process.member is not None
 
     def describe(self) -> str:
@@ -174,7 +178,7 @@ class Computer:
 
 
 class MemberProcess(Process):
-    """A simulated process that opens a real member, runs the `play` function on it, and closes it."""
+    """A simulated process that opens a real member, runs the application's `play` function, and closes it."""
 
     def __init__(self, computer: Computer) -> None:
         self.computer = computer
@@ -244,7 +248,7 @@ class MemberProcess(Process):
         try:
             await play(member, Random(self.world.rng.random()))
         except* Closed:  # `Closed` arrives in an exception group if `play` uses a nursery
-            pass  # the member stopped, and the `Stopped` event carries the reason
+            pass  # the member has stopped, and its `Stopped` event already reports why
 
     def _on_start(self, node: Components) -> None:
         self.node, self.computer.member = node, node.context.me
@@ -253,7 +257,7 @@ class MemberProcess(Process):
         self.computer.watcher.begins(self, node)
 
     def crash(self) -> None:
-        """Kill the process, and simulate its watchdog."""
+        """Kill the process. If it has a watchdog, simulate the crash report that it sends to the other members."""
         if self.is_alive and self.has_watchdog and self.node is not None and self.node.context.exit_notice.is_on:
             self.sends_exit_notice = True
             world, notice = self.world, EXIT_NOTICE_HEADER + self._exit_secret
@@ -281,8 +285,9 @@ class MemberProcess(Process):
             self.computer.watcher.stepped(self)
 
     def take_turn(self) -> bool:
-        """Step the engine as the heartbeat thread would if the main loop is blocked. Return True if it was
-        stepped.
+        """Simulate the heartbeat thread, which drives Raft while the member's main loop is blocked.
+
+        Returns True if the main loop was blocked and a Raft step was taken.
         """
         if self.node is None or self.node.replica.is_witness:
             return False
@@ -301,13 +306,13 @@ class MemberProcess(Process):
         self.computer.ended(error)
 
     def close(self) -> None:
-        """Shut the member down gracefully. It hands over the host role and remains a cluster member."""
+        """Shut the member down gracefully. It transfers leadership if it is the host, and keeps its membership."""
         if self._closing is not None and self.is_running:
             with self._run.inside():
                 self._closing.set()
             self.step()
         elif self._closing is None:
-            self.crash()  # the member is still opening, so simulate the player killing the window
+            self.crash()  # the member is still starting, so simulate the player force-quitting the game
 
     def run_task(self, task: Callable[[Member], Awaitable[object]], done: Callable[[Any], None]) -> None:
         """Run `task(member)` inside this process, then call `done` with its result or `FailoverError`.

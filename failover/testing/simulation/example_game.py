@@ -92,13 +92,14 @@ class Workload:
     refused: float = 0.0
     """The fraction of requests that the server function refuses."""
     fails: float = 0.0
-    """The fraction of host sessions in which the server function eventually raises or stops reading requests."""
+    """The probability that a host's server function eventually raises an exception or stops reading requests."""
     keyed: float = 0.3
-    """The fraction of requests with an idempotency key. These are retried, even across restarts, until
-    resolved.
+    """The fraction of requests that have an idempotency key.
+
+    These requests are retried, even across restarts, until their outcome is known.
     """
     lingers: float = 0.0
-    """The fraction of host sessions in which the server function is slow to exit after cancellation."""
+    """The probability that a host's server function is slow to exit after it is canceled."""
 
     @classmethod
     def draw(cls, dice: Random) -> Workload:
@@ -125,12 +126,13 @@ class ExampleGame:
         self._workload = habits or Workload()
         self._number = 0
         self._unresolved: dict[MemberId, dict[bytes, tuple[int, bytes]]] = {}
-        """Each member's unresolved requests, as key -> (operation number, item). Survives restarts like a save
-        file.
+        """Each member's requests whose outcome is unknown, as idempotency key -> (operation number, item).
+
+        This mapping survives the member's restarts, as a game's save file would.
         """
 
     async def serve(self, host: Host) -> None:
-        """Run the server function: propose the members' requests, and periodically read and append on the host."""
+        """Run the server function: propose the members' requests, and periodically read and append items."""
         dice, habits = Random(host.id + host.epoch.term.to_bytes(8, "big")), self._workload
         fails = not self.is_fault_free and dice.random() < habits.fails
         try:
@@ -168,8 +170,9 @@ class ExampleGame:
         self.world.happened[what] += 1
 
     async def _read_on_host(self, host: Host) -> None:
-        """Periodically record a lease read on the host. While the lease is valid, no other host can have
-        appended.
+        """Periodically read the host's local state, and record the read in the history.
+
+        Such a read must be linearizable, because no other host can append while this host's lease is valid.
         """
         while True:
             await trio.sleep(TICK_S)
@@ -188,7 +191,7 @@ class ExampleGame:
         """Run the client tasks of one member."""
         name = member.status().name
         async with trio.open_nursery() as nursery:
-            for key in self._unresolved.get(member.id, {}):  # left unresolved when an earlier process was killed
+            for key in self._unresolved.get(member.id, {}):  # retry requests interrupted by a crash
                 self._count("asked again after a restart")
                 nursery.start_soon(self._retry_until_resolved, member, key)
             for number in range(self._workload.concurrency):
@@ -220,8 +223,9 @@ class ExampleGame:
                 )
 
     async def _retry_until_resolved(self, member: Member, key: bytes) -> None:
-        """Retry a keyed request until its outcome is known. If this process dies, the next one resumes
-        retrying.
+        """Retry a request with an idempotency key until its outcome is known.
+
+        If this process dies, the member's next process continues to retry.
         """
         number, item = self._unresolved[member.id][key]
         while True:

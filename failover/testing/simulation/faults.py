@@ -9,7 +9,10 @@ from enum import Enum
 from failover.testing.simulation.simulated_network import Link
 
 CLOCK_RATES = (0.905, 0.905, 1.0, 1.095, 1.095, 0.97, 1.04)
-"""Clock speeds relative to simulation time. Most are near the supported drift limit of 10%, the riskiest case."""
+"""Clock speeds relative to simulation time.
+
+Most are near the supported drift limit of 10%, where a bug is most likely to produce two hosts.
+"""
 
 
 class FaultKind(Enum):
@@ -20,7 +23,7 @@ class FaultKind(Enum):
     CRASH_HOST = "crash host"
     """Kill the host's process."""
     CRASH_SOON = "crash soon"
-    """Kill a process in the middle of a step, after a few more datagrams or disk writes."""
+    """Kill a process in the middle of its work, after a few more datagrams or disk writes."""
     CRASH_ALL = "crash all"
     """Kill all processes at once, as in a power failure, and restart them within a second."""
     RESTART = "restart"
@@ -40,13 +43,11 @@ class FaultKind(Enum):
     SUSPEND = "suspend"
     """Put a random computer to sleep without warning. Datagrams sent to it are lost until it wakes up."""
     SLEEP_HOST = "sleep host"
-    """Put the host's computer to sleep after a warning from the operating system, sometimes at very short
-    notice.
-    """
+    """Warn the host that its computer is about to sleep, sometimes only just before, and put it to sleep."""
     REPLAY_EXIT_NOTICE = "replay exit notice"
-    """Resend a recorded exit notice to all members, as an eavesdropper could."""
+    """Resend a watchdog's earlier crash report (an exit notice) to all members, as an eavesdropper could."""
     FORGE_EXIT_NOTICE = "forge exit notice"
-    """Send an exit notice with a random secret to all members."""
+    """Send all members a forged report that the host has crashed (an exit notice with a random secret)."""
     CLOCK_RATE = "clock rate"
     """Change the clock speed of a random process."""
     PARTITION = "partition"
@@ -72,7 +73,7 @@ class FaultKind(Enum):
     FULL_DISK = "full disk"
     """Make a random disk reject writes for up to 5 seconds."""
     HAND_OVER = "hand over"
-    """Request a handover of the host role."""
+    """Request a leadership transfer, which makes another member the host."""
     JOIN = "join"
     """Invite a new member and start it on a new computer."""
     LEAVE = "leave"
@@ -119,8 +120,9 @@ FAULT_WEIGHTS = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Faults:
-    """Configures the faults that `simulate` injects. The defaults enable every kind; `Faults.none()` disables
-    all.
+    """Configures the faults that `simulate` injects.
+
+    The defaults enable every kind of fault. `Faults.none()` disables all faults.
     """
 
     every_s: float = 1.0
@@ -145,8 +147,9 @@ class Faults:
 
     @classmethod
     def draw(cls, seed: int) -> Faults:
-        """Return a random configuration derived from `seed`, varying the fault rate, network quality and disk
-        speed.
+        """Return a random configuration derived from `seed`.
+
+        The fault rate, network quality, disk speed, storage type and clock drift all vary with the seed.
         """
         dice = random.Random(f"faults {seed}")
         return cls(

@@ -1,4 +1,7 @@
-"""Invariant checkers for complete members. They observe what applications observe, never the injected faults."""
+"""Invariant checkers for whole members, rather than for the Raft core alone.
+
+The checkers observe the members' behavior, and do not know which faults were injected.
+"""
 
 from __future__ import annotations
 
@@ -24,9 +27,10 @@ CallerKey = tuple[MemberId, int, int] | tuple[MemberId, bytes]
 
 
 class OneHostSession:
-    """Checks that at most one host session is active at any instant, and that an epoch has at most one session.
+    """Checks that at most one member is host at any instant, and that hosting starts at most once per epoch.
 
-    Each host decides by its own clock whether its session is still active.
+    A host session is one uninterrupted period as host. Each host decides by its own clock whether its session is
+    still active.
     """
 
     def __init__(self) -> None:
@@ -34,11 +38,11 @@ class OneHostSession:
 
     @property
     def tenures(self) -> int:
-        """The number of host sessions that have started."""
+        """The number of times that a member has become the host."""
         return len(self._begun)
 
     def begins(self, member: MemberId, epoch: Epoch) -> None:
-        """Record the start of a host session, and check that its epoch is newer than all earlier ones."""
+        """Record that `member` became the host, and check that `epoch` is newer than all earlier epochs."""
         if epoch in self._begun:
             raise Violation(f"a second host session started in {epoch}")
         if any(epoch.term <= other.term for other in self._begun if other.generation == epoch.generation):
@@ -46,8 +50,9 @@ class OneHostSession:
         self._begun[epoch] = member
 
     def run(self, tenures: Iterable[tuple[MemberId, Epoch]]) -> None:
-        """Check that at most one session is active. `tenures` lists the sessions that accept `Host` calls right
-        now.
+        """Check that at most one host is active.
+
+        `tenures` lists the member and epoch of each host whose `Host` object accepts calls right now.
         """
         hosts = list(tenures)
         if len(hosts) > 1:
@@ -56,31 +61,33 @@ class OneHostSession:
 
 HEARTBEATS_KEPT = 4_000
 RELIED_ON = 0.9
-"""The fraction of a promise that the leader may rely on, in simulation time.
+"""The fraction of a promise not to vote that the leader may rely on, measured in simulation time.
 
-A leader relies on a promise of length P for 0.81 P on its own clock, which may run 10% slow.
+A leader relies on a promise of length P for 0.81 P on its own clock. That clock may run 10% slow, which makes 0.9
+P.
 """
 
 
 class PromisesKept:
-    """Checks that a member does not campaign or vote for another candidate while its promise to a leader is valid.
+    """Checks that a member that has promised a leader not to vote neither votes nor campaigns meanwhile.
 
     Like the lease, a promise is measured from the moment the heartbeat was sent. It ends early if the leader of
-    that term or a later term releases it, or if the leader dies and its watchdog sends an exit notice.
+    that term or a later term announces that it has stopped, or if the leader dies and its watchdog reports the
+    crash.
     """
 
     def __init__(self) -> None:
         self._sent: dict[tuple[MemberId, Term, int], float] = {}
         """Send times of recent heartbeats, keyed by (leader, term, round)."""
         self._promised: dict[MemberId, dict[Release, float]] = {}
-        """For each member, the time until which each leader may rely on that member's promise."""
+        """For each member, the time until which each leader may rely on that member's promise not to vote."""
         self._released_term = Term(0)
         self._led: dict[MemberId, Term] = {}
         self.kept = 0
-        """Number of votes and vote requests that were checked against promises."""
+        """Number of votes and vote requests that have passed this check."""
 
     def on_send(self, sender: MemberId, to: MemberId, message: Message, now: float) -> None:
-        """Inspect an outgoing message for heartbeats, promises, releases and votes."""
+        """Inspect an outgoing message: record heartbeats, promises and resignations, and check votes."""
         match message:
             case Heartbeat():
                 self._led[sender] = message.term
@@ -97,7 +104,7 @@ class PromisesKept:
                 self._check_vote(sender, to, message.term, now)
 
     def on_exit_notice(self, member: MemberId) -> None:
-        """Record that the member's process has really died, and that its watchdog reports it."""
+        """Record that a member has died and its watchdog has reported it, which ends all promises made to it."""
         self._released_term = max(self._released_term, self._led.get(member, Term(0)))
 
     def _record_promise(self, member: MemberId, holder: Release, message: HeartbeatResponse) -> None:
@@ -107,10 +114,10 @@ class PromisesKept:
             promised[holder] = max(promised.get(holder, 0.0), sent + RELIED_ON * message.promise_s)
 
     def _check_vote(self, member: MemberId, candidate: MemberId, term: Term, now: float) -> None:
-        """Check a vote or vote request against the member's promises.
+        """Check that a vote or vote request does not break any of the member's promises not to vote.
 
-        Only votes for a term later than the promised leader's count. A vote that was delayed by a disk write while
-        that leader won its own term is harmless.
+        A promise only forbids votes in terms later than that of its leader. A vote for an earlier or equal term,
+        which a slow disk write may have delayed until after that leader won, is harmless.
         """
         promised = self._promised.get(member, {})
         for holder, until in list(promised.items()):
@@ -125,9 +132,7 @@ class PromisesKept:
 
 
 class ExactlyOnce:
-    """Checks that each request is applied at only one log index, and that its sender receives the matching
-    reply.
-    """
+    """Checks that each request is applied at only one log index, and that its sender gets the right reply."""
 
     def __init__(self) -> None:
         self._index: dict[CallerKey, LogIndex] = {}
@@ -194,7 +199,7 @@ class EventsInOrder:
         self._is_over = False
 
     def on_event(self, event: Event, epoch_now: Epoch | None) -> None:
-        """Check an event as it is queued. `epoch_now` is the epoch of the member's active host session, if any."""
+        """Check a newly queued event. `epoch_now` is the epoch in which the member is hosting, if any."""
         if self._is_over:
             raise Violation(f"{event} was emitted after Stopped")
         match event:

@@ -1,6 +1,6 @@
 """Feeds the invariant checkers by hooking into each member's components and inspecting them after every step.
 
-This module connects the two sides, so that the checkers and the members do not depend on each other.
+Only this module knows both the checkers and the members, so that neither depends on the other.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from failover.node.components import Components
 
 BOUNDS_EVERY = 200
-"""Number of process steps between two checks of a member's size limits."""
+"""Number of simulation steps between two checks that a member's queues and tables are within their limits."""
 
 
 class Observer:
@@ -59,7 +59,7 @@ class Observer:
         """A running checksum of everything observed. Identical runs produce the same value."""
         self._digest_every = digest_every
         self._host_sessions: dict[MemberProcess, Any] = {}
-        """The most recent host session of each live process."""
+        """For each live process that has been host, the object that represents its latest period as host."""
         self._led: set[tuple[MemberId, Term]] = set()
         self._seen: dict[MemberProcess, tuple[object, ...]] = {}
         self._steps = 0
@@ -89,7 +89,7 @@ class Observer:
             self._restored(process, node, core_of(node).applied_index)
 
     def ends(self, process: MemberProcess) -> None:
-        """Forget an exited process, and release the promises made to it if its watchdog sends an exit notice."""
+        """Stop tracking an exited process. If its watchdog reports the crash, promises made to it end early."""
         self._host_sessions.pop(process, None)
         self._seen.pop(process, None)
         if process.sends_exit_notice and process.node is not None:
@@ -121,7 +121,7 @@ class Observer:
     # --- after each step ---
 
     def stepped(self, process: MemberProcess) -> None:
-        """Run the invariant checks after a process has taken a step."""
+        """Run the invariant checks after a process has run its ready tasks."""
         node = process.node
         if node is None:
             return
@@ -180,9 +180,7 @@ class Observer:
     # --- hosts ---
 
     def check_single_host(self) -> None:
-        """Check that at most one host session is active now, by each host's own clock. Paused processes count
-        too.
-        """
+        """Check that at most one member, paused or not, considers itself the host by its own clock."""
         self.one_host_session.run(
             (process.node.context.me, tenure.epoch)
             for process, tenure in self._host_sessions.items()
@@ -209,7 +207,7 @@ class Observer:
         self.check_single_host()
 
     def _proposed(self, process: MemberProcess, node: Components, index: LogIndex | None) -> None:
-        """Check that a proposal was appended only under a valid lease. `index` is None if it was rejected."""
+        """Check that the host accepted a proposal only under a valid lease. `index` is None for a rejection."""
         tenure = node.server.session
         if index is not None and tenure is not None and not tenure.is_running():
             raise Violation(f"{process.computer} accepted a command after its lease expired")

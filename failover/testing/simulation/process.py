@@ -42,9 +42,7 @@ class Process:
         self.is_alive = True
         self.paused_until = self._busy_until = 0.0
         self.crash_countdown: int | None = None
-        """Number of datagrams and disk writes left before the process crashes, or None if no crash is
-        scheduled.
-        """
+        """How many more datagrams or disk writes the process may issue before it crashes, or None for no limit."""
         self._asleep_since: float | None = None
         self._calls: list[Callable[[], None]] = []
         """Callbacks that are deferred until the process resumes from a pause."""
@@ -69,7 +67,7 @@ class Process:
         """Called after the process has run all tasks that were ready at the current instant."""
 
     def take_turn(self) -> bool:
-        """Do the work of the heartbeat thread, and return whether there was any."""
+        """Simulate one iteration of the heartbeat thread. Return True if it had any work to do."""
         return False
 
     def stop(self) -> None:
@@ -121,7 +119,7 @@ class Process:
             self.step()
 
     def _catch_up(self) -> None:
-        """Run the deferred callbacks. If the process dies in one callback, the rest are dropped."""
+        """Run the callbacks deferred during a pause. If the process dies in one of them, drop the rest."""
         calls, self._calls = self._calls, []
         with self._run.inside():
             try:
@@ -154,8 +152,9 @@ class Process:
         self.world.time.at(self.paused_until, self._resume)
 
     def occupy(self, seconds: float) -> None:
-        """Block the event loop for `seconds`, as slow application code does. The heartbeat thread keeps
-        running.
+        """Block the event loop for `seconds`, as slow application code does.
+
+        Unlike with `pause`, the heartbeat thread keeps running.
         """
         self.pause(seconds)
         self._busy_until = max(self._busy_until, self.paused_until)

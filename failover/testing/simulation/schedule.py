@@ -17,7 +17,7 @@ from failover.testing.simulation.computer import Computer, MemberProcess
 from failover.testing.simulation.faults import FAULT_WEIGHTS, Faults
 
 SILENT_CRASHES = 0.4
-"""The share of crashes that send no exit notice."""
+"""The fraction of crashes that also kill the watchdog, so that the other members get no crash report."""
 WITNESS_JOIN_PROBABILITY = 0.3
 """The probability that a joining member is a witness, in clusters that started with a witness.
 
@@ -42,8 +42,9 @@ class FaultSchedule:
         self._is_witnessed = any(computer.is_witness for computer in world.computers)
         self._witness_rng = random.Random(f"stack witnesses {seed}")
         self._mover = self._rng.choice(world.computers)
-        """The only computer whose address changes. Two members that moved while disconnected could never
-        reconnect.
+        """The only computer whose address may change.
+
+        If two members both changed their addresses while disconnected, they could never find each other again.
         """
         self._kinds = sorted(faults.strokes, key=lambda kind: kind.name)
         if self._kinds:
@@ -189,7 +190,7 @@ class FaultSchedule:
         return self._send_to_all(EXIT_NOTICE_HEADER + self._rng.randbytes(32))
 
     def _send_to_all(self, datagram: bytes) -> bool:
-        """Send a datagram that appears to come from the host, or from any member if there is none."""
+        """Send all computers a datagram that appears to come from the host, or from any member if none hosts."""
         if (source := self._host() or self._running()) is None:
             return False
         for computer in self._world.computers:
@@ -282,7 +283,7 @@ class FaultSchedule:
         return True
 
     def _full_disk(self) -> bool:
-        # With instant writes, there is no simulated writer to retry a rejected write.
+        # Skip this fault if writes are instant, because then no simulated writer exists to retry a failed write.
         if self._faults.disk_s is None:
             return False
         disk = self._any_computer().disk

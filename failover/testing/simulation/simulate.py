@@ -25,7 +25,7 @@ class Report:
     """Statistics from a successful `simulate` call, summed over all runs."""
 
     runs: int = 0
-    """Number of completed runs, one per seed."""
+    """Number of completed simulation runs, one per seed."""
     simulated_s: float = 0.0
     """Total virtual time of all runs, in seconds."""
     tenures: int = 0
@@ -33,9 +33,7 @@ class Report:
     committed: int = 0
     """Number of committed log entries, including the library's internal entries."""
     happened: Counter[str] = field(default_factory=Counter)
-    """Counts of injected faults and resulting events, such as crashes, partitions, elections, snapshots and
-    joins.
-    """
+    """How often each fault and event occurred, such as crashes, partitions, elections, snapshots and joins."""
 
     def add(self, outcome: TrialResult) -> None:
         """Add the statistics of one run to the report."""
@@ -156,7 +154,7 @@ def _replay(machine: object, seed: int, seconds: float, members: int, **options:
 
 @dataclass(frozen=True, slots=True)
 class _Named:
-    """A placeholder that appears as a variable name in the replay line, for arguments that have no `__name__`."""
+    """A placeholder that prints as a variable name in the `simulate` call suggested for replaying a failure."""
 
     __name__: str
 

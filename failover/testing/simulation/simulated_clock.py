@@ -45,9 +45,9 @@ class SimulatedClock:
         self.rate = rate
 
     def slept(self, seconds: float) -> None:
-        """Account for `seconds` of system sleep that just ended, which trio's clock does not count."""
+        """Record that the computer has just slept for `seconds`, and leave that time out of trio's clock."""
         self._trio_offset -= seconds * self.rate
 
     def jump_to_trio(self, shown: float) -> None:
-        """Advance the clocks until trio's reads `shown`, so that a crashed process can unwind without waiting."""
+        """Advance both clocks until trio's clock reads `shown`, so that a crashed process exits without delay."""
         self._jumped += max(0.0, shown - self.trio_now()) + 1e-9

@@ -23,8 +23,9 @@ from failover.testing.checkers import Violation
 
 
 class ProcessDied(BaseException):
-    """Aborts a simulated process in mid-operation. It is a `BaseException` so that `except Exception` misses
-    it.
+    """Raised to abort a simulated process in the middle of an operation.
+
+    It derives from `BaseException` so that `except Exception` in the code under test does not catch it.
     """
 
 
@@ -57,7 +58,10 @@ class DurableState:
         self.snapshot = meta
 
     def holds(self, index: LogIndex, term: Term) -> bool:
-        """Return True if the entry (index, term) is stored or covered by the snapshot. Index 0 always counts."""
+        """Return True if the entry with this index and term is stored or covered by the snapshot.
+
+        Index 0, which stands for the empty log, always returns True.
+        """
         covered = self.snapshot is not None and index <= self.snapshot.last_index
         return covered or index == 0 or self._term_at(index) == term
 
@@ -155,7 +159,7 @@ class SimulatedDisk:
 
 
 class MountedStorage:
-    """One process's access to a simulated disk. Implements `Storage` by wrapping the real storage, with faults."""
+    """A `Storage` that gives one process access to a simulated disk, and injects faults into real storage."""
 
     def __init__(self, disk: SimulatedDisk, real: Storage) -> None:
         self.real = real
@@ -163,7 +167,7 @@ class MountedStorage:
         self.before_write: Callable[[], None] = lambda: None
         """A hook that runs before every write. It may raise `ProcessDied` to simulate a crash."""
         self.tears_after: int | None = None
-        """Number of snapshot writes left before the process crashes in mid-snapshot, or None for no crash."""
+        """How many more snapshot writes succeed before the process crashes, or None if no crash is scheduled."""
         self._disk = disk
 
     def _check(self) -> None:

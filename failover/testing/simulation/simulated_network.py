@@ -40,10 +40,10 @@ class Link:
     double: float = 0.0
     """The probability that a datagram is delivered twice."""
     profile: str = ""
-    """The name of a network profile, such as "office" or "hotspot", or "" for none.
+    """The name of a network profile to imitate, such as "office" or "hotspot", or "" for none.
 
-    With a profile, each computer also gets its own access link that stalls independently.
-    `failover.FaultSettings.profile` lists the names.
+    With a profile, each computer also gets its own access link (its connection to the network), which stalls
+    independently of the others. `failover.FaultSettings.profile` lists the names.
     """
 
     def __post_init__(self) -> None:
@@ -56,7 +56,7 @@ class Network:
 
     def __init__(self, time: VirtualTime, dice: Random, link: Link, happened: Counter[str], seed: str) -> None:
         self.link = link
-        """The default link properties, used for all links that are not in `slow`."""
+        """The default latency, loss and duplication, used for every link that has no override in `slow`."""
         self.slow: dict[tuple[int, int], Link] = {}
         """Overrides of the link properties, keyed by (source, destination) computer."""
         self.cut: set[tuple[int, int]] = set()
@@ -81,8 +81,9 @@ class Network:
         return socket
 
     def move(self, socket: Socket, address: Address) -> None:
-        """Change a socket's public address without notifying it, as NAT rebinding does. The old address goes
-        dead.
+        """Change a socket's public address without notifying its process, as NAT rebinding does.
+
+        Datagrams sent to the old address are dropped.
         """
         self.close(socket)
         socket.public_address = address
@@ -121,14 +122,14 @@ class Network:
             self.carried += 1
             deliver: Action = partial(self._arrive, data, sender.public_address, target)
             if link.profile:
-                # Apply the random delay before the access links. Otherwise it would reorder the burst that follows
-                # a stall.
+                # Apply the random delay before the datagram crosses the computers' access links. If it came
+                # afterward, it would reorder the burst of datagrams that an access link releases after a stall.
                 deliver = partial(self._cross, place.computer, link.profile, "received", deliver)
                 deliver = partial(self._cross, sender.computer, link.profile, "sent", deliver)
             self._time.after(delay, deliver)
 
     def _cross(self, computer: int, profile: str, direction: Direction, then: Action) -> None:
-        """Pass a datagram through a computer's access link, and call `then` when it leaves that link."""
+        """Pass a datagram through a computer's access link, and call `then` when it comes out the other side."""
         key = (computer, profile)
         if key not in self._access_links:
             self._access_links[key] = AccessLink(find_profile(profile), f"{self._seed} {computer}", 0.0)
@@ -154,7 +155,7 @@ class Socket:
         self.public_address = address
         """The public address that peers see. It differs from `address` after NAT rebinding."""
         self.is_deaf = False
-        """True while the computer is asleep, which drops all incoming datagrams."""
+        """True while the computer is asleep. All incoming datagrams are dropped during that time."""
         self.before_send: Action | None = None
         """A hook that runs before each datagram is sent."""
         self.arrived: Action = lambda: None

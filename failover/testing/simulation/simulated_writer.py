@@ -51,7 +51,7 @@ class SimulatedWriter:
         self._batch: tuple[Write, ...] = ()
         """The writes in the transaction that is in progress."""
         self._job: tuple[Job, Done] | None = None
-        """The storage job that is in progress, with its completion callback. Never set together with `_batch`."""
+        """The storage job in progress and its completion callback. It is None while `_batch` is being written."""
         self._is_refused = False
         self._is_dead = False
         self._idle = trio.Event()
@@ -61,7 +61,7 @@ class SimulatedWriter:
         self._enqueue(write)
 
     def run(self, job: Job, done: Done) -> None:
-        """Queue a storage job, and call `done` with its result when it finishes."""
+        """Queue a storage job, and call `done` with the result when the job finishes."""
         self._enqueue((job, done))
 
     async def close(self) -> None:
@@ -133,7 +133,7 @@ class SimulatedWriter:
             self._on_disk_full(str(error))
             return
         except ProcessDied:
-            self._call(_die)  # end the process even if it is only waiting for this write
+            self._call(_die)  # kill the process now, since it may be idle and waiting for this write
             return
         except Exception as error:
             failure = error
@@ -148,7 +148,7 @@ class SimulatedWriter:
         self._end_after(RETRY_S)
 
         def tell() -> None:
-            self._idle.set()  # `close` must not wait for a full disk
+            self._idle.set()  # wake `close`, which must not wait for a full disk to recover
             self._troubled(why)
 
         self._call(tell)

@@ -33,7 +33,10 @@ from failover.testing.simulation.world import Program
 
 FAULT_PHASE_S = 30.0
 ELECTION_LIMIT_S = 60.0
-"""Time limit for electing a host. It allows for handshake retries: 5 s, or 30 s for peers considered failed."""
+"""Time limit for electing a host in the recovery phase.
+
+It allows for handshake retries, which are up to 5 s apart, or 30 s for peers that are considered failed.
+"""
 CONVERGENCE_LIMIT_S = 60.0
 RETRY_DELAY_S = 0.2
 DIGEST_EVERY = 16
@@ -134,7 +137,7 @@ class ClusterTrial:
                 self._settle(world)
             looks = world.observer
             outcome = TrialResult(
-                # The next random number reflects all earlier RNG use.
+                # Include the next random number in the checksum, so that any difference in RNG use changes it.
                 zlib.crc32(f"{looks.digest} {world.rng.random()}".encode()),
                 world.time.now,
                 looks.one_host_session.tenures,
@@ -165,7 +168,10 @@ class ClusterTrial:
     # --- recovery phase ---
 
     def _make_healthy(self) -> list[Computer]:
-        """Heal a quorum, give each other computer a random permanent fault, and return the healed computers."""
+        """Remove all faults from a quorum of computers, and return those computers.
+
+        Each of the other computers may get a random permanent fault.
+        """
         world = self.simulation
         if self._game is not None:
             self._game.is_fault_free = True
@@ -193,7 +199,7 @@ class ClusterTrial:
         match sickness:
             case "off":
                 computer.crash(silently=True)
-            # With instant writes, there is no simulated writer to retry.
+            # A full disk needs the simulated writer, which retries failed writes. Instant writes do not use it.
             case "disk full" if computer.disk_s is not None:
                 computer.disk.is_full = True
             case "disk hangs":
@@ -204,7 +210,7 @@ class ClusterTrial:
             world.network.cut.update((other, computer.number) for other in others)
 
     def _choose(self) -> list[Computer]:
-        """Choose a random set of computers that Raft guarantees can elect a leader."""
+        """Choose a random set of computers that, by Raft's guarantees, is able to elect a leader on its own."""
         world, dice = self.simulation, random.Random(f"stack healthy {self._seed}")
         committed = world.observer.one_history.membership
         assert committed is not None
@@ -216,11 +222,11 @@ class ClusterTrial:
         return members
 
     def _has_host(self, healthy: list[Computer]) -> bool:
-        if self.simulation.observer.host() is not None:  # a faulty member that manages to be host also counts
+        if self.simulation.observer.host() is not None:  # the host may also be one of the faulty members
             return True
         if not is_quorum(reachable_members(healthy), newest_membership(healthy)):
-            # The quorum changed: a learner was promoted just before it was cut off, or a faulty member became
-            # necessary.
+            # Stop waiting for a host, because the healthy computers are no longer a quorum. This happens if a
+            # learner was promoted just before it was disconnected, or if a faulty member's vote became necessary.
             self.simulation.happened["quorum moved away"] += 1
             return True
         return False
@@ -274,14 +280,17 @@ WITNESSED = 0.3
 
 
 def draws_witness(seed: int, players: int) -> bool:
-    """Return True if this seed's run has a witness. A separate RNG keeps the run's other choices unaffected."""
+    """Return True if the simulation run for this seed includes a witness.
+
+    The choice uses a separate RNG, so that it does not affect the run's other random choices.
+    """
     return 2 <= players <= 4 and random.Random(f"stack witness {seed}").random() < WITNESSED
 
 
 RACE = Timing(
     heartbeat_s=0.1, promise_s=1.0, promise_ceiling_first_s=1.0, margin_s=0.002, stagger_s=0.002,
 )  # fmt: skip
-"""Timing with fast elections and long promises, so that a vote that breaks a promise results in two hosts."""
+"""Timing with fast elections and long leases, so that any vote that breaks a promise produces two hosts."""
 
 
 def draw_settings(dice: random.Random, link: Link) -> Settings:

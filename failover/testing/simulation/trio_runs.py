@@ -51,7 +51,10 @@ def check_trio() -> None:
 
 @contextmanager
 def deterministic_runs(dice: Random) -> Iterator[Callable[[], bool]]:
-    """Prepare this thread for guest runs with seeded scheduling. Yield a function that reports Ctrl+C presses."""
+    """Prepare this thread to run trio in guest mode with a seeded task order.
+
+    Yields a function that returns True once Ctrl+C has been pressed.
+    """
     check_trio()
     context = trio_run.GLOBAL_RUN_CONTEXT.__dict__
     outer, interrupted = dict(context), [False]
@@ -64,7 +67,7 @@ def deterministic_runs(dice: Random) -> Iterator[Callable[[], bool]]:
     before = (trio_run._ALLOW_DETERMINISTIC_SCHEDULING, trio_run._r)
     is_main = threading.current_thread() is threading.main_thread()
     handler = signal.getsignal(signal.SIGINT) if is_main else None
-    context.clear()  # the caller may itself be inside a trio run
+    context.clear()  # hide the caller's own trio run, if any, from the simulated ones
     _set_scheduling(True, dice)
     if is_main:
         signal.signal(signal.SIGINT, interrupt)
@@ -104,7 +107,7 @@ class _GuestClock(trio.abc.Clock):
 
 
 class _Inside:
-    """A context manager that makes a guest run the current trio run of this thread."""
+    """A context manager that makes one simulated process's trio run the current run of this thread."""
 
     __slots__ = ("_before", "_hooks", "_runner")
 
@@ -143,8 +146,8 @@ class SteppedRun:
             clock=self._clock,
         )
         self._runner = trio_run.GLOBAL_RUN_CONTEXT.runner
-        # Convert to a plain tuple, because CPython 3.11's garbage collector misses cycles through struct
-        # sequences.
+        # Store the hooks as a plain tuple. They are returned as a struct sequence, and CPython 3.11's garbage
+        # collector cannot free reference cycles that pass through one.
         self._hooks = tuple(sys.get_asyncgen_hooks())
         trio_run.GLOBAL_RUN_CONTEXT.__dict__.clear()
         sys.set_asyncgen_hooks(*hooks)
@@ -160,7 +163,10 @@ class SteppedRun:
         return self.outcome is not None
 
     def inside(self) -> _Inside:
-        """Return a context manager for calling into the run, for example to wake a task. Call `step` afterward."""
+        """Return a context manager in which trio calls, such as waking a task, act on this run.
+
+        Call `step` after leaving the context manager.
+        """
         return _Inside(self._runner, self._hooks)
 
     def step(self) -> None:
@@ -172,8 +178,8 @@ class SteppedRun:
                 self._clock.is_idle = False
                 assert self._tick is not None
                 self._tick()
-                # trio queues callbacks to itself through a wakeup socket, even during shutdown, so an idle run may
-                # still have work.
+                # Stop only when trio's internal callback queue is empty too. trio uses that queue even during
+                # shutdown, so a run whose tasks are all waiting may still have work to do.
                 if self.outcome is not None or (self._clock.is_idle and not self._runner.entry_queue.size()):
                     return
         raise Stuck(f"a task is in a busy loop: {STEPS_MAX} steps without virtual time advancing")

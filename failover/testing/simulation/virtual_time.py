@@ -26,9 +26,7 @@ class VirtualTime:
         self._at_this_time = 0
 
     def at(self, when: float, action: Action) -> None:
-        """Schedule `action` at simulation time `when`. Events with equal times run in the order they were
-        scheduled.
-        """
+        """Schedule `action` at simulation time `when`. Simultaneous events run in the order of scheduling."""
         self._number += 1
         heapq.heappush(self._queue, (when if when > self.now else self.now, self._number, action))
 

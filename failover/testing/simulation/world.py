@@ -58,7 +58,7 @@ class World:
         self.clock_rates = clock_rates
         self.time = VirtualTime()
         self.happened: Counter[str] = Counter()
-        """Counts of faults and notable events, which show what a run covered."""
+        """How often each fault and notable event occurred, which shows what a simulation run has exercised."""
         self.network = Network(self.time, self.rng, link or Link(), self.happened, str(seed))
         self.lan: SimulatedLan | None = None
         """The simulated LAN for mDNS discovery, if any. Set it before the first computer starts."""
@@ -67,7 +67,7 @@ class World:
         self.dns_lookups: Counter[str] = Counter()
         """Number of DNS lookups for each host name."""
         self.exit_notices: list[bytes] = []
-        """Every exit notice that was sent, as an eavesdropper would have recorded it."""
+        """Every crash report (exit notice) sent by a watchdog, recorded so that it can be replayed as a fault."""
         self.last_lines: deque[str] = deque(maxlen=TRACE_KEPT)
         self.is_interrupted: Callable[[], bool] = lambda: False
         """Returns True once Ctrl+C has been pressed."""
