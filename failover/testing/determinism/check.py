@@ -235,7 +235,7 @@ def _generate(commands: Commands, seed: int) -> Generator[Command, bytes, None]:
 
 
 def _replay(commands: list[Command]) -> Generator[Command, bytes, None]:
-    for command in commands:  # noqa: UP028  # a list takes no replies: `yield from` would raise
+    for command in commands:  # noqa: UP028  # `yield from` fails because a list has no `send`
         yield command
 
 

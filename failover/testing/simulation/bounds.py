@@ -68,4 +68,4 @@ def check_bounds(node: Components) -> None:
     """Raise `Violation` if any of the member's queues or tables exceeds its size limit."""
     for name, (size, limit) in tables(node).items():
         if size > limit:
-            raise Violation(f"size limit exceeded for {name}: {size}, limit {limit}")
+            raise Violation(f"the size of {name} is {size}, which exceeds the limit of {limit}")

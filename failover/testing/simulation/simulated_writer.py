@@ -106,7 +106,7 @@ class SimulatedWriter:
         if isinstance(first, Write):
             batch = [first]
             while self._queue and isinstance(self._queue[0], Write):
-                batch.append(self._queue.popleft())  # type: ignore[arg-type]  # just looked at
+                batch.append(self._queue.popleft())  # type: ignore[arg-type]  # checked by the loop condition
             self._batch = tuple(batch)
         else:
             self._job = first
