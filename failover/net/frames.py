@@ -48,9 +48,7 @@ It leaves room in the datagram for the OPEN frame that accompanies the first chu
 UNRELIABLE_SIZE_MAX = 1024
 """The largest application payload of an UNRELIABLE frame, in bytes. It is never split across datagrams."""
 PING_PADDING = bytes(addresses.PACKED_SIZE_MAX)
-"""Padding that makes a PING as large as the largest PONG, so that PINGs cannot be used for amplification
-attacks.
-"""
+"""Padding that makes a PING as large as the largest PONG, to prevent amplification attacks."""
 
 
 class Ping(NamedTuple):
@@ -162,9 +160,7 @@ class Relay(NamedTuple):
     """Carries a whole datagram to or from a relay."""
 
     direction: int
-    """`PASS_ON` asks the relay to forward the datagram to `member`. `PASSED_ON` delivers a datagram from
-    `member`.
-    """
+    """`PASS_ON` to have the relay forward the datagram to `member`, or `PASSED_ON` if `member` sent it."""
     member: bytes
     """The `addresses.short_id` of the member at the far end of the route."""
     datagram: bytes

@@ -13,8 +13,9 @@ from failover.net.addresses import Address
 HOST_SIZE_MAX = 100
 """The length limit of a host name, in characters. DNS allows 253, but even long cloud host names have about 60."""
 NAMES_MAX = 2
-"""The most host names that a member may advertise. It is low because every other member may have to resolve
-them.
+"""The most host names that a member may advertise.
+
+It is low because every other member may have to resolve them.
 """
 TEXT_SIZE_MAX = HOST_SIZE_MAX + 6
 _LABEL = re.compile(r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?")

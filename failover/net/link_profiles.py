@@ -24,8 +24,9 @@ class Episodes:
     """The range from which the duration of each disturbance is drawn uniformly, in seconds."""
     is_periodic: bool = False
     burst: int = 1
-    """How many disturbances occur in a row, `gap_s` apart. For example, a Wi-Fi scan stalls once per radio
-    channel.
+    """How many disturbances occur in a row, `gap_s` apart.
+
+    For example, a Wi-Fi scan stalls once per radio channel.
     """
     gap_s: float = 0.0
 
@@ -42,8 +43,9 @@ class LinkProfile:
     loss: float = 0.0
     """The probability that a datagram is lost on this link."""
     stalls: tuple[Episodes, ...] = ()
-    """When the link stalls. It holds the datagrams of both directions during a stall, and then releases them in
-    order.
+    """When the link stalls.
+
+    It holds the datagrams of both directions during a stall, and then releases them in order.
     """
     congestion: tuple[Episodes, ...] = ()
     """When the link is congested. Datagrams keep flowing then, but each is delayed by an extra `queue_delay_s`."""

@@ -79,8 +79,9 @@ class NamedTransport:
             raise UsageError(f"the name of a NamedTransport must be a bytes object of length 1 to {NAME_SIZE_MAX}")
         self.name = name
         self.counters: Counter[str] = Counter()
-        """The number of datagrams that this transport dropped, by reason. They also appear in
-        `Member.status().dropped`.
+        """The number of datagrams that this transport dropped, by reason.
+
+        They also appear in `Member.status().dropped`.
         """
         self._send = send
         self._close = close

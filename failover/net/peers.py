@@ -120,9 +120,7 @@ class Peers:
         self.guest_inbox = self._context.guest_inbox
         """Messages from joiners or, while this process is itself joining, from the member that it contacted."""
         self.snapshot_inbox = self._context.snapshot_inbox
-        """The snapshots that have been received completely, as (sender, header, result of storing the
-        snapshot).
-        """
+        """The fully received snapshots, as (sender, header, result of storing the snapshot)."""
         self.snapshots_done = self._context.snapshots_done
         """The outgoing snapshot transfers that have ended, as (receiver, whether the transfer succeeded)."""
         self.restarted = self._context.restarted

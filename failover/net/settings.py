@@ -25,9 +25,7 @@ class Faults:
     jitter_s: float = 0.0
     """The maximum random delay added to each datagram, in seconds. Jitter can also reorder datagrams."""
     reordering: float = 0.0
-    """The fraction of datagrams, from 0 to 1, that are held back by `reordering_s` so that they arrive out of
-    order.
-    """
+    """The fraction of datagrams, from 0 to 1, that are delayed by `reordering_s` to reorder them."""
     reordering_s: float = 0.020
     """The extra delay of a reordered datagram, in seconds."""
     rate_bytes_per_s: float = 0.0

@@ -32,8 +32,9 @@ TEXT_SIZE_MAX = 4096
 CHECKSUM_SIZE = 5
 """The checksum has 40 bits, which is exactly 8 base32 characters."""
 _HEAD = Struct("<BH16s32s16s32sQB")
-"""The fixed header of a ticket. Its second field is the ticket's total size, so that truncation can be
-detected.
+"""The fixed header of a ticket.
+
+Its second field is the ticket's total size, so that truncation can be detected.
 """
 _ALPHABET = "abcdefghijklmnopqrstuvwxyz234567"
 _AS_DIGITS = str.maketrans(_ALPHABET, "0123456789abcdefghijklmnopqrstuv")
@@ -48,8 +49,9 @@ class Contact:
     member: MemberId
     addresses: tuple[Address, ...]
     names: tuple[HostName, ...] = ()
-    """The member's DNS names. They are not resolved in advance, because the address may change before the ticket
-    is used.
+    """The member's DNS names.
+
+    They are not resolved in advance, because the address may change before the ticket is used.
     """
 
 
@@ -62,8 +64,9 @@ class Ticket:
 
     cluster: ClusterId
     contacts: tuple[Contact, ...]
-    """The 1 to 4 members that the joiner should try, best first. Each has 1 to 4 addresses and host names in
-    total.
+    """The 1 to 4 members that the joiner should try, best first.
+
+    Each has 1 to 4 addresses and host names in total.
     """
     entry_key: bytes
     """A 32-byte key, shared by the whole cluster, that a handshake needs in order to get any reply from a member.

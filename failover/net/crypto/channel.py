@@ -87,17 +87,16 @@ class Channel:
         """Whether the peer has proved that it holds the channel's keys. Nothing may be sent before then."""
         self.created = created
         self.retire_at = float("inf")
-        """The time at which the channel stops accepting datagrams, or infinity until a newer channel replaces
-        it.
-        """
+        """When the channel stops accepting datagrams. It is infinity until a newer channel replaces it."""
         self.peer_incarnation = peer_incarnation
         self.generation = generation
         """The peer's generation (its branch of the cluster's history) at the time of the handshake."""
         self.address = address
         """The source address of the peer's handshake datagram."""
         self.claims = claims
-        """What the peer stated about itself when it started the handshake. It is trusted only once `confirmed` is
-        true.
+        """What the peer stated about itself when it started the handshake.
+
+        It is trusted only once `confirmed` is true.
         """
 
     def seal(self, frames: bytes) -> bytes:

@@ -122,9 +122,7 @@ class CookieMaker:
         self._secret = self._nonce_start = b""
         self._made_at = 0.0
         self._sealers: dict[bytes, CookieSealer] = {}
-        """The `CookieSealer` for each cookie encryption key that has been used since the secret was last
-        rotated.
-        """
+        """The `CookieSealer` for each cookie encryption key used since the secret was last rotated."""
 
     def renew(self, now: float, fresh: bytes) -> None:
         """Rotate the secret and the nonce prefix, taking both from the 48 random bytes in `fresh`."""

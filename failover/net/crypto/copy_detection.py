@@ -88,17 +88,13 @@ class CopyDetector:
         self.on_met: Callable[[], None] = lambda: None
         """Called when `met`, the table of each peer's latest process start, has changed and should be saved."""
         self.on_later: Callable[[], None] = lambda: None
-        """Called when `later` is set, which means that this member's storage has proved to be a copy or a
-        backup.
-        """
+        """Called when `later` is set, which proves that this member's storage is a copy or a backup."""
         self._private_key = private_key
         self._previous = previous
         self._counters = counters
 
     def of(self, member: MemberId) -> SealedIncarnation:
-        """Return the latest known process start (incarnation) of a member, or `NO_INCARNATION` if none is
-        known.
-        """
+        """Return a member's latest known process start, or `NO_INCARNATION` if none is known."""
         return self.met.get(member, NO_RUN)
 
     def record_incarnation(self, member: MemberId, run: SealedIncarnation) -> None:

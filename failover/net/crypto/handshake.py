@@ -62,8 +62,9 @@ class InitiationPayload:
     """The initiator's description of itself, encrypted inside an INITIATION."""
 
     incarnation: int
-    """A number that increases with every start of the member's process. It is persisted before anything is
-    sent.
+    """A number that increases with every start of the member's process.
+
+    It is persisted before anything is sent.
     """
     previous_incarnation: int
     """The `incarnation` number that the initiator had on its previous start, according to its storage.
@@ -86,8 +87,9 @@ class InitiationPayload:
     addresses: tuple[Address, ...] = ()
     """Candidate addresses at which the initiator claims to be reachable. They are unverified."""
     seal: bytes = NO_RUN.seal
-    """A nonce and a MAC that authenticate `incarnation`. Only the initiator can verify them (see
-    `copy_detection`).
+    """A nonce and a MAC that authenticate `incarnation`.
+
+    Only the initiator can verify them (see `copy_detection`).
     """
     generation: Generation = NO_GENERATION
     """The initiator's generation, which identifies its branch of the cluster's history.
@@ -158,8 +160,9 @@ class ResponsePayload:
     This tells an initiator behind a NAT its public address.
     """
     seal: bytes = NO_RUN.seal
-    """A nonce and a MAC that authenticate `incarnation`. Only the responder can verify them (see
-    `copy_detection`).
+    """A nonce and a MAC that authenticate `incarnation`.
+
+    Only the responder can verify them (see `copy_detection`).
     """
     met: SealedIncarnation = NO_RUN
     """A process start of the initiator that the responder has seen, but the initiator's storage has no record of.

@@ -24,8 +24,9 @@ from failover.net.diagnostics.tapped_transport import opened
 log = logging.getLogger("failover")
 
 WAITING_MAX = 8192
-"""The most datagrams that may be queued for the writer thread (about 10 MB). Any more are left out of the
-capture.
+"""The most datagrams that may be queued for the writer thread (about 10 MB).
+
+Any more are left out of the capture.
 """
 CLOSE_S = 5.0
 """How long `close` waits for the writer thread. If the disk stalls for longer, the end of the capture is lost."""

@@ -16,8 +16,9 @@ from failover.net.addresses import Address
 
 LINK_RAW_IP = 101
 RECORD_SIZE_MAX = 1 << 18
-"""The size of the largest packet record that tcpdump writes, in bytes. A larger one means that the file is
-corrupt.
+"""The size of the largest packet record that tcpdump writes, in bytes.
+
+A larger one means that the file is corrupt.
 """
 _MAGICS = {
     b"\xd4\xc3\xb2\xa1": ("<", 1_000_000),

@@ -37,8 +37,9 @@ RATE, BURST = 10.0, 40.0
 SEEN_MAX = 256
 """How many unrecognized announcements are cached, so that their repeats are not verified again."""
 FOUND_MAX = 2
-"""How many announcements are kept per member. Keeping two means that one forgery cannot displace the genuine
-one.
+"""How many announcements are kept per member.
+
+Keeping two means that one forgery cannot displace the genuine one.
 """
 
 EntryKeys = Sequence[bytes]

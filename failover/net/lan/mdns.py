@@ -48,8 +48,9 @@ class Mdns(Protocol):
     """Publishes one TXT record on the LAN, and collects the records that are published there."""
 
     def post(self, note: TxtRecord) -> None:
-        """Publish a TXT record in place of the previous one. Passing an empty record withdraws the previous
-        one.
+        """Publish a TXT record in place of the previous one.
+
+        Passing an empty record withdraws the previous one.
         """
 
     @property

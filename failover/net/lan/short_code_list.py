@@ -69,8 +69,9 @@ class CodeLister:
 
     @property
     def games(self) -> tuple[ListedGame, ...]:
-        """The games found so far, sorted by title and code. A game that replied from two addresses is listed
-        once.
+        """The games found so far, sorted by title and code.
+
+        A game that replied from two addresses is listed once.
         """
         found: dict[tuple[str, str], ListedGame] = {}
         for game in sorted(self._games.values()):

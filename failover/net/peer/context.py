@@ -44,8 +44,7 @@ class PeerRole(Enum):
     Only MESSAGE frames are accepted from it, which lets it find out that it was removed.
     """
     FORMER = "former"
-    """The peer was a member before a forced recovery started a new generation of the cluster, and has not
-    rejoined.
+    """The peer was a member before a forced recovery of the cluster, and has not rejoined since.
 
     Only JOIN frames are accepted from it.
     """
@@ -81,15 +80,14 @@ class NetContext:
     copy_detector: CopyDetector = field(init=False)
     relayer: Relayer = field(init=False)
     observed: dict[MemberId, Address] = field(default_factory=dict)
-    """This member's address as observed by each peer. If this member is behind a NAT, that is its public
-    address.
+    """This member's address as observed by each peer.
+
+    If this member is behind a NAT, that is its public address.
     """
     channels: dict[int, DatagramHandler] = field(default_factory=dict)
     """The handler of DATA datagrams for each open channel, by receiver index."""
     attempts: dict[int, DatagramHandler] = field(default_factory=dict)
-    """The handler of replies (RESPONSE and COOKIE datagrams) for each handshake attempt in flight, by receiver
-    index.
-    """
+    """The handler of RESPONSE and COOKIE replies for each handshake in flight, by receiver index."""
     provisional_count: int = 0
     attempt_number: int = 0
     deadline: float | None = None
@@ -108,9 +106,7 @@ class NetContext:
     snapshots_done: list[tuple[MemberId, bool]] = field(default_factory=list)
     restarted: list[MemberId] = field(default_factory=list)
     claimed: TokenBucket | None = None
-    """The rate limit, shared by all peers, on handshake initiations that this member sends to unverified
-    addresses.
-    """
+    """The rate limit, shared by all peers, on handshake initiations sent to unverified addresses."""
     responses: TokenBucket = field(default_factory=lambda: TokenBucket(RATE_ALL, BURST_ALL, 0.0))
     """The rate limit on decrypting RESPONSE datagrams, each of which costs several Diffie-Hellman operations."""
     rolled_back: set[MemberId] = field(default_factory=set)

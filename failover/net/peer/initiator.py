@@ -49,15 +49,17 @@ class _Attempt:
     It is derived from this member's public key and the shared `entry_key` that the INITIATION used.
     """
     datagram: bytes
-    """The INITIATION as first built, without a cookie MAC (mac2). It is kept so that it can be resent with a
-    cookie.
+    """The INITIATION as first built, without a cookie MAC (mac2).
+
+    It is kept so that it can be resent with a cookie.
     """
     cookie_key: bytes
     """The key that decrypts a COOKIE datagram sent in reply to this attempt."""
     targets: frozenset[AnyAddress]
     uncookied: set[AnyAddress]
-    """The destination addresses that have not replied with a COOKIE yet. Only one COOKIE is accepted per
-    address.
+    """The destination addresses that have not replied with a COOKIE yet.
+
+    Only one COOKIE is accepted per address.
     """
 
 

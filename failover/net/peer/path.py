@@ -27,8 +27,9 @@ class Path:
         """When the path was last validated, by a PONG or a handshake reply from its address."""
         self.round_trip = RoundTripTime()
         self.received = self.sent = 0
-        """The bytes received and sent on this path. Until the path is validated, they limit how much more may be
-        sent.
+        """The bytes received and sent on this path.
+
+        Until the path is validated, they limit how much more may be sent.
         """
 
     @property

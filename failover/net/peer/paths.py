@@ -148,9 +148,7 @@ class Paths:
         A PONG on the active path resets this to infinity.
         """
         self._searched_for = -INFINITE
-        """The start time of the last outage that triggered a search for paths, so that no outage triggers two
-        searches.
-        """
+        """The start time of the last outage that triggered a path search, so that each triggers only one."""
         self._previous: AnyAddress | None = None
         self._probe_rounds: list[float] = []
         self._probe_limit: TokenBucket | None = None
@@ -383,9 +381,7 @@ class Paths:
     # Choosing the active path.
 
     def _consider(self, path: Path, now: float) -> None:
-        """Make the validated `path` active if the currently active path is silent, unvalidated or clearly
-        worse.
-        """
+        """Switch to the validated `path` if the active path is silent, unvalidated or clearly worse."""
         active = self.known.get(self.active) if self.active is not None else None
         was_just_left = path.address == self._previous and now - self.active_since < SWITCH_BACK_DELAY_S
         if (

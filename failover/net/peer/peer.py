@@ -282,9 +282,7 @@ class Peer:
             self._on_frame(frame, source, now)
 
     def _drop_repeated_requests(self, found: list[frames.Frame]) -> list[frames.Frame]:
-        """Keep only a datagram's first PING and first RELAY frame, so that it cannot trigger a flood of
-        replies.
-        """
+        """Keep only the first PING and RELAY frame of a datagram, so that it cannot trigger a flood."""
         kept: list[frames.Frame] = []
         seen: set[type] = set()
         for frame in found:
@@ -443,9 +441,7 @@ class Peer:
         return True
 
     def _accept_claims(self, claims: InitiationPayload) -> None:
-        """Accept what the peer stated about itself in the handshake, now that it has proved that it has the
-        keys.
-        """
+        """Accept the peer's self-description from the handshake, once it has proved that it has the keys."""
         self.invites.add(claims.invite_id)
         self._record_run(claims.run, claims.attempt)
         self.name = claims.name
@@ -507,8 +503,9 @@ class Peer:
         self._reset_deadline()
 
     def set_role(self, role: PeerRole) -> None:
-        """Change the peer's role. This aborts handshakes and chunked transfers, but keeps the encrypted
-        channels.
+        """Change the peer's role.
+
+        This aborts handshakes and chunked transfers, but keeps the encrypted channels.
         """
         if role is not self.role:
             self.role, self.addresses.claimed = role, ()

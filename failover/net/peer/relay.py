@@ -53,9 +53,7 @@ class Relayer:
         self._on_relayed = on_relayed
         self._members: dict[bytes, Hop] = {}
         self._refused: dict[RelayedAddress, float] = {}
-        """The time until which each relayed route is avoided, after its relay reported that it cannot reach the
-        target.
-        """
+        """The time until which each route is avoided, because its relay could not reach the target."""
         self._buckets: dict[MemberId, TokenBucket] = {}
         self.passed_on = 0
         """The number of datagrams forwarded for other members."""

@@ -68,9 +68,7 @@ class HandshakeResponder:
         """
         self.invites: dict[bytes, bytes] = {}
         self._keys: list[tuple[Secrets, blake2s]] = []
-        """Each version of the cluster's secrets, with a BLAKE2s hash object that is keyed to verify a handshake's
-        mac1.
-        """
+        """Each version of the cluster's secrets, with a keyed BLAKE2s object that verifies handshake MACs."""
         self._seen: dict[bytes, None] = {}
         self._load = LoadDetector()
         self._limits = HandshakeLimits()
@@ -78,9 +76,7 @@ class HandshakeResponder:
         self.set_secrets()
 
     def set_secrets(self) -> None:
-        """Recompute the keys that verify the first MAC of a handshake (mac1), after the cluster's secrets
-        changed.
-        """
+        """Recompute the keys that verify handshake MACs, after the cluster's secrets have changed."""
         context = self._context
         self._keys = [
             (each, blake2s(key=handshake.mac1_key(context.member, each.entry_key), digest_size=16))

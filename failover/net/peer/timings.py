@@ -14,16 +14,12 @@ class NetTimings:
     handshake_retry_max_s: float = 5.0
     """The longest delay between handshake retries while there is something to send to the peer."""
     handshake_retry_idle_s: float = 30.0
-    """The longest delay between handshake retries once there has been nothing to send to the peer for
-    `wanted_s`.
-    """
+    """The longest delay between handshake retries after `wanted_s` with nothing to send to the peer."""
     wanted_s: float = 60.0
     probe_s: float = 1.0
     """A PING is sent if outgoing traffic gets no reply for this long."""
     silence_s: float = 2.0
-    """A new handshake starts if outgoing traffic gets no reply for this long, because the peer may have
-    restarted.
-    """
+    """A new handshake starts if the peer does not reply for this long, because it may have restarted."""
     keepalive_s: float = 15.0
     """The interval between keepalive PINGs. A NAT may drop a mapping after 30 s without traffic."""
     rekey_s: float = 120.0
@@ -36,9 +32,7 @@ class NetTimings:
     channel_age_max_s: float = 180.0
     """The age at which a channel expires for both sending and receiving."""
     provisional_s: float = 10.0
-    """How long the responder of a handshake keeps the new channel while waiting for the initiator to confirm
-    it.
-    """
+    """How long a handshake's responder waits for the initiator to confirm the new channel."""
     guest_idle_s: float = 15.0
     """A joiner is dropped if it sends no join request for this long, even if it sends other datagrams."""
     prefer_apart_s: float = 5.0

@@ -13,8 +13,9 @@ from failover.net.datagram import HEADER_SIZE, TAG_SIZE
 
 SEALED_EXTRA_SIZE = HEADER_SIZE + TAG_SIZE
 LOSS_SAMPLE_MIN = 32
-"""The fewest datagrams from which a loss rate is computed. With fewer, one late datagram would look like heavy
-loss.
+"""The fewest datagrams from which a loss rate is computed.
+
+With fewer, one late datagram would look like heavy loss.
 """
 
 

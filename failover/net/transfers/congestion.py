@@ -66,8 +66,9 @@ PACE_GAIN_STARTUP = 1.5
 PACE_UNMEASURED_S = 0.001
 BURST_MIN, BURST_MAX = 8, 64
 BURST_S = 0.002
-"""The pacer may send this many seconds' worth of chunks at once, clamped to between `BURST_MIN` and
-`BURST_MAX`.
+"""The pacer may send this many seconds' worth of chunks in one burst.
+
+The number of chunks is clamped to the range from `BURST_MIN` to `BURST_MAX`.
 """
 
 
@@ -132,8 +133,9 @@ class CongestionController:
 
     def __init__(self) -> None:
         self.round_trip = RoundTripTime()
-        """The round-trip time from a chunk to its ACK, including queuing and ACK delay. It sets the retransmission
-        timeout.
+        """The round-trip time from a chunk to its ACK, including queuing and ACK delay.
+
+        It sets the retransmission timeout.
         """
         self.window = float(WINDOW_INITIAL)
         """The congestion window: how many snapshot chunks may be in flight."""
@@ -146,17 +148,16 @@ class CongestionController:
         self._queued_samples = 0
         self._acked = self._lost = 0
         self._is_full = False
-        """Whether at least half of the congestion window was used in this round trip. An underused window must not
-        grow.
+        """Whether at least half of the congestion window was used in this round trip.
+
+        An underused window must not grow.
         """
         self._credit = float(BURST_MIN)
         self._credit_at = -math.inf
 
     @property
     def base_s(self) -> float:
-        """The round-trip time without queuing, estimated as the lowest recent sample, or infinity if there is
-        none.
-        """
+        """The round-trip time without queuing: the lowest recent sample, or infinity if there is none."""
         return min(self._base_before_s, self._base_now_s)
 
     def in_flight_limit(self, now: float, *, is_snapshot: bool) -> float:
@@ -215,9 +216,7 @@ class CongestionController:
         self._drain_until = now + DRAIN_ROUND_TRIPS * (self.round_trip.smoothed_s or 0.0)
 
     def _slow_start(self, count: int, round_trip_s: float, now: float) -> None:
-        """Grow the window by half per round trip until queuing delay appears, then shrink it to drain the
-        queue.
-        """
+        """Grow the window by half per round trip until queuing delay appears, then drain the queue."""
         if self._is_full:
             self.window = min(self.window + count / 2, WINDOW_MAX)
         has_queue = round_trip_s > self.base_s * 9 / 8 + QUEUE_IGNORED_S
@@ -276,7 +275,8 @@ class CongestionController:
         self._credit -= count
 
     def next_at(self, now: float) -> float:
-        """Return when the pacer will allow another chunk. To avoid very short timers, this is at least 1 ms
-        away.
+        """Return when the pacer will allow another chunk.
+
+        To avoid very short timers, this is at least 1 ms away.
         """
         return now + max(self._interval_s() * (1 - self._credit), BURST_S / 2)

@@ -146,9 +146,7 @@ class UnfinishedSnapshots:
     def __init__(self) -> None:
         self._kept: InterruptedSnapshot | None = None
         self.arriving: dict[IncomingSnapshot, Callable[[], None]] = {}
-        """The snapshots being received, each with a callback that ends its transfer but keeps the chunks received
-        so far.
-        """
+        """The snapshots being received, each with a callback that ends its transfer but keeps its chunks."""
 
     def put(self, kept: InterruptedSnapshot) -> None:
         """Keep a partly received snapshot for resuming. Only one is kept, so any earlier one is discarded."""

@@ -59,8 +59,9 @@ class SnapshotSink(Protocol):
 
     @property
     def is_busy(self) -> bool:
-        """Whether too many writes are pending. While this is true, the receiver drops chunks rather than call
-        `write`.
+        """Whether too many writes are pending.
+
+        While this is true, the receiver drops chunks rather than call `write`.
         """
 
     def write(self, offset: int, data: bytes) -> None:

@@ -21,8 +21,10 @@ from failover.net.transfers.protocol import (
 )
 
 TAIL_LOSS_PROBES = 2
-"""How many chunks are retransmitted on a timeout, as tail loss probes (RFC 8985). The originals may only be
-delayed. If they were lost, the ACKs for the probes reveal which other chunks are missing.
+"""How many chunks are retransmitted on a timeout, as tail loss probes (RFC 8985).
+
+The originals may only be delayed. If they were lost, the ACKs for the probes reveal which other chunks are
+missing.
 """
 TIMEOUTS_UNTIL_ALL_LOST = 3
 """After this many retransmission timeouts in a row, all chunks in flight are considered lost.
@@ -76,9 +78,7 @@ class Outgoing:
         self.below = 0
         self.next_new = 0
         self.in_flight: dict[int, tuple[float, bool]] = {}
-        """Maps the number of each chunk in flight to (send time, whether it was retransmitted), in the order of
-        sending.
-        """
+        """The (send time, is a retransmission) pair of each chunk in flight, by number, in sending order."""
         self.newest_acked_sent_at = -INFINITE
         """The send time of the most recently sent chunk that has been acknowledged, for loss detection."""
         self.lost: deque[int] = deque()
