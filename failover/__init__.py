@@ -110,7 +110,11 @@ if _typing.TYPE_CHECKING:
 else:
 
     def __getattr__(name: str) -> object:
-        """Lazily import rarely used names. Plain import statements let tools such as PyInstaller find them."""
+        """Import a rarely used public name on first access, to keep `import failover` fast.
+
+        This uses plain import statements instead of `importlib`, so that packaging tools such as PyInstaller can
+        find the modules.
+        """
         if name in ("MemberThread", "start_member"):
             import failover.member_thread as module  # noqa: PLC0415
         elif name == "ListedGame":

@@ -83,25 +83,26 @@ class Refused(FailoverError):
 
 
 class LossNotAccepted(FailoverError):
-    """`Member.continue_alone` would lose commands that are known to be committed, so it did nothing.
+    """`Member.continue_alone` did nothing, because it would lose commands that are known to be committed.
 
-    Ask the players, then call it again with `accept_loss=True` if they agree.
+    Ask the players whether they accept the loss. If they do, call it again with `accept_loss=True`.
     """
 
 
 class Superseded(FailoverError):
-    """The cluster continued as another generation, and this member has abandoned its own.
+    """This member has abandoned its branch of the cluster's history (its generation) for another branch.
 
-    Open the storage file again to rejoin the new generation. Log entries that only this member had are saved in a
-    file next to it.
+    Open the storage file again to join the other generation. Log entries that only this member had are saved in a
+    separate file next to the storage file.
     """
 
 
 class FoundedElsewhere(FailoverError):
-    """The other computers of this member's `Group` created a different cluster.
+    """The other computers in this member's bootstrap `Group` created a different cluster without it.
 
-    A majority of the group does not know this member's cluster, so it never had a host and never will. No command
-    was ever committed in it. Start again with a new storage file to join the group's cluster.
+    A majority of the group does not know the cluster that this member belongs to, so that cluster has never had a
+    host or committed a command, and it never will. Start again with a new storage file to join the group's
+    cluster.
     """
 
 
@@ -148,14 +149,14 @@ class StorageCorrupt(FailoverError):
 class StorageCopied(FailoverError):
     """The storage file is a copy or an old backup, so it may lack votes and entries that the member acknowledged.
 
-    This is raised when the file is opened, or reported in the `Stopped` event if another member detects it later.
-    After detection, the member sends and commits nothing. Move the file away, and join again with a new file and a
-    ticket.
+    This is raised when the file is opened. If another member detects the copy later, the error is reported in the
+    `Stopped` event instead. Once the copy has been detected, this member sends no messages and commits no
+    commands. Move the file away, and join again with a new file and a ticket.
     """
 
 
 class StorageMissing(FailoverError):
-    """The storage is empty, and neither a `ticket` nor `create=True` was given."""
+    """There is no cluster to resume: the storage is empty, and neither `ticket` nor `create=True` was given."""
 
 
 class StorageFailed(FailoverError):
@@ -180,7 +181,8 @@ class MachineFailed(FailoverError):
         self._arguments: tuple[object, ...] = (method, index, message)
 
     def __reduce__(self) -> tuple[object, ...]:
-        # By default, unpickling would call the constructor with the formatted message alone.
+        # By default, unpickling would pass only the formatted message to the constructor, which needs the original
+        # arguments.
         return type(self), self._arguments, self.__dict__
 
 
@@ -193,10 +195,17 @@ class ApplyFailed(MachineFailed):
 
 
 class MalformedBytes(FailoverError):
-    """Bytes from the network or the disk violate their format. The `..._untrusted` parsers raise this."""
+    """Data from the network or the disk is not in the expected format.
+
+    The parsing functions whose names end in `_untrusted` raise this.
+    """
 
 
 def require(holds: object, why: object = "") -> None:
-    """Like `assert`, but also checked under `python -O`, which many packaged games use. For external input."""
+    """Raise AssertionError with the message `why` unless `holds` is true.
+
+    Use this instead of `assert` to validate external input. Many packaged games run under `python -O`, which skips
+    `assert` statements.
+    """
     if not holds:
         raise AssertionError(why)

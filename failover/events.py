@@ -14,9 +14,10 @@ from failover.ids import Epoch, Generation, LogIndex, MemberId
 
 
 class _Event:
-    """Implements equality, hash and repr once, so that `dataclass` need not compile them for every event.
+    """Base class that gives all events the same equality, hash and repr methods.
 
-    The repr abbreviates keys to their first digits, as `failover inspect` and the log do.
+    Sharing the methods saves `dataclass` from compiling them for every event class. The repr shortens ids to their
+    first hex digits, as `failover inspect` and log messages do.
     """
 
     __slots__ = ()
@@ -45,17 +46,17 @@ class BecomeHost(_Event):
     """This member has become the host. It has applied every command that earlier hosts committed."""
 
     epoch: Epoch
-    """Identifies this period as host. Its term is higher than that of any earlier host."""
+    """Identifies the period as host that has just begun. Its Raft term is higher than any earlier host's."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class StopHost(_Event):
-    """This member is no longer the host. Methods of this epoch's `Host` object have no further effect."""
+    """This member is no longer the host. The `Host` object that its server function received no longer works."""
 
     epoch: Epoch
-    """The period as host that has ended."""
+    """Identifies the period as host that has just ended."""
     reason: str
-    """Why it ended: `lease lost`, `higher term`, `handed over` or `closed`."""
+    """Why this member stopped being the host: `lease lost`, `higher term`, `handed over` or `closed`."""
     error: BaseException | None = None
     """The exception that the server function raised, if that is why this member stopped hosting."""
 
@@ -67,24 +68,29 @@ class HostChanged(_Event):
     host: MemberId
     """The id of the new host."""
     epoch: Epoch
-    """The new host's epoch."""
+    """Identifies the new host's period as host."""
     silence_ms: float
-    """Failure detection time in milliseconds, from the old host's last heartbeat to the first sign of an election.
+    """How long it took to detect that the old host had failed, in milliseconds.
 
-    It is 0 for the first host. After a crash or a handover, the normal heartbeat interval is not counted.
+    It is measured from the old host's last heartbeat to the first sign of an election, and is 0 for the first
+    host. After a crash or a handover, the normal interval between heartbeats is not counted.
     """
     election_ms: float
-    """Milliseconds from the first sign of the election to the new host's first log entry."""
+    """How long the election took, in milliseconds, from its first sign to the new host's first log entry."""
     reason: str
-    """Why the host changed: `founded` (the first host that this member has seen since it was opened), `handed
-    over`, or `silent` (the old host crashed or stopped responding).
+    """Why the host changed.
+
+    The value is `founded` (this is the first host that this member has seen since it was opened), `handed over`,
+    or `silent` (the old host crashed or stopped responding).
     """
     name: str = ""
     """The new host's display name; empty if this member does not know it."""
     cause: str = field(default="", compare=False)
-    """Like `reason`, but distinguishes a crash from a timeout: `founded`, `handed over` (the host quit, went to
-    sleep or stepped down), `crashed` (its watchdog reported that its process died) or `silent` (it stopped
-    responding).
+    """Why the host changed. Unlike `reason`, this distinguishes a crash from a timeout.
+
+    The value is `founded` (this is the first host that this member has seen), `handed over` (the old host quit,
+    its computer went to sleep, or it stepped down), `crashed` (the old host's watchdog process reported that the
+    host had died) or `silent` (the old host stopped responding).
     """
 
 
@@ -92,8 +98,9 @@ class HostChanged(_Event):
 class QuorumLost(_Event):
     """Too few voters are reachable to form a quorum. No command is committed until `QuorumRegained`.
 
-    A member also gets this event if four or more members left the cluster while it was offline. The others then
-    ignore it until its storage file is reopened with a new ticket.
+    A member also gets this event if four or more members left the cluster while it was offline, because its copy
+    of the cluster's shared secrets is then too old. The other members ignore it until it is reopened with a new
+    ticket.
     """
 
     reachable: int
@@ -101,8 +108,9 @@ class QuorumLost(_Event):
     voters: int
     """The total number of voters."""
     missing: tuple[str, ...] = ()
-    """The names of the voters that did not respond. This includes the member that shut down last, which may hold
-    the only copy of the latest committed entries.
+    """The names of the voters that did not respond.
+
+    This includes the member that shut down last, which may hold the only copy of the latest committed entries.
     """
 
 
@@ -113,48 +121,54 @@ class QuorumRegained(_Event):
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class GenerationBegan(_Event):
-    """This member has started a new generation with `Member.continue_alone`, forking the cluster's history."""
+    """This member has forked the cluster's history with `Member.continue_alone`, starting a new generation."""
 
     generation: Generation
-    """The id of the new generation."""
+    """The id of the new generation (branch of the cluster's history)."""
     parent: Generation
-    """The generation from which the new one was forked."""
+    """The id of the generation (branch of the cluster's history) from which the new one was forked."""
     index: LogIndex
-    """The last log index that the two generations share."""
+    """The index of the last log entry that the old and the new branch of the history have in common."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class GenerationMet(_Event):
     """This member has found another member that is in a different generation (a fork of the cluster's history).
 
-    Generations are never merged, so one must be abandoned. A member without a host abandons its own automatically,
-    unless `Settings.rejoins` is off; a `Stopped` event with `Superseded` follows. If both generations have a host,
-    the players must choose one and call `Member.rejoin` on the other side.
+    Generations are never merged, so one of the two must be abandoned. A member that has no host abandons its own
+    generation automatically, unless `Settings.rejoins` is off; it then gets a `Stopped` event with the error
+    `Superseded`. If both generations have a host, the players must choose which one to keep, and the members of
+    the other generation must call `Member.rejoin`.
     """
 
     member: MemberId
-    """The id of the member that is in the other generation."""
+    """The id of the member that was found in the other generation (branch of the cluster's history)."""
     generation: Generation
-    """The generation that the other member belongs to."""
+    """The id of the generation (branch of the cluster's history) that the other member belongs to."""
     index: LogIndex
-    """The last log index that the two generations share."""
+    """The index of the last log entry that the two branches of the history have in common."""
     has_host: bool
-    """Whether the other generation has a host."""
+    """Whether the other member's generation (branch of the cluster's history) currently has a host."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class Rejoined(_Event):
-    """This member has abandoned its generation for another. It is the first event after reopening the storage."""
+    """This member has abandoned its generation (branch of the cluster's history) and joined another one.
+
+    This is the first event after the member's storage is reopened.
+    """
 
     left: Generation
-    """The generation that this member abandoned."""
+    """The id of the generation (branch of the cluster's history) that this member abandoned."""
     generation: Generation
-    """The generation that this member belongs to from here on."""
+    """The id of the generation (branch of the cluster's history) that this member now belongs to."""
     kept_entries: int
-    """The number of log entries that only this member had and that the new generation lacks."""
+    """The number of log entries that only this member had, and that are missing from the history it has joined."""
     kept_in: str
-    """The path of the file, next to the storage file, in which those entries were saved. Empty if there were none
-    or the storage is not a file.
+    """The path of the file in which the log entries that only this member had were saved.
+
+    The file is next to the storage file. The path is empty if there were no such entries or the storage is not a
+    file.
     """
 
 
@@ -163,7 +177,7 @@ class JoinRequested(_Event):
     """A joiner with a valid ticket is waiting for approval: call `Member.admit` or `Member.refuse`.
 
     Only the host gets this event, and only if `Settings.confirm_identity` is on. If the host changes before the
-    decision, the new host gets the event again.
+    application decides, the new host gets the same event.
     """
 
     member: MemberId
@@ -171,8 +185,9 @@ class JoinRequested(_Event):
     name: str
     """The display name that the joiner chose. It is not verified and proves nothing."""
     fingerprint: str
-    """The fingerprint of the joiner's public key, such as 3MDA-K7QF-22XY-QZ5A. Unlike the name, it identifies the
-    joiner. See `failover.fingerprint`.
+    """The fingerprint of the joiner's public key, such as 3MDA-K7QF-22XY-QZ5A.
+
+    Unlike the display name, the fingerprint reliably identifies the joiner. See `failover.fingerprint`.
     """
     is_witness: bool = False
     """Whether the joiner is a witness, which votes and stores the log but never hosts."""
@@ -187,21 +202,25 @@ class MemberJoined(_Event):
     name: str
     """The display name that the new member chose."""
     is_witness: bool = False
-    """Whether the new member is a witness (`failover.open_witness`), which stores the log and votes when needed
-    but never hosts.
+    """Whether the new member is a witness (see `failover.open_witness`).
+
+    A witness stores the log and votes when needed, but never becomes the host.
     """
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class MemberLeft(_Event):
-    """A member has left the cluster permanently or was removed: the log entry that says so is committed."""
+    """A member has permanently left the cluster or was removed, and that change is committed."""
 
     member: MemberId
     """The former member's id."""
     name: str
     """The former member's display name; empty if this member no longer knows it."""
     was_removed: bool = field(default=False, compare=False)
-    """Whether another member removed it. A removal invalidates all existing tickets and short codes."""
+    """True if the member was removed by another member, rather than leaving voluntarily.
+
+    A removal invalidates all existing tickets and short codes.
+    """
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
@@ -209,21 +228,25 @@ class VersionRaised(_Event):
     """The cluster has upgraded to a newer version of the game rules, which all members support."""
 
     version: int
-    """The rules version in effect from here on (`Context.version`)."""
+    """The version of the game rules that is now in effect. `apply` receives it as `Context.version`."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class StateDiverged(_Event):
     """Two members applied the same log entries but have different states: the state machine is not deterministic.
 
-    A member whose digest differs from the host's gets this event, and the host gets one for each such member. The
-    library takes no other action; see docs/how-to/ask-once.md for your options.
+    Members compare hashes (digests) of their states. A member whose digest differs from the host's gets this
+    event, and the host gets one event for each such member. The library takes no other action; see
+    docs/how-to/ask-once.md for your options.
     """
 
     index: LogIndex
-    """The log index at which the digests were compared. The cause may be any entry since the last comparison."""
+    """The log index at which the state digests differed.
+
+    Any entry since the previous comparison may have caused the difference.
+    """
     member: MemberId
-    """The member whose digest differs from this member's."""
+    """The member whose state digest differs from this member's digest."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)

@@ -19,8 +19,10 @@ ClusterId = NewType("ClusterId", bytes)
 """Identifies a cluster: 16 random bytes, generated when the cluster is created."""
 
 Generation = NewType("Generation", bytes)
-"""Identifies one branch of a cluster's history: 16 random bytes, generated when the cluster is created and by each
-`continue_alone()`.
+"""Identifies one branch of a cluster's history.
+
+The id is 16 random bytes. One is generated when the cluster is created, and another each time `continue_alone()`
+forks the history.
 """
 
 Term = NewType("Term", int)
@@ -38,33 +40,37 @@ GENERATION_SIZE = 16
 SECRET_KEY_SIZE = 32
 
 NO_GENERATION = Generation(bytes(GENERATION_SIZE))
-"""The placeholder generation of a member that has not joined yet."""
+"""The placeholder for the generation id of a member that has not joined a cluster yet."""
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(dataclasses.field,))
 def immutable(cls: type[_T]) -> type[_T]:
-    """Make a hashable dataclass that only the type checker treats as frozen.
+    """Turn a class into a hashable dataclass whose immutability is enforced only by the type checker.
 
     Use this for internal values. A real frozen dataclass sets each field through `object.__setattr__`, which makes
-    it about four times slower to create, and it compiles six methods at import time.
+    instances about four times slower to create, and it compiles six methods at import time.
     """
     return cast(type[_T], _define(cls, is_hashable=True))
 
 
 @dataclass_transform(field_specifiers=(dataclasses.field,))
 def mutable(cls: type[_T]) -> type[_T]:
-    """Make the equivalent of `dataclass(slots=True)` for internal use, at a fraction of its import time."""
+    """Turn an internal class into a slotted dataclass, like `dataclass(slots=True)` but faster at import."""
     return cast(type[_T], _define(cls, is_hashable=False))
 
 
 def _define(cls: Any, *, is_hashable: bool) -> Any:
-    """Make a slotted dataclass whose methods come from shared code, because `dataclass` compiles each one."""
-    # Otherwise `dataclass` derives one from the signature, which is slow.
+    """Turn a class into a slotted dataclass with shared implementations of its special methods.
+
+    By itself, `dataclass` would compile each method separately for every class, which slows down imports.
+    """
+    # Make sure that the class has a docstring. Otherwise, `dataclass` generates one from the signature, which is
+    # slow.
     cls.__doc__ = cls.__doc__ or cls.__name__
     is_plain = (
         cls.__bases__ == (object,)
         and not {"__init__", "__post_init__"} & vars(cls).keys()
-        and "_" not in cls.__annotations__  # the marker for keyword-only fields
+        and "_" not in cls.__annotations__  # a field named `_` is the `KW_ONLY` marker
         and not any(isinstance(value, dataclasses.Field) for value in vars(cls).values())
     )
     cls = dataclasses.dataclass(slots=True, init=not is_plain, eq=False, repr=False)(cls)
@@ -84,7 +90,10 @@ def _define(cls: Any, *, is_hashable: bool) -> Any:
 
 
 def _plain_init(cls: type) -> FunctionType:
-    """Return an `__init__` that only assigns its arguments, by renaming the variables of a compiled template."""
+    """Return an `__init__` method that assigns each argument to the field of the same name.
+
+    To avoid compiling code for every class, this copies a precompiled template and renames its variables.
+    """
     fields = dataclasses.fields(cls)
     names = tuple(field.name for field in fields)
     defaults = tuple(field.default for field in fields if field.default is not dataclasses.MISSING)
@@ -113,7 +122,8 @@ class Epoch(NamedTuple):
     Within one generation, an epoch with a higher term is later.
     """
 
-    # Do not rename this class or its fields: their `repr` seeds `Context.random`.
+    # Do not rename this class or its fields. The names appear in its `repr`, which seeds `Context.random`, so
+    # renaming them would change the random numbers in stored games.
     generation: Generation
     """The generation (branch of the cluster's history) that the host belonged to."""
     term: Term
@@ -124,12 +134,12 @@ class Epoch(NamedTuple):
 
 
 def short(member: MemberId) -> str:
-    """Return the first 8 hex digits of a member id, for display only. Never compare members by it."""
+    """Return the first 8 hex digits of a member id, for display. They are not unique, so never compare them."""
     return member.hex()[:8]
 
 
 def fingerprint(member: MemberId) -> str:
-    """Return a member id as 16 letters and digits, short enough for two players to compare by voice.
+    """Return a 16-character fingerprint of a member id, short enough for players to read aloud and compare.
 
     The fingerprint is an 80-bit hash of the public key, so generating another key with the same fingerprint is
     infeasible.

@@ -9,7 +9,10 @@ _open: set[int] = set()
 
 
 def close_on_fork(descriptor: int) -> None:
-    """Close `descriptor` in every forked child. Children started by `subprocess` do not inherit it anyway."""
+    """Register `descriptor` to be closed in every child process that this process forks.
+
+    Children started with `subprocess` do not inherit the descriptor in the first place.
+    """
     _open.add(descriptor)
 
 

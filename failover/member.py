@@ -60,8 +60,9 @@ log = logging.getLogger("failover")
 
 @ki_protected
 class Member(Generic[View]):
-    """The local member of a cluster. Create it with `open_member`, and use it from the trio loop that opened
-    it.
+    """The local member of a cluster.
+
+    Create it with `open_member`, and use it only from the trio event loop that opened it.
     """
 
     def __init__(self, node: Node, address: Address) -> None:
@@ -86,18 +87,18 @@ class Member(Generic[View]):
 
     @property
     def is_host(self) -> bool:
-        """Whether this member is the host right now. Each access checks the lease against the clock."""
+        """Whether this member is the host right now. Each access checks that the host's lease has not expired."""
         session = self._parts.server.session
         return session is not None and session.is_running()
 
     @property
     def epoch(self) -> Epoch | None:
-        """The epoch in which this member is hosting, or None if it is not the host."""
+        """The epoch that identifies this member's current period as host, or None if it is not the host."""
         session = self._parts.server.session
         return session.epoch if session is not None and session.is_running() else None
 
     def status(self) -> Status:
-        """Return an immutable report on this member and on what it knows about the other members."""
+        """Return an immutable report on this member's status and on what it knows about the other members."""
         from failover.node.status import status_of  # noqa: PLC0415  # loaded right after opening
 
         return status_of(self._parts, self.epoch)
@@ -113,17 +114,18 @@ class Member(Generic[View]):
     ) -> bytes:
         """Send a request to the host and return the reply. The request survives host migration.
 
-        At most 64 requests per member are in flight; further calls wait. A cancelled request may or may not be
-        applied, but never more than once.
+        At most 64 requests per member are in flight; further calls wait. A canceled request may or may not be
+        applied, but it is never applied more than once.
 
         Args:
-            body: 1 to 65,536 bytes. The server function receives them; without one, they go straight to `apply`.
+            body: The request, 1 to 65,536 bytes. The host's server function receives it. If there is no server
+                function, it goes straight to `StateMachine.apply`.
             timeout: How long to wait, in seconds. Defaults to `Settings.request_timeout_s`.
             key: An idempotency key of 1 to 64 bytes, usually from `new_key`. A request that repeats a key gets the
                 original reply and is not applied again, even after a restart from the same storage. Each new key
                 must compare greater, as bytes, than this member's earlier keys. The cluster remembers each
-                member's 256 greatest keys, within 4 MiB of replies for all members together. A request whose key
-                is not greater than every forgotten key is never applied.
+                member's 256 greatest keys, but forgets keys sooner if the stored replies of all members exceed 4
+                MiB. A request is never applied if its key is less than or equal to a key that has been forgotten.
 
         Returns:
             The reply from `StateMachine.apply`. The request was applied exactly once.
@@ -162,12 +164,12 @@ class Member(Generic[View]):
     def send_unreliable(self, body: bytes, to: MemberId | Literal["host", "all"] = "host") -> None:
         """Send a best-effort message that bypasses the log, such as a position update every frame. Never blocks.
 
-        The message may be lost, duplicated or reordered. It carries the sender's current epoch and is delivered
-        only to members in the same epoch, so a message from before a host migration never arrives after one from
-        after it.
+        The message may be lost, duplicated or reordered. It is delivered only to members that are in the same
+        epoch as the sender, that is, that have seen the same host election. A message sent before a host migration
+        therefore never arrives after a message sent after that migration.
 
         The message is dropped if there is no host, if there is no connection to the recipient yet, or if it would
-        exceed `Settings.unreliable_peer_bytes_per_s`. Drops are counted in `status().dropped`, under reasons that
+        exceed `Settings.unreliable_peer_bytes_per_s`. Drops are counted in `status().dropped`, under keys that
         start with "lane:".
 
         Args:
@@ -185,16 +187,18 @@ class Member(Generic[View]):
     def poll_unreliable(self) -> list[Unreliable]:
         """Return the unreliable messages received since the last call, oldest first. Thread-safe; never blocks.
 
-        Only the newest 1,024 messages are kept, and messages from an earlier epoch are discarded. Messages
-        addressed to "host" go to `Host.poll_unreliable` instead. Unreliable messages do not trigger `wake`.
+        Only the newest 1,024 messages are kept, and messages from before the latest host migration are discarded.
+        Messages addressed to "host" go to `Host.poll_unreliable` instead. Unreliable messages do not trigger the
+        `wake` callback of `open_member`.
         """
         return self._parts.unreliable.for_member.take()
 
     def unreliable(self) -> AsyncIterator[Unreliable]:
         """Return an async iterator over received unreliable messages. It ends when the member stops.
 
-        This is the waiting counterpart of `poll_unreliable`. Each message goes to one reader. Cancellation loses
-        no message, and you can leave the `async for` loop and resume it later.
+        Unlike `poll_unreliable`, the iterator waits for messages. If several tasks read, each message goes to only
+        one of them. Cancellation never loses a message, and you can leave the `async for` loop and resume it
+        later.
         """
         return self._parts.unreliable.member_reader()
 
@@ -224,12 +228,11 @@ class Member(Generic[View]):
         return await self._parts.invites.open(uses, expires_s)
 
     async def short_code(self, *, uses: int = 1, valid_s: float = CODE_S, listed: str = "") -> str:
-        """Open and return a short code, such as K7QF-3MDA, that players on the same LAN can type instead of a
-        ticket.
+        """Open and return a short code, such as K7QF-3MDA, that replaces a ticket for players on the same LAN.
 
         A member has at most one open code, so this replaces the previous one. While the code is open, this member
-        responds to unauthenticated queries on the LAN. They reveal that a code is open, and allow one guess every
-        five seconds.
+        responds to unauthenticated queries on the LAN. Its responses reveal that a code is open, and they let
+        other computers make one guess at the code every five seconds.
 
         Args:
             uses: How many members may join with the code, from 1 to 64.
@@ -284,7 +287,7 @@ class Member(Generic[View]):
 
     @property
     def fingerprint(self) -> str:
-        """A hash of this member's public key as 16 letters and digits, for players to compare by voice."""
+        """A 16-character hash of this member's public key, which players can read aloud to verify its identity."""
         return fingerprint(self.id)
 
     @property
@@ -293,7 +296,7 @@ class Member(Generic[View]):
         return self._parts.approval.waiting
 
     def admit(self, member: MemberId) -> None:
-        """Approve a joiner that `JoinRequested` announced. A `MemberJoined` event follows.
+        """Approve a joiner that was reported by a `JoinRequested` event. A `MemberJoined` event follows.
 
         This does nothing if the joiner is no longer waiting.
 
@@ -303,9 +306,10 @@ class Member(Generic[View]):
         self._decide(member, is_yes=True)
 
     def refuse(self, member: MemberId, reason: str = "") -> None:
-        """Reject a joiner that `JoinRequested` announced. It may try again after 30 seconds.
+        """Reject a joiner that was reported by a `JoinRequested` event.
 
-        The joiner gets `NotAdmitted` with `reason`, truncated to 160 characters.
+        The joiner gets a `NotAdmitted` error that contains `reason`, truncated to 160 characters. It may try again
+        after 30 seconds.
 
         Raises:
             NotHost: This member is no longer the host. The new host gets its own `JoinRequested` event.
@@ -320,8 +324,8 @@ class Member(Generic[View]):
     async def hand_over(self, to: MemberId | None = None) -> None:
         """Ask the host to hand over its role (leadership transfer). A `HostChanged` event reports success.
 
-        The host waits up to a second for the target to catch up and for any membership change to finish. After
-        that, it abandons the transfer.
+        The host waits up to a second for the target member to catch up and for any membership change to finish. If
+        that takes longer, the host abandons the leadership transfer.
 
         Args:
             to: The member that should become the host. Defaults to the most up-to-date member.
@@ -339,7 +343,10 @@ class Member(Generic[View]):
             raise NotHost("cannot hand over: no other voter that can host is reachable")
 
     def loss(self) -> Loss:
-        """Return what `continue_alone` would lose right now, as far as this member knows. Changes nothing."""
+        """Report which commands would be lost if `continue_alone` were called now, as far as this member knows.
+
+        This call has no side effects.
+        """
         return self._parts.generations.loss()
 
     async def continue_alone(self, *, accept_loss: bool = False) -> Loss:
@@ -347,18 +354,19 @@ class Member(Generic[View]):
 
         Use this after `QuorumLost`, if the players agree that the missing members will not return, for example
         when one of two players has crashed permanently. This member keeps its whole log and starts a new
-        generation. It loses any commands that the others committed without it, and cannot always know about them.
-        If the others continue too, the game forks, and the two generations are never merged (see `GenerationMet`).
+        generation (a new branch of the cluster's history). Any commands that the other members committed without
+        this member are lost, and this member cannot always tell whether there are any. If the other members also
+        continue, the game forks, and the two generations are never merged (see `GenerationMet`).
 
-        Cancelling the call does not undo it.
+        Canceling the call does not undo it.
 
         Args:
             accept_loss: Continue even if committed commands are known to be lost. Show the players the result of
                 `loss()` first.
 
         Returns:
-            What was lost. This member is the host by then, unless becoming host takes longer than
-            `Settings.request_timeout_s`.
+            A report of what was lost. By the time the call returns, this member is the host, unless becoming the
+            host takes longer than `Settings.request_timeout_s`.
 
         Raises:
             Refused: There is a host, or a quorum may be reachable. The call had no effect.
@@ -373,26 +381,28 @@ class Member(Generic[View]):
         return loss
 
     def rejoin(self, generation: Generation) -> None:
-        """Abandon this member's generation for one that `GenerationMet` reported. This cannot be undone.
+        """Abandon this member's branch of the cluster's history, and join the branch `generation` instead.
 
-        The member stops with `Superseded`. When you reopen its storage file, it joins the other generation under
-        the same id. Log entries that only this member had are saved in a file next to the storage file; `Rejoined`
-        gives the path.
+        `generation` comes from a `GenerationMet` event. The call cannot be undone. The member stops with
+        `Superseded`, and when you reopen its storage file, it joins the other generation under the same id. Log
+        entries that only this member had are saved in a file next to the storage file; the `Rejoined` event gives
+        the path.
 
         Raises:
             UsageError: This member has not seen any member of that generation.
-            Refused: A quorum of that generation continued without this member, which cannot return with a
-                different history.
+            Refused: A quorum of that generation continued without this member, so this member cannot return to it
+                with a different history.
             Closed: This member is closed.
         """
         self._parts.lifecycle.check_open()
         self._parts.generations.rejoin(generation)
 
     async def remove(self, member: MemberId) -> None:
-        """Permanently remove another member from the cluster. The cluster accepts nothing from it afterwards.
+        """Permanently remove another member from the cluster, which then ignores all messages from that member.
 
         Removal closes all open invites and rotates the cluster's shared secrets, because the removed member knows
-        them. If that member is unreachable, it is notified of its removal if it reconnects within ten minutes.
+        them. If the removed member is unreachable, it learns of its removal only if it reconnects within ten
+        minutes.
 
         Raises:
             Refused: `member` is not in the cluster, or is the only voter.
@@ -404,10 +414,11 @@ class Member(Generic[View]):
         await self._parts.requests.act(RemoveMember(member))
 
     async def leave(self) -> None:
-        """Permanently leave the cluster, handing over first if this member is the host.
+        """Permanently leave the cluster. If this member is the host, it first hands over the host role.
 
-        This returns once the other members no longer need this one, even if they were to crash immediately. If
-        they stop responding, it returns after `Settings.request_timeout_s`. The storage file can then be deleted.
+        This returns once the other members no longer need this member, not even to recover if they crash
+        immediately afterward. If they stop responding, it returns after `Settings.request_timeout_s`. The storage
+        file can then be deleted.
 
         Raises:
             Refused: This member is the only voter; close it instead.
@@ -436,7 +447,7 @@ async def open_member(
     wake: Callable[[], None] | None = None,
     fitness: Fitness | None = None,
     surroundings: Surroundings | None = None,
-    found: bool = False,  # the name of `create` in earlier releases
+    found: bool = False,  # the old name of `create`, kept for compatibility
 ) -> AsyncIterator[Member[View]]:
     """Open a member, as an async context manager.
 

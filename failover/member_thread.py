@@ -52,14 +52,18 @@ log = logging.getLogger("failover")
 _T = TypeVar("_T")
 
 SEND_QUEUE_MAX = 256
-"""The most unreliable messages that can be queued for the member's thread. On overflow, the oldest is dropped."""
+"""The maximum number of unreliable messages that can wait for the member's thread to send them.
+
+If the queue is full, the oldest message is dropped.
+"""
 
 CLOSE_TIMEOUT_S = 10.0
-"""How long `close` waits for the server function before it logs the delay. In an asyncio loop, it then gives
-up.
+"""How long `close` waits for the server function to exit before it logs a message, in seconds.
+
+If `close` was called from an asyncio event loop, it also stops waiting at that point.
 """
 CTRL_C_POLL_S = 0.1
-"""On Windows, how often to check for Ctrl+C while a member is opening."""
+"""On Windows, the interval in seconds between checks for Ctrl+C while waiting for a member to open."""
 
 
 class MemberThread(Generic[View]):
@@ -81,7 +85,7 @@ class MemberThread(Generic[View]):
         self._opened: Future[Member[View]] = Future()
         self._token: trio.lowlevel.TrioToken | None = None
         self._has_begun = threading.Event()
-        """Set once the thread has a trio token, or has failed without getting one."""
+        """Set once the member's thread has stored its trio token in `_token`, or has failed before doing so."""
         self._is_closed = False
         self._scope = trio.CancelScope()
         self._nursery: trio.Nursery | None = None
@@ -96,7 +100,8 @@ class MemberThread(Generic[View]):
         self._thread.start()
         try:
             _result_or_ctrl_c(self._opened)
-        except BaseException:  # including Ctrl+C, because the caller may have no reference to close
+        # Catch Ctrl+C too, because the caller may not have this object yet and could not close it.
+        except BaseException:
             self.close()
             raise
 
@@ -104,12 +109,13 @@ class MemberThread(Generic[View]):
         """Hand over the host role if this member has it, stop the member, and join its thread. Idempotent.
 
         This blocks for up to two seconds, plus the time that the server function takes to exit. In an asyncio
-        loop, use `async with` or `await asyncio.to_thread(member.close)`. A direct call blocks the loop, which
-        deadlocks a server function that needs the loop to exit, so such a call gives up after ten seconds.
+        event loop, use `async with` or `await asyncio.to_thread(member.close)`. Calling `close` directly blocks
+        the event loop, which causes a deadlock if the server function needs that loop in order to exit. Such a
+        call therefore gives up after ten seconds.
         """
         self._is_closed = True
         if self._thread.ident is None:
-            return  # not started; if it is started later, the thread sees the flag
+            return  # the thread has not started; if it starts later, it sees `_is_closed` and exits
         self._has_begun.wait()
         if self._token is not None:
             with suppress(trio.RunFinishedError):
@@ -194,7 +200,7 @@ class MemberThread(Generic[View]):
 
     @property
     def epoch(self) -> Epoch | None:
-        """The epoch in which this member is hosting, or None if it is not the host."""
+        """The epoch that identifies this member's current period as host, or None if it is not the host."""
         return self._member.epoch
 
     def poll(self) -> list[Event]:
@@ -206,8 +212,8 @@ class MemberThread(Generic[View]):
     def send_unreliable(self, body: bytes, to: MemberId | Literal["host", "all"] = "host") -> None:
         """Queue a best-effort message for the member's thread to send. Never blocks. See `Member.send_unreliable`.
 
-        The message is also dropped if the member is closed, or if 256 newer messages are queued before the thread
-        sends it. These drops are not counted.
+        In addition to the cases listed there, the message is dropped if the member is closed, or if 256 newer
+        messages are queued before the thread sends it. These drops are not counted in the member's status.
 
         Raises:
             UsageError: `body` has an invalid size, or `to` is not a valid recipient.
@@ -234,7 +240,7 @@ class MemberThread(Generic[View]):
     def request(self, body: bytes, timeout: float | None = None, *, key: bytes | None = None) -> CallResult[bytes]:
         """Send a request to the host and return a future for the reply. See `Member.request`.
 
-        Cancelling the future does not withdraw the request.
+        Canceling the future does not withdraw the request.
         """
         return self._call(lambda: self._member.request(body, timeout, key=key))
 
@@ -279,7 +285,7 @@ class MemberThread(Generic[View]):
 
     @property
     def fingerprint(self) -> str:
-        """A hash of this member's public key as 16 letters and digits, for players to compare by voice."""
+        """A 16-character hash of this member's public key, which players can read aloud to verify its identity."""
         return self._member.fingerprint
 
     def admit(self, member: MemberId) -> CallResult[None]:
@@ -303,7 +309,10 @@ class MemberThread(Generic[View]):
         return self._call(lambda: self._member.hand_over(to))
 
     def read_barrier(self) -> CallResult[None]:
-        """Return a future that completes once `state` includes all earlier commits. See `Member.read_barrier`."""
+        """Return a future that completes once `state` includes every command committed before this call.
+
+        See `Member.read_barrier`.
+        """
         return self._call(self._member.read_barrier)
 
     def remove(self, member: MemberId) -> CallResult[None]:
@@ -315,7 +324,7 @@ class MemberThread(Generic[View]):
         return self._call(self._member.leave)
 
     def loss(self) -> CallResult[Loss]:
-        """Return a future for what `continue_alone` would lose right now. See `Member.loss`."""
+        """Return a future for a report of which commands `continue_alone` would lose. See `Member.loss`."""
 
         async def look() -> Loss:
             return self._member.loss()
@@ -323,11 +332,13 @@ class MemberThread(Generic[View]):
         return self._call(look)
 
     def continue_alone(self, *, accept_loss: bool = False) -> CallResult[Loss]:
-        """Recover from quorum loss by making this member the only member. See `Member.continue_alone`."""
+        """Recover from quorum loss by making this member the cluster's only member. See
+        `Member.continue_alone`.
+        """
         return self._call(lambda: self._member.continue_alone(accept_loss=accept_loss))
 
     def rejoin(self, generation: Generation) -> CallResult[None]:
-        """Abandon this member's generation for another one. See `Member.rejoin`."""
+        """Abandon this member's branch of the cluster's history and join another branch. See `Member.rejoin`."""
 
         async def rejoin() -> None:
             self._member.rejoin(generation)
@@ -346,10 +357,11 @@ class MemberThread(Generic[View]):
         """Run `await function(member)` as a task in the member's thread, and return a future for its result.
 
         Closing the member cancels the task, and the future then raises `OutcomeUnknown`. If the future raises
-        `Closed`, the task never started. Cancelling the future has no effect once the task has started.
+        `Closed`, the task never started. Canceling the future has no effect once the task has started.
 
-        The function must not block, because the member handles no requests or commands meanwhile. With the
-        built-in UDP transport, a separate thread keeps heartbeats going for up to `Settings.serve_hang_s`.
+        The function must not block, because the member cannot handle requests or commands while it does. With the
+        built-in UDP transport, a separate thread keeps sending heartbeats during such a stall, for up to
+        `Settings.serve_hang_s`.
         """
         return self._call(lambda: function(self._member))
 
@@ -398,7 +410,7 @@ def _result_or_ctrl_c(future: Future[_T]) -> _T:
 
 
 def _unwrap_group(error: BaseException) -> BaseException:
-    """Return the exception inside nested single-exception groups, or `error` itself if there is none."""
+    """Unwrap any exception groups around `error` that contain just one exception, and return the result."""
     while isinstance(error, BaseExceptionGroup) and len(error.exceptions) == 1:
         error = error.exceptions[0]
     return error
@@ -421,7 +433,7 @@ def start_member(
     wake: Callable[[], None] | None = None,
     fitness: Fitness | None = None,
     surroundings: Surroundings | None = None,
-    found: bool = False,  # the name of `create` in earlier releases
+    found: bool = False,  # the old name of `create`, kept for compatibility
 ) -> MemberThread[View]:
     """Open a member in a background thread, and block until it is open.
 

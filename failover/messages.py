@@ -43,22 +43,27 @@ CORE_KINDS: dict[int, type] = {
     13: messages.ExitCommitment,
     14: messages.ReleaseNotice,
 }
-"""Raft messages use kinds 1 to 63, and higher layers use 64 and above. A kind number is never reused."""
+"""The kind numbers that identify the Raft messages on the wire.
+
+Raft messages use the numbers 1 to 63, and higher layers use 64 and above. A kind number is never reused.
+"""
 
 INTRODUCED_MAX = 70
-"""The most members that an `Introduction` may list, which bounds the traffic that one message can trigger.
+"""The maximum number of members in an `Introduction` (member list) message.
 
-It exceeds `MEMBERS_MAX` because the first release admitted up to 69 members, 64 of them learners.
+The limit bounds the traffic that one such message can trigger. It exceeds `MEMBERS_MAX` because the first release
+admitted up to 69 members, 64 of them learners.
 """
 LINEAGE_MAX = 5
-"""The most generations that a `Lineage` may list, so that it fits in one datagram."""
+"""The maximum number of generations (history branches) in a `Lineage` message, which must fit in a datagram."""
 
 
 @immutable
 class Ask:
-    """A client request to the host of `term`. A host in any other term drops it, so a late duplicate is harmless.
+    """A request that a member sends to the host of the Raft term `term`.
 
-    `session`, `number` and `answered_below` are used for deduplication; see `Caller`.
+    A host in any other term drops the request, so a delayed duplicate is harmless. The fields `session`, `number`
+    and `answered_below` are used for deduplication; see `Caller`.
     """
 
     term: Term
@@ -66,13 +71,15 @@ class Ask:
     number: int
     answered_below: int
     is_system: bool
-    """True if `body` is an encoded system action, False if it is an application request."""
+    """True if `body` encodes a request to the library, such as opening an invite; False for an application
+    request.
+    """
     body: Command
 
 
 @immutable
 class KeyedAsk:
-    """An application request with an idempotency key, which deduplicates it even across restarts of its sender."""
+    """An application request with an idempotency key, so that it is applied once even if its sender restarts."""
 
     term: Term
     session: int
@@ -83,21 +90,26 @@ class KeyedAsk:
 
 
 class Verdict(IntEnum):
-    """The outcome of a request, as reported in an `Answer`."""
+    """The outcome of a request, which the host reports in its `Answer` message."""
 
     APPLIED = 1
     REFUSED = 2
     UNKNOWN = 3
-    """The request is older than the deduplication window, so it may or may not have been applied."""
+    """The request is too old for the host to know whether it was applied (it is outside the deduplication
+    window).
+    """
     WAITING = 4
-    """The host has not decided yet. The request had no effect, and the sender should retry it as a new request."""
+    """The application on the host has not yet decided whether to admit the joiner.
+
+    The request had no effect, and the sender should retry it as a new request.
+    """
     MISUSED = 5
     """The idempotency key was already used for a request with a different body."""
 
 
 @immutable
 class Answer:
-    """The host's response to an `Ask` or `KeyedAsk`."""
+    """The message that the host sends in reply to an `Ask` or `KeyedAsk` request."""
 
     term: Term
     session: int
@@ -115,8 +127,10 @@ class AskReadIndex:
 
 @immutable
 class AnswerReadIndex:
-    """The response to `AskReadIndex`: the commit index when the request arrived, from a leader holding its
-    lease.
+    """The message that the leader sends in reply to `AskReadIndex`.
+
+    It carries the leader's commit index at the time when the request arrived. The leader replies only while it
+    holds its lease.
     """
 
     number: int
@@ -125,14 +139,17 @@ class AnswerReadIndex:
 
 @immutable
 class AskHandOver:
-    """Asks the host to transfer leadership to `target`, or to any member if it is None. There is no response."""
+    """Asks the host to transfer leadership to `target`, or to any member if `target` is None.
+
+    The host sends no reply to this message.
+    """
 
     target: MemberId | None
 
 
 @immutable
 class DigestReport:
-    """A member's state digest at a log index, sent to detect divergence."""
+    """A hash of the sender's state at a log index, sent so that members can detect that their states differ."""
 
     index: int
     digest: Key
@@ -147,14 +164,20 @@ class Farewell:
 
 @immutable
 class AskIntroduction:
-    """Asks for the current member list. Sent by a member that finds no leader, as it may not know the new host."""
+    """Asks another member for the current member list.
+
+    A member sends this when it cannot find a leader, because the new host may be a member that it does not know.
+    """
 
     applied_index: int
 
 
 @immutable
 class Introduction:
-    """The sender's member list, in response to `AskIntroduction`. A member that has a leader ignores it."""
+    """The sender's member list, sent in reply to `AskIntroduction`.
+
+    The recipient ignores the list if it knows of a leader.
+    """
 
     members: Annotated[tuple[MemberInfo, ...], MaxSize(INTRODUCED_MAX)]
 
@@ -176,22 +199,29 @@ class JoinAsWitness(JoinRequest):
 
 @immutable
 class JoinAccepted:
-    """Notifies a joiner that its admission is committed, and gives it what it needs to connect to the members."""
+    """Notifies a joiner that it has been admitted, and provides the data needed to connect to the members.
+
+    It is sent only after the admission has been committed.
+    """
 
     secrets: Annotated[tuple[Secrets, ...], MaxSize(SECRETS_MAX)]
-    """The cluster's secrets, newest first. Only the newest is sent; the copy in storage also keeps older ones."""
+    """The cluster's shared secrets, newest version first.
+
+    On the wire, this message carries only the newest version. The joiner also saves the message in its storage,
+    and that copy keeps older versions too.
+    """
     generation: Generation
     members: tuple[MemberInfo, ...]
-    """As many members as fit in one datagram. The joiner learns the rest from the log."""
+    """The cluster's members, or as many as fit in one datagram. The joiner learns of the rest from the log."""
     version: Version
     """The cluster's version of the game rules."""
     level: Level
-    """The cluster's library feature level."""
+    """The cluster's feature level, which determines the library features that its members may use."""
 
 
 @immutable
 class JoinPending:
-    """Notifies a joiner that it is waiting for the application's approval and should keep retrying."""
+    """Notifies a joiner that the host's application has not approved it yet, so it should keep retrying."""
 
 
 @immutable
@@ -203,12 +233,18 @@ class JoinRefused:
 
 @immutable
 class Lineage:
-    """The ancestry of the sender's generation. It is the only message that passes between generations."""
+    """Describes the sender's generation (branch of the cluster's history) and the ones it was forked from.
+
+    This is the only message that members of different generations exchange.
+    """
 
     line: Annotated[tuple[Ancestor, ...], MaxSize(LINEAGE_MAX)]
-    """The sender's generation with the current end of its log, followed by its ancestors, newest first."""
+    """The sender's generation (history branch), followed by the generations it was forked from, newest first.
+
+    The item for the sender's own generation gives the current end of the sender's log.
+    """
     has_host: bool
-    """Whether the sender's generation has a host."""
+    """Whether the sender's generation (branch of the cluster's history) currently has a host."""
 
 
 JOINER_KINDS: frozenset[type] = frozenset(

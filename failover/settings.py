@@ -19,7 +19,7 @@ _KINDS: dict[object, tuple[tuple[type, ...], str]] = {
     "str": ((str,), "a string"),
     "bool": ((bool,), "true or false"),
 }
-"""For each field type, the TOML value types that it accepts, and their description in error messages."""
+"""Maps each field type to the TOML value types that it accepts and to a description for error messages."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,34 +34,43 @@ class Settings:
     timing: Timing = field(default_factory=Timing)
     """Timeouts and limits of the Raft core; see `Timing`."""
     request_timeout_s: float = 30.0
-    """How long a request waits for its reply, in seconds. It then raises `OutcomeUnknown`, or `NotHost` if it was
-    never sent to a host.
+    """How long a request waits for its reply, in seconds.
+
+    When the time is up, the request raises `OutcomeUnknown`, or `NotHost` if it was never sent to a host.
     """
     serve_hang_s: float = 5.0
-    """How long the server function may go without taking a waiting request, in seconds, before the host hands
-    over. A host also loses its role if the game blocks the member's thread for longer than this.
+    """How long the server function may leave a waiting request unread, in seconds.
+
+    After that, the host hands its role to another member. A host also loses its role if the game blocks the
+    member's thread for longer than this.
     """
     alive_s: float = 2.0
-    """Once a server function has called `host.alive()`, the longest allowed gap between calls, in seconds."""
+    """The longest time allowed between the server function's calls to `host.alive()`, in seconds.
+
+    The limit applies only after the first call.
+    """
     serve_back_off_s: float = 10.0
-    """How long a member is deprioritized in elections after its server function fails, in seconds. The time
-    doubles with each failure, up to 300 seconds.
+    """How long a member is deprioritized in elections after its server function fails, in seconds.
+
+    The time doubles with each failure, up to 300 seconds.
     """
     digest_every: int = 256
-    """The number of log entries between comparisons of the members' state digests."""
+    """How often the members compare hashes of their states to detect divergence, as a number of log entries."""
     confirm_identity: bool = False
     """Whether the application on the host must approve each joiner (see `JoinRequested`)."""
     confirm_within_s: float = 120.0
     """How long a joiner waits for approval before it is refused, in seconds; from 1 to 600."""
     reads: str = "lease"
-    """How `read_barrier` rules out stale reads. "lease" relies on the host's lease, which needs no extra round
-    trip but assumes that clock rates are accurate to within 10%. "quorum" confirms with a quorum and assumes
-    nothing about clocks.
+    """How `read_barrier` rules out stale reads: "lease" or "quorum".
+
+    "lease" relies on the host's lease, which needs no extra round trip but assumes that clock rates are accurate
+    to within 10%. "quorum" has a quorum of voters confirm each read, and assumes nothing about clocks.
     """
     unreliable_peer_bytes_per_s: int = 64_000
-    """The rate limit for unreliable messages to each other member, in bytes per second; the excess is dropped.
+    """The rate limit for unreliable messages to each other member, in bytes per second.
 
-    Headers count, so a body of n bytes costs n + 88. With 0, none are sent. This may differ among members.
+    Messages that exceed the limit are dropped, so a limit of 0 drops them all. Headers count toward the limit: a
+    body of n bytes costs n + 88 bytes. Members may use different values.
     """
     unreliable_bytes_per_s: int = 256_000
     """The rate limit for unreliable messages to all members together, in bytes per second (2 Mbit/s by default).
@@ -70,17 +79,22 @@ class Settings:
     """
 
     rejoins: bool = True
-    """Whether a member without a quorum automatically abandons its generation when it finds one that was forked
-    from it with `continue_alone` and has a host. If false, the application decides by calling `Member.rejoin`.
+    """Whether a member that has lost its quorum automatically switches to a fork of its cluster that has a host.
+
+    This applies when the member finds a generation (branch of the cluster's history) that was forked from its own
+    with `continue_alone`. If false, the application decides whether to switch, by calling `Member.rejoin`.
     """
     lan_discovery: bool = True
-    """Whether a member that cannot reach other members searches for them on the LAN with mDNS, and announces its
-    own address in a form that only they can recognize.
+    """Whether a member that cannot reach the other members searches for them on the LAN with mDNS.
+
+    The member then also announces its own address, in a form that only members of its cluster can recognize.
     """
     exit_notice: bool = True
-    """Whether a watchdog process notifies the other members when this process dies, so that they elect a new host
-    without waiting for the timeout. Turn it off if the server function starts processes that could keep acting as
-    host after this one has died. It may differ among members.
+    """Whether a watchdog process notifies the other members when this process dies.
+
+    The notice lets them elect a new host without waiting for the election timeout. Turn it off if the server
+    function starts child processes that could keep acting as the host after this process has died. Members may use
+    different values.
     """
     net: NetSettings = field(default_factory=NetSettings)
     """Network diagnostics and fault injection; see `NetSettings`."""
@@ -107,25 +121,29 @@ class Settings:
 
     @classmethod
     def wired(cls) -> Settings:
-        """Return settings for idle computers on a wired LAN, which replace an unresponsive host after 75 ms.
+        """Return settings for idle computers on a wired LAN. An unresponsive host is replaced after 75 ms.
 
-        A stall of more than 30 ms causes a host migration, which rules out Wi-Fi, and heartbeats are five times as
-        frequent.
+        With these settings, any stall longer than 30 ms causes a host migration, so they are unsuitable for Wi-Fi.
+        Heartbeats are sent five times as often as with the default settings.
         """
         return cls(timing=Timing(heartbeat_s=0.020, promise_s=0.075))
 
     @classmethod
     def internet(cls) -> Settings:
-        """Return the default timeouts, with a larger window and fewer retransmissions for high-latency links."""
+        """Return settings for high-latency links: a larger send window and fewer retransmissions.
+
+        The timeouts for detecting a failed host are the same as in the default settings.
+        """
         return cls(timing=Timing(stagger_s=0.060, repeat_min_s=0.020, notice_s=0.010, window_bytes=512 * 1024))
 
     @classmethod
     def steady(cls) -> Settings:
         """Return settings for services and busy computers: no stall shorter than a second causes a host migration.
 
-        In return, detecting a crash takes up to two seconds. There is no exit notice, because a service's work may
-        outlive its process, and a healthy host never hands over to a fitter one. Any two of three computers can
-        start the cluster, whichever was stopped last, so one computer cannot continue alone.
+        In return, detecting a crash takes up to two seconds. Fast crash detection (`exit_notice`) is off, because
+        work that a service started may outlive its process. A healthy host never hands over to a better-suited
+        member. The cluster keeps three voters, so any two of three computers can start it, regardless of which
+        computer was stopped last; one computer alone cannot keep it running.
         """
         return cls(
             timing=Timing(
@@ -167,7 +185,7 @@ class Settings:
 
 
 def _tables(cls: type[Any]) -> dict[str, type[Any]]:
-    """Return the name and class of each field of `cls` that is a nested TOML table."""
+    """Return the fields of `cls` that are nested TOML tables, as a dict from field name to class."""
     found: dict[str, type[Any]] = {}
     for each in dataclasses.fields(cls):
         factory: Any = each.default_factory

@@ -3,9 +3,9 @@
 async with failover.open_witness(storage="witness.db", ticket=ticket) as witness:
     async for event in witness.events(): ...
 
-A witness is an ordinary member whose state machine is `WitnessMachine`. It votes, makes promises to the host, and
-stores the log and the latest snapshot, but ignores the application's data in them. It never hosts and sends no
-application requests.
+A witness is an ordinary member whose state machine is `WitnessMachine`. It votes and helps to renew the host's
+lease. It stores the log and the latest snapshot, but ignores the application's data in them. It never becomes the
+host and sends no application requests.
 """
 
 from __future__ import annotations
@@ -28,7 +28,10 @@ from failover.storage.contract import Storage
 
 @ki_protected
 class Witness:
-    """A running witness. Create it with `open_witness`, and use it from the trio loop that opened it."""
+    """A running witness: a member that votes but does not run the game.
+
+    Create it with `open_witness`, and use it only from the trio event loop that opened it.
+    """
 
     def __init__(self, member: Member) -> None:
         self.id = member.id
@@ -39,14 +42,16 @@ class Witness:
 
     @property
     def fingerprint(self) -> str:
-        """A hash of the witness's public key as 16 letters and digits, to compare with
-        `JoinRequested.fingerprint`.
+        """A 16-character hash of the witness's public key.
+
+        To verify the witness's identity, compare this with the `JoinRequested.fingerprint` that the host receives.
         """
         return self._member.fingerprint
 
     def status(self) -> Status:
-        """Return an immutable report on the witness and on what it knows about the others. Its `digest` is
-        empty.
+        """Return an immutable report on the witness's status and on what it knows about the other members.
+
+        The report's `digest` field is empty, because a witness has no application state to hash.
         """
         return self._member.status()
 
@@ -66,8 +71,8 @@ class Witness:
     async def leave(self) -> None:
         """Permanently leave the cluster. The storage file can then be deleted.
 
-        This returns once the other members no longer need the witness, even if they were to crash immediately. If
-        they stop responding, it returns after `Settings.request_timeout_s`.
+        This returns once the other members no longer need the witness, not even to recover if they crash
+        immediately afterward. If they stop responding, it returns after `Settings.request_timeout_s`.
 
         Raises:
             OutcomeUnknown: No host responded in time. The departure may still take effect.
@@ -93,17 +98,19 @@ async def open_witness(
     """Open a witness, as an async context manager. It resumes from its storage, or else joins with `ticket`.
 
     With a witness, a game of two players survives one crash, and a game of four survives two. The witness needs
-    none of the game's code, so it works with any game that uses this library. A cluster admits one witness. When
-    its vote would not help, it stores the log without voting.
+    none of the game's code, so it works with any game that uses this library. A cluster admits at most one
+    witness. While the witness's vote would not help the cluster survive more crashes, the witness stores the log
+    without voting.
 
     Args:
-        storage: The path of the storage file, or a `Storage`. It must not be a player's, because a member cannot
-            switch between player and witness.
+        storage: The path of the storage file, or a `Storage`. It must not be a player's storage, because a member
+            cannot switch between being a player and being a witness.
         ticket: Any ticket from `invite()` or code from `short_code()`, for joining. The application can recognize
             a witness by `MemberJoined.is_witness`, or before admission by `JoinRequested.is_witness` if
             `Settings.confirm_identity` is on.
-        settings: As for `open_member`. The players' messages carry their timings, so the defaults work with any
-            cluster. If you know that the players use other settings, use the same ones.
+        settings: As for `open_member`. The players' messages include the timeouts that they use, so the default
+            settings work with any cluster. Still, if you know that the players use other settings, use the same
+            ones.
 
     Raises:
         NotAdmitted: The cluster refused the witness, possibly because it already has one.
@@ -111,8 +118,8 @@ async def open_witness(
 
     The other arguments and exceptions are those of `open_member`.
 
-    Leaving the block, even by cancellation, gives up the witness's vote but keeps its membership; call `leave()`
-    to end it.
+    When the `async with` block exits, even by cancellation, the witness stops being a voter but remains a member.
+    Call `leave()` to end the membership.
     """
     async with open_member(
         WitnessMachine(),
@@ -137,5 +144,8 @@ async def _serve(host: Host) -> None:
 
 
 def _unknown_fitness() -> int:
-    """Report an unknown fitness. A witness never hosts, so this avoids measuring the computer."""
+    """Return 0, which means that this computer's suitability as host is unknown.
+
+    A witness never becomes the host, so the library does not need to measure how suitable its computer is.
+    """
     return 0

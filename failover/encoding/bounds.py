@@ -12,7 +12,7 @@ from failover.ids import immutable
 
 @immutable
 class MaxSize:
-    """Limits a field to `size` bytes, characters or items."""
+    """Limits the length of a field to `size`, counted in bytes, characters or items, depending on its type."""
 
     size: int
 
@@ -26,19 +26,26 @@ class Range:
 
 
 INT_MAX = 2**63 - 1
-"""The limit for an integer field without a `Range`. It fits the signed 64-bit integers of SQLite and most
-languages.
+"""The maximum value of an integer field that has no `Range` annotation.
+
+It is the largest signed 64-bit integer, so that SQLite and most languages can represent every valid value.
 """
 BYTES_SIZE_MAX = 1 << 20
-"""The limit for a bytes or string field without a `MaxSize`, which is the size of one batch."""
+"""The maximum length of a bytes or string field that has no `MaxSize` annotation.
+
+It equals the size of one batch of log entries.
+"""
 TUPLE_ITEMS_MAX = 65_536
 FROZENSET_ITEMS_MAX = 64
 DEPTH_MAX = 16
-"""The limit on array nesting in a message. The library's own messages are at most 5 levels deep."""
+"""The maximum nesting depth of arrays in a message. The library's own messages are at most 5 levels deep."""
 
 
 def check_bytes(what: str, given: object, size_max: int) -> None:
-    """Raise UsageError unless `given` is a bytes object of 1 to `size_max` bytes. `what` names it in the error."""
+    """Raise UsageError unless `given` is a bytes object that is 1 to `size_max` bytes long.
+
+    `what` describes the value in the error message, for example "a request".
+    """
     if not isinstance(given, bytes):
         hint = "; convert it with .encode()" if isinstance(given, str) else ""
         raise UsageError(f"{what} must be bytes, got {type(given).__name__}{hint}")

@@ -22,14 +22,15 @@ KIND_MAX = 65_535
 
 
 class UnknownKind(MalformedBytes):
-    """The message is valid CBOR, but this version of the library does not know its kind."""
+    """Raised for a message that is valid CBOR, but whose kind number this library version does not know."""
 
 
 def _refuse(*_: object) -> NoReturn:
     raise ValueError("CBOR tags and maps are not allowed")
 
 
-# The tags that cbor2 decodes natively. All other tags go to `tag_hook`.
+# The CBOR tags that cbor2 decodes by itself. They must be rejected one by one, because cbor2 calls `tag_hook` only
+# for other tags.
 _KNOWN_TAGS = (*range(6), 25, 28, 29, 30, 35, 36, 37, 52, 54, 100, 256, 258, 260, 261, 1004, 43000, 55799)
 _REFUSED_TAGS: dict[int, Callable[..., Any]] = dict.fromkeys(_KNOWN_TAGS, _refuse)
 _decoder = partial(
@@ -43,9 +44,9 @@ _decoder = partial(
     strict_hashable_types=True,
 )
 _DECODE_ERRORS = (cbor2.CBORError, ValueError, TypeError, OverflowError, RecursionError, MemoryError)
-_decoder(
-    io.BytesIO(b"\0")
-).decode()  # fail at import if cbor2 is too old, instead of reporting valid data as corrupt later
+# Decode a trivial value now, so that a cbor2 version that lacks these options fails at import. Otherwise, valid
+# data would be reported as corrupt later.
+_decoder(io.BytesIO(b"\0")).decode()
 
 
 def load_untrusted(data: bytes) -> Any:
@@ -59,7 +60,7 @@ def load_untrusted(data: bytes) -> Any:
         value = _decoder(stream, read_size=len(data) or 1).decode()
     except _DECODE_ERRORS as error:
         raise MalformedBytes(f"invalid or unsupported CBOR: {error}") from None
-    if stream.tell() != len(data):  # cbor2 itself ignores trailing bytes
+    if stream.tell() != len(data):  # cbor2 ignores trailing bytes, so check for them here
         raise MalformedBytes("trailing bytes after the message")
     return value
 
@@ -78,15 +79,17 @@ class Codec:
             raise ValueError("each class must have exactly one kind number")
         if not all(0 < kind <= KIND_MAX for kind in kinds):
             raise ValueError(f"kind numbers must be from 1 to {KIND_MAX}")
-        # Compiling all classes here would take a tenth of the time from process start to an open member.
+        # Compile each class's encoder and decoder on first use. Compiling them all here would account for a tenth
+        # of a member's startup time.
         encoders = {cls: partial(compiler.encoder_of, cls, kind) for kind, cls in kinds.items()}
         decoders = {kind: partial(compiler.decoder_of, cls) for kind, cls in kinds.items()}
         self._encoders = compiler.lazy_table(encoders)
         self._decoders = compiler.lazy_table(decoders)
 
     def encode(self, value: object) -> bytes:
-        """Encode `value` without checking its bounds, which the decoder does. Raises KeyError for an unknown
-        class.
+        """Encode a message. Raises KeyError if its class is not registered with this codec.
+
+        The size and range limits of its fields are not checked here; only the decoder enforces them.
         """
         return cbor2.dumps(self._encoders[type(value)](value))
 
@@ -99,7 +102,10 @@ class Codec:
         return self._from_array(load_untrusted(data))
 
     def decode_all_untrusted(self, messages: Sequence[bytes]) -> Iterator[object]:
-        """Yield what `decode_untrusted` returns for each message, or None for an empty one, using one decoder."""
+        """Decode several messages like `decode_untrusted`, but reuse one CBOR decoder for all of them.
+
+        Yields the decoded messages in order, and None for each empty byte string.
+        """
         stream, end = io.BytesIO(b"".join(messages)), 0
         decode = _decoder(stream, read_size=256).decode
         for data in messages:

@@ -95,7 +95,7 @@ def _shape(hint: Any, marks: tuple[object, ...] = ()) -> _Shape:
 
 @cache
 def fields_of(cls: type) -> dict[str, _Shape]:
-    """Return the name and shape of each field of a dataclass or NamedTuple, in declaration order."""
+    """Map each field of a dataclass or NamedTuple to its parsed type hint, in declaration order."""
     if dataclasses.is_dataclass(cls):
         names = [field.name for field in dataclasses.fields(cls)]
     else:
@@ -117,9 +117,11 @@ def decoder_of(cls: type, *, tagged: bool = True) -> Callable[[Any], Any]:
 
 
 def lazy_table(builders: Mapping[_Key, Callable[[], Callable[[Any], Any]]]) -> dict[_Key, Callable[[Any], Any]]:
-    """Return a plain dict of stubs. On its first call, each stub builds its function and replaces itself with it.
+    """Return a dict of functions that are built lazily, each by calling its entry in `builders`.
 
-    This needs no lock: two threads that call the same stub at worst build equivalent functions.
+    Each value starts as a stub. When the stub is first called, it builds the real function, stores that function
+    in the dict, and calls it. No lock is needed: at worst, two threads that call the same stub both build the
+    function.
     """
 
     def build_and_call(key: _Key, value: Any) -> Any:
@@ -131,7 +133,7 @@ def lazy_table(builders: Mapping[_Key, Callable[[], Callable[[Any], Any]]]) -> d
 
 
 class Compiler:
-    """Generates the source of an encoder or a decoder, and compiles it."""
+    """Generates and compiles the Python source code of a message class's encoder or decoder."""
 
     def __init__(self) -> None:
         self._names: dict[str, Any] = {"Malformed": MalformedBytes}
@@ -175,7 +177,7 @@ class Compiler:
         return name
 
     def _encoding(self, shape: _Shape, source: str) -> str:
-        """Return a Python expression that converts the value of the expression `source` for CBOR encoding."""
+        """Return Python code that converts the value of the expression `source` to plain lists and scalars."""
         if shape.kind == "optional":
             inner = self._encoding(shape.inner[0], source)
             return source if inner == source else f"(None if {source} is None else {inner})"

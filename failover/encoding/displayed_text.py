@@ -10,21 +10,23 @@ from __future__ import annotations
 _CONTROLS = (
     (0x0000, 0x001F),  # ASCII controls, including line breaks and terminal escapes
     (0x007F, 0x009F),
-    (0x061C, 0x061C),  # this and the next three ranges include bidirectional text controls
+    (0x061C, 0x061C),  # this range and the next three include text direction controls
     (0x200E, 0x200F),
     (0x2028, 0x202E),
     (0x2066, 0x2069),
     (0xFFF9, 0xFFFB),
     (0xE0000, 0xE007F),
 )
-"""Never change these ranges. Member names are filtered with them before entering the replicated state, which must
-be identical on all members, whatever their library version.
+"""The code point ranges of control characters.
+
+Never change these ranges. Member names are filtered with them before the names enter the replicated state, and
+that state must be identical on all members, whichever library version they run.
 """
 
 _INVISIBLE = (
     (0x00AD, 0x00AD),  # soft hyphen
     (0x034F, 0x034F),
-    (0x115F, 0x1160),  # Hangul fillers, which render as blank (also 3164 and FFA0)
+    (0x115F, 0x1160),  # Hangul fillers, which render as blanks, as do U+3164 and U+FFA0 below
     (0x17B4, 0x17B5),
     (0x180B, 0x180F),
     (0x200B, 0x200D),
@@ -48,7 +50,7 @@ def displayed_name(name: str) -> str:
 
 
 def displayed_reason(reason: str) -> str:
-    """Return a reason sent by another member, with control characters other than newlines replaced by "?"."""
+    """Sanitize an error message from another member: replace control characters, except newlines, with "?"."""
     return "\n".join(map(displayed_name, reason.split("\n")))
 
 
