@@ -99,7 +99,7 @@ class Member(Generic[View]):
 
     def status(self) -> Status:
         """Return an immutable report on this member's status and on what it knows about the other members."""
-        from failover.node.status import status_of  # noqa: PLC0415  # loaded right after opening
+        from failover.node.status import status_of  # noqa: PLC0415  # deferred for a faster startup
 
         return status_of(self._parts, self.epoch)
 
@@ -108,7 +108,7 @@ class Member(Generic[View]):
     async def request(
         self,
         body: bytes,
-        timeout: float | None = None,  # noqa: ASYNC109  # also a promise
+        timeout: float | None = None,  # noqa: ASYNC109  # has its own exceptions
         *,
         key: bytes | None = None,
     ) -> bytes:
