@@ -30,7 +30,7 @@ from failover.machines.queue_state import QueueView
 from failover.machines.queue_thread import QueueThread, start_queue
 from failover.machines.rules import Rules
 
-# The names in earlier releases.
+# The old names of these classes, kept for compatibility.
 Picture = DictionaryView
 QueuePicture = QueueView
 

@@ -1,8 +1,8 @@
 """Change notification, errors and reply encoding shared by the built-in state machines and their handles.
 
-The library calls a state machine's `view` method in the member's thread after each batch of commands, and `view`
-notifies the listeners. The returned view holds a reference to the listener registry, so a handle needs only its
-member to subscribe.
+After each batch of commands, the library calls the state machine's `view` method in the member's thread, and that
+method notifies the listeners. The returned view holds a reference to the listener registry. A handle, such as a
+`Dictionary`, can therefore reach the registry through `member.state` and subscribe to changes.
 """
 
 from __future__ import annotations
@@ -19,7 +19,10 @@ from failover.machines.coding import Reader, number
 log = logging.getLogger("failover")
 
 POLL_INTERVAL_S = 1.0
-"""How often waiting callers check whether the member has stopped, since its state machine is not notified."""
+"""How often a waiting caller checks whether the member has stopped, in seconds.
+
+Polling is needed because the library does not notify a state machine when its member stops.
+"""
 INDEX_SIZE = 8
 
 
@@ -28,28 +31,38 @@ class Full(failover.FailoverError):
 
 
 class NotHeld(failover.FailoverError):
-    """This process no longer holds the queue item: it was redelivered, or already acknowledged or returned."""
+    """This process no longer holds the queue item.
+
+    The item was made available to other consumers again, or this process has already acknowledged or returned it.
+    """
 
 
 class Listeners:
-    """Callbacks to run for each new view. They run in the member's thread, but any thread may register one."""
+    """A registry of callbacks that are called whenever the state machine produces a new view of its state.
+
+    The callbacks run in the member's thread, but any thread may register one.
+    """
 
     def __init__(self) -> None:
         self._listeners: dict[object, Callable[[], None]] = {}
         self.is_used = False
-        """True while a `Queue` is open on this member. A second one would be mistaken for a restarted process."""
+        """True while a `Queue` is open on this member, to prevent a second `Queue` from being opened.
+
+        The state machine would mistake the second `Queue` for a restarted process and remove the first one's
+        consumer.
+        """
 
     def notify(self) -> None:
         """Call every listener, logging any exception that a listener raises."""
         for heard in list(self._listeners.values()):
             try:
                 heard()
-            except Exception:  # a failing listener, such as a closed window, must not stop the member
+            except Exception:  # a listener's error (for example, from a closed window) must not stop the member
                 log.exception("a state change listener raised an exception")
 
     @contextmanager
     def listening(self, callback: Callable[[], None]) -> Iterator[None]:
-        """Call `callback` for each new view until the `with` block exits."""
+        """Call `callback` whenever the state machine produces a new view, until the `with` block exits."""
         key = object()
         self._listeners[key] = callback
         try:
@@ -59,7 +72,10 @@ class Listeners:
 
 
 async def wait_until(member: failover.Member, hub: Listeners, condition: Callable[[], object]) -> None:
-    """Wait until `condition` is true, rechecking at each new view. Raises Closed if the member stops first."""
+    """Wait until `condition()` is true, checking it again after each change to the replicated state.
+
+    Raises Closed if the member stops first.
+    """
     await trio.lowlevel.checkpoint_if_cancelled()
     while not condition():
         member.check_open()
@@ -69,9 +85,10 @@ async def wait_until(member: failover.Member, hub: Listeners, condition: Callabl
 
 
 async def wait_for_index(member: failover.Member, hub: Listeners, index: Callable[[], int], reached: int) -> None:
-    """Wait until the local view includes the log index `reached`, which a reply reported.
+    """Wait until this member has applied the command at log index `reached`.
 
-    Returns normally if the member stops first, because the command is committed either way.
+    `index` is a function that returns the last applied log index. `reached` comes from the command's reply, so the
+    command is already committed. This function therefore returns normally even if the member stops first.
     """
     with suppress(failover.Closed):
         await wait_until(member, hub, lambda: index() >= reached)
@@ -83,7 +100,7 @@ DONE, MALFORMED, FULL, UNMET, EMPTY, NO_CONSUMER, NOT_HELD = range(7)
 
 
 def reply(code: int, index: int, payload: bytes = b"") -> bytes:
-    """Encode a state machine's reply."""
+    """Encode a state machine's reply from a status code, the command's log index and an optional payload."""
     return number(code, 1) + number(index, INDEX_SIZE) + payload
 
 

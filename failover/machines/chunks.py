@@ -1,4 +1,7 @@
-"""Splits the built-in state machines' snapshots into chunks that take well under 5 ms each, and reads them."""
+"""Splits the snapshots of the built-in state machines into chunks, and reads them back.
+
+Each chunk takes well under 5 ms to produce, so that taking a snapshot does not stall the member.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,9 @@ from collections.abc import Iterable, Iterator
 from failover import MalformedBytes
 
 CHUNK_SIZE = 64 * 1024
-"""Target chunk size in bytes. Assembling 64 KiB of small entries takes 0.3 ms."""
+"""The target size of a snapshot chunk, in bytes. Assembling a chunk of this size from small entries takes 0.3
+ms.
+"""
 
 
 def in_chunks(parts: Iterable[bytes]) -> Iterator[bytes]:
@@ -23,7 +28,7 @@ def in_chunks(parts: Iterable[bytes]) -> Iterator[bytes]:
 
 
 class ChunkReader:
-    """Reads a snapshot as a byte stream, ignoring chunk boundaries. Raises MalformedBytes if it is invalid."""
+    """Reads a snapshot's chunks as one continuous byte stream. Raises MalformedBytes for an invalid snapshot."""
 
     def __init__(self, chunks: Iterable[bytes], form: bytes) -> None:
         self._chunks = iter(chunks)
@@ -51,6 +56,6 @@ class ChunkReader:
         self.check(self._at == len(self._data) and not any(self._chunks), "unexpected trailing data")
 
     def check(self, condition: bool, problem: str) -> None:
-        """Raise MalformedBytes, describing `problem`, unless `condition` is true."""
+        """Raise MalformedBytes unless `condition` is true. `problem` becomes part of the error message."""
         if not condition:
             raise MalformedBytes(f"invalid snapshot: {problem}")

@@ -1,8 +1,8 @@
 """Binary encoding helpers for the built-in state machines, and the codecs for user keys and values.
 
-Members store and compare only bytes. A codec converts between those bytes and the application's values, and it
-runs only in the caller. The dictionary and the queue never decode a value in `apply`, so no value can make them
-fail or diverge.
+The state machines store and compare only bytes. A codec converts between those bytes and the application's values,
+and it runs only when the application reads or writes a value. The dictionary and the queue never decode a value in
+`apply`, so no value can make them fail or diverge.
 """
 
 from __future__ import annotations
@@ -18,14 +18,14 @@ from failover import MalformedBytes, UsageError
 T = TypeVar("T")
 
 DEPTH_MAX = 32
-"""Maximum nesting depth of lists and dicts in a `PLAIN` value."""
+"""The maximum nesting depth of lists and dicts in a value that the `PLAIN` codec accepts."""
 
 
 # --- encoding of commands and snapshots ---
 
 
 def number(value: int, size: int = 8) -> bytes:
-    """Encode an unsigned integer as big-endian bytes, which sort in numeric order."""
+    """Encode an unsigned integer as `size` big-endian bytes, so that the encodings sort in numeric order."""
     return value.to_bytes(size, "big")
 
 
@@ -35,7 +35,10 @@ def sized(data: bytes, size: int = 2) -> bytes:
 
 
 class Reader:
-    """Parses data encoded by `number` and `sized`. Invalid input raises only MalformedBytes."""
+    """Parses data that was encoded with the functions `number` and `sized`.
+
+    Invalid input raises MalformedBytes, and never any other exception.
+    """
 
     def __init__(self, data: bytes) -> None:
         self._data = data
@@ -85,7 +88,7 @@ class MultisetHash:
         self.value = 0
 
     def add(self, *parts: bytes) -> None:
-        """Add the element made up of `parts`."""
+        """Add one element to the multiset. The element consists of the byte strings in `parts`."""
         self.value = (self.value + _hash(parts)) % 2**256
 
     def remove(self, *parts: bytes) -> None:
@@ -93,7 +96,7 @@ class MultisetHash:
         self.value = (self.value - _hash(parts)) % 2**256
 
     def digest(self, *parts: bytes) -> bytes:
-        """Return a 16-byte digest of the multiset and the extra `parts`."""
+        """Return a 16-byte digest that covers the multiset and the additional byte strings in `parts`."""
         return hashlib.blake2b(number(self.value, 32) + b"".join(parts), digest_size=16).digest()
 
 
@@ -107,8 +110,9 @@ def _hash(parts: tuple[bytes, ...]) -> int:
 
 
 class Codec(Protocol[T]):
-    """Converts values to and from bytes. Equal values must encode to equal bytes, because members compare
-    bytes.
+    """Converts the application's values to and from bytes.
+
+    Equal values must encode to equal bytes, because the state machine compares only the encoded form.
     """
 
     def encode(self, value: T) -> bytes:
@@ -150,13 +154,14 @@ class _Raw:
         return data
 
 
-# `Rules.apply` copies the error messages of `_refuse`, `_Plain` and `round_trip` into its replies. Replicas of
-# different versions must return identical replies, so do not reword these messages.
+# Do not reword the error messages in `_refuse`, `_Plain` and `round_trip`. `Rules.apply` copies them into its
+# replies, and members that run different library versions must produce identical replies.
 def _refuse(*_: object) -> NoReturn:
     raise ValueError("only None, bool, int, float, str, bytes, list and dict can be stored")
 
 
-# The CBOR tags that cbor2 decodes natively. All other tags are passed to `tag_hook`.
+# The CBOR tags that cbor2 decodes by itself. They must be rejected one by one, because cbor2 calls `tag_hook` only
+# for other tags.
 _KNOWN_TAGS = (*range(6), 25, 28, 29, 30, 35, 36, 37, 52, 54, 100, 256, 258, 260, 261, 1004, 43000, 55799)
 _REFUSED_TAGS = dict.fromkeys(_KNOWN_TAGS, _refuse)
 
@@ -187,7 +192,7 @@ class _Plain:
 
 
 TEXT: Codec[str] = _Text()
-"""Codec for strings, encoded as UTF-8. Keys that use it are sorted by code point."""
+"""Codec for strings, encoded as UTF-8. Dictionary keys that use this codec are sorted by Unicode code point."""
 RAW: Codec[bytes] = _Raw()
 """Codec that passes bytes through unchanged, for applications with their own encoding."""
 PLAIN: Codec[Any] = _Plain()
@@ -198,13 +203,13 @@ Tuples are decoded as lists. Unlike in Python, `1`, `1.0` and `True` are three d
 
 
 def round_trip(value: Any, *, is_canonical: bool = False) -> tuple[bytes, Any]:
-    """Encode a plain value and decode it again. Return the bytes and the decoded copy.
+    """Encode `value` as CBOR and decode it again. Return the encoded bytes and the decoded copy.
 
     Dicts keep their insertion order unless `is_canonical` is set.
 
     Raises:
-        UsageError: If `PLAIN` does not support the value. For example, a set or a date can be encoded as CBOR, but
-            could not be decoded again.
+        UsageError: If the `PLAIN` codec does not support the value. For example, CBOR can encode a set or a date,
+            but `PLAIN` refuses to decode them.
     """
     try:
         data = cbor2.dumps(value, canonical=is_canonical, default=_refuse)

@@ -56,7 +56,7 @@ class Reads(Generic[K, V]):
         """An immutable view of the whole dictionary, as currently applied on this member."""
         return cast("DictionaryView[K, V]", self._source.state)
 
-    picture = view  # the name in earlier releases
+    picture = view  # the old name of `view`, kept for compatibility
 
     def get(self, key: K, default: V | None = None) -> V | None:
         """Return the value for `key`, or `default` if the key is absent."""
@@ -163,7 +163,8 @@ class Dictionary(Reads[K, V]):
             draft, failure = Draft(self.view), None
             try:
                 result = function(draft)
-            except Exception as error:  # may be caused by a stale read, since this member can lag the host
+            # A stale read may be the cause, because this member can lag behind the host.
+            except Exception as error:
                 failure = error
             if await self._send(draft.command(with_writes=failure is None), timeout):
                 if failure is not None:
@@ -171,7 +172,9 @@ class Dictionary(Reads[K, V]):
                 return result
 
     def watch(self, *keys: K, since: DictionaryView[K, V] | None = None) -> Watch[K, V]:
-        """Watch keys for changes. Iterate with `async for change in board.watch()`, or call `Watch.poll`.
+        """Return a `Watch` that reports changes to the given keys.
+
+        Iterate with `async for change in board.watch()`, or call `Watch.poll`.
 
         Args:
             keys: The keys to watch. If none are given, all keys are watched.
@@ -204,10 +207,10 @@ class Dictionary(Reads[K, V]):
 
 
 class Draft(Generic[K, V]):
-    """The transaction passed to an `update` function: a fixed view of the dictionary plus its own pending writes.
+    """The transaction that `Dictionary.update` passes to your function, to be read and written like a dict.
 
-    The writes are applied only if every key that was read, including absent keys, is unchanged. A draft does not
-    support iteration.
+    Reads see a fixed view of the dictionary, plus the draft's own pending writes. The writes are applied only if
+    every key that was read, including absent keys, is unchanged. A draft does not support iteration.
     """
 
     def __init__(self, picture: DictionaryView[K, V]) -> None:
@@ -245,17 +248,20 @@ class Draft(Generic[K, V]):
         return self._view.decode_value(value)
 
     def command(self, *, with_writes: bool) -> Command:
-        """Build the transaction's command. Without writes, the command only checks that the reads are current."""
+        """Build the command that applies this transaction.
+
+        If `with_writes` is false, the command writes nothing and only checks that the keys read are unchanged.
+        """
         conditions = tuple((key, value_hash(value)) for key, value in self._read.items())
         return Command(conditions, tuple(self._written.items()) if with_writes else ())
 
 
 class Watch(Generic[K, V]):
-    """Reports changes to the dictionary, key by key, by comparing the last view it saw with the latest view.
+    """Reports which keys of the dictionary have changed, by comparing an earlier view with the latest one.
 
-    A watch keeps only its last view, so there is no buffer for a slow reader to overflow. Several changes to one
-    key between two polls are merged into one change from the first value to the last, or into none if those values
-    are equal. A watch keeps working across host migrations and snapshot restores.
+    A watch keeps only the last view that it saw, so there is no buffer for a slow reader to overflow. If a key
+    changes several times between two polls, the watch reports one change from the first value to the last, or no
+    change if those values are equal. A watch keeps working across host migrations and snapshot restores.
     """
 
     def __init__(self, reads: Reads[K, V], keys: tuple[K, ...], since: DictionaryView[K, V] | None) -> None:

@@ -27,9 +27,9 @@ KEY_SIZE_MAX = 1_024
 VALUE_SIZE_MAX = 60_000
 """Maximum size of an encoded value, in bytes."""
 KEYS_MAX = 256
-"""Maximum number of conditions in a transaction. The same limit applies separately to its writes."""
+"""The maximum number of conditions in one transaction, and also the maximum number of writes."""
 ENTRY_COST = 100
-"""Bytes charged per key in addition to its data, to account for Python's memory overhead."""
+"""The bytes that each key adds to the dictionary's size beyond its data, to cover Python's memory overhead."""
 SIZE_MAX = 64 * 1024 * 1024
 VALUE_HASH_SIZE = 16
 
@@ -46,7 +46,7 @@ class Absent(Enum):
 
 
 ABSENT = Absent.ABSENT
-"""Sentinel for a key that does not exist or should be deleted. None is an ordinary value."""
+"""Sentinel for a key that does not exist or should be deleted. It is needed because None is a valid value."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,9 +63,9 @@ class Command:
     """A dictionary transaction, with its keys and values already encoded."""
 
     conditions: tuple[tuple[bytes, bytes], ...]
-    """Pairs of a key and the hash (see `value_hash`) of the value that it must have."""
+    """The transaction's conditions: pairs of a key and the hash (see `value_hash`) of the key's expected value."""
     writes: tuple[tuple[bytes, bytes | None], ...]
-    """Pairs of a key and its new value. None deletes the key."""
+    """The transaction's writes: pairs of a key and its new value. A value of None deletes the key."""
 
     def encode(self) -> bytes:
         """Serialize the command."""
@@ -77,7 +77,7 @@ class Command:
 
 
 def decode_untrusted(data: bytes) -> Command:
-    """Parse a dictionary command. Invalid input raises only MalformedBytes."""
+    """Parse a dictionary command. Invalid input raises MalformedBytes, and never any other exception."""
     reader = Reader(data)
     conditions = tuple(
         (reader.sized_untrusted(KEY_SIZE_MAX), reader.take_untrusted(VALUE_HASH_SIZE))
@@ -95,7 +95,7 @@ def decode_untrusted(data: bytes) -> Command:
 
 
 def value_hash(value: bytes | None) -> bytes:
-    """Return the hash that represents `value` in a condition. An absent key (None) is represented by zeros."""
+    """Return the hash of `value` that a transaction's condition compares, or all zeros for None (absent key)."""
     return (
         bytes(VALUE_HASH_SIZE) if value is None else hashlib.blake2b(value, digest_size=VALUE_HASH_SIZE).digest()
     )
@@ -138,7 +138,10 @@ class DictionaryView(Mapping[K, V], Generic[K, V]):
         return f"<DictionaryView of {len(self)} keys at index {self.index}>"
 
     def changes_since(self, before: DictionaryView[K, V]) -> Iterator[Change[K, V]]:
-        """Yield the changes since the view `before`, in key order. The cost scales with the number of changes."""
+        """Yield the changes between the earlier view `before` and this view, in key order.
+
+        The cost is proportional to the number of changes, not to the size of the dictionary.
+        """
         for key, old, new in differences(before.tree, self.tree):
             yield Change(self._keys.decode(key), self.decode_value(old), self.decode_value(new))
 
@@ -164,7 +167,9 @@ class DictionaryView(Mapping[K, V], Generic[K, V]):
 
 
 class DictionaryMachine(Generic[K, V]):
-    """The replicated dictionary's `failover.StateMachine`. Pass it to `open_member`, then create a `Dictionary`.
+    """The state machine behind the replicated dictionary.
+
+    Pass it to `open_member`, then wrap the member in a `Dictionary`.
 
     Args:
         keys: The codec for keys: `TEXT`, `PLAIN`, `RAW` or your own.
@@ -207,7 +212,7 @@ class DictionaryMachine(Generic[K, V]):
         return reply(DONE, self._index)
 
     def view(self) -> DictionaryView[K, V]:
-        """Notify the listeners and return the current view. The tree is immutable, so no data is copied."""
+        """Notify the change listeners, and return an immutable view of the dictionary without copying its data."""
         self._listeners.notify()
         return DictionaryView(self._tree, self._index, self._keys, self._values, self._listeners)
 
@@ -216,7 +221,7 @@ class DictionaryMachine(Generic[K, V]):
         return in_chunks(_parts(self._index, self._tree))
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """Replace the state with a snapshot. Raises MalformedBytes, changing nothing, if it is invalid."""
+        """Replace the state with a snapshot. An invalid snapshot raises MalformedBytes and changes nothing."""
         entries = _SnapshotReader(chunks)
         self._tree = Tree.from_sorted(entries.read())
         self._hash, self._size, self._index = entries.sum, entries.size, entries.index

@@ -36,7 +36,7 @@ class DictionaryThread(Reads[K, V]):
         self.member = member
 
     def latest(self) -> Future[DictionaryView[K, V]]:
-        """Return a future for a view that includes all previously committed writes. See `Dictionary.latest`."""
+        """Return a future for a view that includes every write committed so far. See `Dictionary.latest`."""
         return self.member.run(lambda member: Dictionary[K, V](member).latest())
 
     def set(self, key: K, value: V, *, timeout: float | None = None) -> Future[None]:

@@ -1,7 +1,8 @@
-"""The replicated queue's handle for trio programs: put an item, deliver it to one consumer, acknowledge it.
+"""The replicated queue's API for trio programs: add items, deliver each to one consumer, and acknowledge them.
 
-`get` waits on the local view and contacts the host only when the topic has an item. If two consumers compete for
-an item, the log order decides. A background task periodically renews this process's hold on its items and removes
+`get` waits until this member's copy of the queue shows an item in the topic, and only then contacts the host. If
+two consumers compete for an item, the one whose command comes first in the log gets it. A background task
+periodically renews this process's hold on its items, so that they are not redelivered. The task also removes
 consumers that have disappeared.
 
     async with failover.machines.open_queue(storage="jobs.db", create=True) as queue:
@@ -44,18 +45,26 @@ T = TypeVar("T")
 
 HOLD_S = 30.0
 MAINTENANCE_INTERVAL_S = 1.0
-"""Maximum interval between runs of the background task that renews holds and removes expired consumers."""
+"""The maximum interval between runs of the queue's background maintenance, in seconds.
+
+Each run renews this process's hold on its unacknowledged items and removes expired consumers.
+"""
 OVERDUE_S = 2.0
-"""How much longer other members wait before removing an expired consumer, so that the host can do it first."""
+"""The extra time, in seconds, that a member other than the host waits before removing an expired consumer.
+
+The delay lets the host remove the consumer first.
+"""
 RELEASE_TIMEOUT_S = 1.0
-"""Maximum time to wait for held items to be returned to the queue when a `with` block exits."""
+"""How long to wait, in seconds, for unacknowledged items to return to the queue when a `with` block exits."""
 MEMBER_ID_SIZE = 32
 
 
 class Item:
-    """A queue item, held exclusively by this process until it calls `done` or `nack`, or its hold expires.
+    """An item that was taken from the queue, and that no other consumer can get while this process holds it.
 
-    As an async context manager, the item calls `done` if the block succeeds and `nack` if it raises an exception.
+    This process holds the item until it calls `done` or `nack`, or until it is unresponsive for longer than the
+    visibility timeout (`hold_s`). As an async context manager, the item calls `done` if the block succeeds and
+    `nack` if the block raises an exception.
     """
 
     __slots__ = ("_consumer", "_is_settled", "_queue", "body", "number", "topic")
@@ -77,7 +86,7 @@ class Item:
 
     @property
     def is_held(self) -> bool:
-        """True if this process still holds the item, according to the local view."""
+        """True if this process still holds the item, according to this member's copy of the queue."""
         return not self._is_settled and self._queue.view.holds(self._consumer, self.number)
 
     async def done(self) -> None:
@@ -100,10 +109,10 @@ class Item:
         Raises the same errors as `done`. The item is returned even if the call is canceled.
         """
         self._check()
-        self._is_settled = True  # a redelivery to this process creates a new `Item`
+        self._is_settled = True  # if the item is redelivered to this process, it gets a new `Item` object
         await self._queue.give_back(self._consumer, self.number)
 
-    give_back = nack  # the name in earlier releases
+    give_back = nack  # the old name of `nack`, kept for compatibility
 
     def _check(self) -> None:
         if self._is_settled:
@@ -143,7 +152,8 @@ class _BackgroundCall(Generic[T]):
             self.result = await function()
         except failover.FailoverError as error:
             self._error = error
-        except trio.Cancelled:  # the queue was closed while a task outside its `with` block was waiting
+        # The queue was closed, but a task outside the queue's `with` block may still be waiting for this call.
+        except trio.Cancelled:
             self._error = failover.Closed("the queue was closed; any held items are returned for redelivery")
             raise
         finally:
@@ -178,7 +188,7 @@ class Queue:
         """An immutable view of the queue, as currently applied on this member, with item counts per topic."""
         return cast(QueueView, self.member.state)
 
-    picture = view  # the name in earlier releases
+    picture = view  # the old name of `view`, kept for compatibility
 
     # --- producing and consuming ---
 
@@ -210,10 +220,11 @@ class Queue:
         return rest.number_untrusted()
 
     async def get(self, topic: str) -> Item:
-        """Wait for an item in `topic` and take the oldest one. No other consumer gets it while this one holds it.
+        """Wait for an item in `topic`, and take the oldest one.
 
-        The call keeps waiting across host migrations and while the cluster has no host. Canceling it does not lose
-        an item: one that was already taken is returned to the queue.
+        No other consumer gets the item while this process holds it. The call keeps waiting across host migrations
+        and while the cluster has no host. Canceling the call never loses an item: if an item was already taken, it
+        is returned to the queue.
 
         Raises:
             UsageError: If the topic name is invalid.
@@ -261,8 +272,8 @@ class Queue:
             if code == NO_CONSUMER:
                 self._clear_registration(taker)
                 continue
-            # Whether this consumer or a faster one got the item, wait until the local view stops showing it as
-            # ready.
+            # Either this consumer or a faster one took the item. In both cases, wait until this member has applied
+            # the command, so that `get` no longer sees the item as available.
             await self._wait_applied(index)
             self.member.check_open()
             if code == EMPTY:
@@ -272,11 +283,11 @@ class Queue:
             return Item(self, taker, topic, number_, body)
 
     async def finish(self, taker: bytes, item: int) -> None:
-        """Acknowledge an item by its consumer key and number. Applications should call `Item.done`."""
+        """Acknowledge item number `item` for the consumer whose key is `taker`. Use `Item.done` instead."""
         await self._settle(queue_machine.FINISH, taker, item)
 
     async def give_back(self, taker: bytes, item: int) -> None:
-        """Return an item to the queue by its consumer key and number. Applications should call `Item.nack`."""
+        """Return item number `item`, held by the consumer `taker`, to the queue. Use `Item.nack` instead."""
         await self._start_background(partial(self._settle, queue_machine.BACK, taker, item)).wait()
 
     async def _settle(self, kind: int, taker: bytes, item: int) -> None:
@@ -286,7 +297,7 @@ class Queue:
         await self._wait_applied(index)
 
     async def _wait_applied(self, index: int) -> None:
-        """Wait until the local view includes the log index that a reply reported."""
+        """Wait until this member's copy of the queue includes the command at log index `index`."""
         await wait_for_index(self.member, self.view.hub, lambda: self.view.index, index)
 
     async def _request(self, command: bytes, timeout_s: float = math.inf) -> tuple[int, int, Reader]:
@@ -295,9 +306,9 @@ class Queue:
     # --- consumer registration and keepalive ---
 
     async def _ensure_registered(self) -> bytes:
-        """Return this process's consumer key, registering first if needed.
+        """Return the key that identifies this process as a consumer, registering the process first if needed.
 
-        Registering removes any consumer that an earlier process of this member left behind.
+        Registering also removes any consumer that this member registered before it was restarted.
         """
         async with self._registration_lock:
             self._check()
@@ -322,8 +333,9 @@ class Queue:
     async def tend(self) -> None:
         """Run the queue's background maintenance. `use_queue` starts this task automatically.
 
-        The task first replaces any consumer left by an earlier process of this member. It then periodically renews
-        this process's hold on its items and removes consumers that have expired or left the cluster.
+        If this member registered a consumer before it was restarted, the task first replaces that consumer. The
+        task then periodically renews this process's hold on its items, so that they are not redelivered, and
+        removes consumers that have expired or left the cluster.
         """
         with suppress(failover.FailoverError):
             await self.member.read_barrier()
@@ -351,7 +363,11 @@ class Queue:
                 self._clear_registration(taker)
 
     async def _remove_dead_consumers(self) -> None:
-        """Remove consumers whose member has left, and trigger the expiry of others when the queue is idle."""
+        """Ask the state machine to remove consumers that have timed out or whose member has left the cluster.
+
+        The state machine checks for timeouts only when it applies a command, so an idle queue needs this extra
+        command.
+        """
         view, now = self.view, trio.current_time()
         if view.time_us != self._time_seen[0]:
             self._time_seen = (view.time_us, now)
@@ -369,7 +385,10 @@ class Queue:
             await self._request(encode(queue_machine.TIDY, number(len(gone), 1), *gone), self._hold_s / 3)
 
     async def say_goodbye(self) -> None:
-        """Close the handle and unregister its consumer, returning its held items if a host is reachable."""
+        """Close this queue handle and unregister its consumer.
+
+        If a host is reachable, the items that the consumer still holds are returned to the queue.
+        """
         self._is_closed = True
         self.view.hub.notify()
         taker = self._consumer
@@ -383,7 +402,10 @@ class Queue:
 
 
 def _is_member_id(taker: bytes) -> bool:
-    """Return True if a consumer's owner is a member. Other owners, such as HTTP clients, can only time out."""
+    """Return True if `owner`, the id that a consumer was registered under, is a member id.
+
+    Other consumers, such as HTTP clients, are not members, so they are removed only when they time out.
+    """
     return len(taker) == MEMBER_ID_SIZE
 
 
@@ -399,17 +421,18 @@ def _topic(topic: str) -> bytes:
 
 @asynccontextmanager
 async def use_queue(member: failover.Member, *, hold_s: float = HOLD_S) -> AsyncIterator[Queue]:
-    """Yield a `Queue` handle for an open member. Any held items are returned to the queue when the block exits.
+    """Yield a `Queue` handle for an open member. Unacknowledged items return to the queue when the block exits.
 
     Args:
         member: A member that was opened with a `QueueMachine`.
-        hold_s: The visibility timeout, from 1 to 3,600 seconds of cluster time. Held items are redelivered if this
-            process is unresponsive for this long. A running process renews its hold automatically, so this does
-            not limit the time spent processing an item.
+        hold_s: The visibility timeout, from 1 to 3,600 seconds of cluster time (which pauses while there is no
+            host). If this process is unresponsive for this long, the items that it holds are redelivered. A
+            running process renews its hold automatically, so this does not limit the time spent processing an
+            item.
 
     Raises:
-        UsageError: If the member does not run a `QueueMachine`, it already has a `Queue`, or `hold_s` is out of
-            range.
+        UsageError: If the member does not run a `QueueMachine`, the member already has a `Queue`, or `hold_s` is
+            out of range.
     """
     view = member.state
     if not isinstance(view, QueueView):

@@ -22,12 +22,12 @@ TOPIC_SIZE_MAX = 255
 BODY_SIZE_MAX = 60_000
 """Maximum size of an encoded item, in bytes."""
 ITEM_COST = 300
-"""Bytes charged per item in addition to its data, to account for Python's memory overhead."""
+"""The bytes that each item adds to the queue's size beyond its data, to cover Python's memory overhead."""
 SIZE_MAX = 64 * 1024 * 1024
 HOLD_MIN_S, HOLD_MAX_S = 1.0, 3_600.0
 CONSUMERS_MAX = 256
 GONE_MAX = 64
-"""Maximum number of consumers that one `TIDY` command can remove."""
+"""The maximum number of consumers that one cleanup (`TIDY`) command can remove."""
 
 PUT, HELLO, TAKE, FINISH, BACK, RENEW, TIDY, BYE = range(1, 9)
 
@@ -38,7 +38,7 @@ def encode(kind: int, *parts: bytes) -> bytes:
 
 
 class QueueMachine:
-    """The replicated queue's `failover.StateMachine`. Pass it to `open_member`, then call `use_queue`.
+    """The state machine behind the replicated queue. Pass it to `open_member`, then call `use_queue`.
 
     Args:
         values: The codec for items: `PLAIN`, `TEXT`, `RAW` or your own.
@@ -54,7 +54,10 @@ class QueueMachine:
         self._hash = MultisetHash()
         self._size = 0
         self._due_us = 0
-        """Lower bound on the earliest consumer expiry. It only avoids scans and is not replicated state."""
+        """A cluster time, in microseconds, before which no consumer can expire.
+
+        It lets `apply` skip scanning the consumers for timeouts, and is not part of the replicated state.
+        """
         self._kinds: dict[int, Callable[[Reader, bytes], bytes]] = {
             PUT: self._put,
             HELLO: self._hello,
@@ -78,11 +81,11 @@ class QueueMachine:
             if kind not in self._kinds:
                 raise failover.MalformedBytes("unknown command kind")
             return self._kinds[kind](reader, context.sender or b"")
-        except failover.MalformedBytes:  # handlers raise this before changing any state
+        except failover.MalformedBytes:  # the command handlers raise this before they change anything
             return self._reply(MALFORMED)
 
     def view(self) -> QueueView:
-        """Notify the listeners and return the current view. The trees are immutable, so no data is copied."""
+        """Notify the change listeners, and return an immutable view of the queue without copying its data."""
         self._listeners.notify()
         return QueueView(self._state, self._values, self._listeners)
 
@@ -91,7 +94,7 @@ class QueueMachine:
         return snapshot_chunks(self._state.copy())
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """Replace the state with a snapshot. Raises MalformedBytes, changing nothing, if it is invalid."""
+        """Replace the state with a snapshot. An invalid snapshot raises MalformedBytes and changes nothing."""
         self._state = read(chunks)
         self._hash, self._size, self._due_us = MultisetHash(), 0, 0
         for _, item in self._state.ready.items():
@@ -168,8 +171,9 @@ class QueueMachine:
         return self._reply(DONE if self._touch_consumer(key, sender) else NO_CONSUMER)
 
     def _tidy(self, reader: Reader, sender: bytes) -> bytes:
-        """Remove the listed consumers. The sender is trusted, since a malicious member could take every item
-        anyway.
+        """Remove the consumers that the command lists.
+
+        The sender's right to remove them is not checked, because a malicious member could take every item anyway.
         """
         gone = [reader.take_untrusted(8) for _ in range(reader.number_untrusted(1, GONE_MAX))]
         reader.end_untrusted()
@@ -199,7 +203,10 @@ class QueueMachine:
         state.counts = state.counts.put(item.topic, (state.counts.get(item.topic) or 0) + 1)
 
     def _release_requested(self, reader: Reader, sender: bytes) -> Item | None:
-        """Release and return the item that the command names, or return None if the consumer does not hold it."""
+        """Release the item named in the command from its consumer, and return the item.
+
+        Returns None if that consumer does not hold the item.
+        """
         key, item_number = reader.take_untrusted(8), reader.take_untrusted(8)
         reader.end_untrusted()
         if not self._touch_consumer(key, sender):
@@ -214,7 +221,7 @@ class QueueMachine:
         self._hash.remove(held)
 
     def _touch_consumer(self, key: bytes, sender: bytes) -> bool:
-        """Restart a consumer's timeout. Return False if the consumer does not exist or is not the sender's."""
+        """Restart a consumer's timeout. Return False if it does not exist or does not belong to `sender`."""
         taker = self._state.takers.get(key)
         if taker is None or taker.member != sender:
             return False
@@ -234,11 +241,12 @@ class QueueMachine:
         for key, taker in state.takers.items():
             if taker.until_us <= state.time_us:
                 self._remove_consumer(key)
-        # With no consumers this is 0, so the first one to register is included in the next scan.
+        # If there are no consumers, this is 0. The next command then scans again, and so takes into account any
+        # consumer that has registered since.
         self._due_us = min((taker.until_us for _, taker in state.takers.items()), default=0)
 
     def _remove_consumer(self, key: bytes) -> None:
-        """Remove a consumer and make all of its held items ready again."""
+        """Remove a consumer, and make the items that it holds available for delivery again."""
         taker = self._state.takers.get(key)
         if taker is None:
             return

@@ -14,22 +14,25 @@ class Item:
     """A queue item as the state machine stores it."""
 
     number: int
-    """The log index of the command that added the item, so later items have higher numbers."""
+    """The item's id: the log index of the command that added it. Later items therefore have higher numbers."""
     topic: bytes
     body: bytes
 
     def digest_parts(self) -> tuple[bytes, bytes, bytes]:
-        """Return the fields that represent this item in the state digest."""
+        """Return this item's fields as byte strings, to be included in the hash of the queue's state."""
         return number(self.number), self.topic, self.body
 
 
 @dataclass(frozen=True, slots=True)
 class Consumer:
-    """A member's process that consumes items. Its key is the log index of the command that registered it."""
+    """A process that has registered to take items from the queue.
+
+    A consumer is identified by a key, which is the log index of the command that registered it.
+    """
 
     member: bytes
     hold_us: int
-    """The visibility timeout: how long the consumer may be unresponsive, in microseconds."""
+    """The visibility timeout in microseconds: how long the consumer may be unresponsive before it is removed."""
     until_us: int
     """The cluster time, in microseconds, at which the consumer expires unless it sends another command."""
 
@@ -39,12 +42,12 @@ class Consumer:
 
 
 def ready_key(topic: bytes, item: int = 0) -> bytes:
-    """Return an item's key in `State.ready`. Keys sort by topic, then in insertion order."""
+    """Return the key under which an item is stored in `State.ready`. Keys sort by topic, then oldest first."""
     return sized(topic, 1) + number(item)
 
 
 class State:
-    """The queue's complete state. The trees are immutable, so a shallow copy is a consistent snapshot."""
+    """The queue's complete state. Its collections are immutable, so a shallow copy is a consistent snapshot."""
 
     __slots__ = ("counts", "held", "index", "ready", "takers", "time_us")
 
@@ -54,9 +57,11 @@ class State:
         self.ready: Tree[Item] = Tree()
         """Items waiting for delivery, keyed by `ready_key`."""
         self.counts: Tree[int] = Tree()
-        """The number of ready items per topic. Topics with no ready items are omitted."""
+        """The number of items waiting for delivery in each topic. Topics with no waiting items are omitted."""
         self.held: Tree[Item] = Tree()
-        """Delivered but unacknowledged items, keyed by consumer key followed by item number."""
+        """Items that were delivered but not yet acknowledged. Each key is the consumer's key plus the item
+        number.
+        """
         self.takers: Tree[Consumer] = Tree()
 
     def copy(self) -> State:
@@ -67,13 +72,13 @@ class State:
         return other
 
     def first(self, topic: bytes) -> Item | None:
-        """Return the oldest ready item in `topic`, or None if there is none."""
+        """Return the oldest item in `topic` that is waiting for delivery, or None if there is none."""
         start = sized(topic, 1)
         key, item = next(self.ready.items(start), (b"", None))
         return item if key.startswith(start) else None
 
     def remove_ready(self, item: Item) -> None:
-        """Remove an item from the ready items and update its topic's count."""
+        """Remove an item from the set of items waiting for delivery, and decrement its topic's count."""
         self.ready = self.ready.without(ready_key(item.topic, item.number))
         count = self.counts.get(item.topic)
         assert count is not None
@@ -122,7 +127,7 @@ class QueueView:
 
     @property
     def takers(self) -> tuple[tuple[bytes, Consumer], ...]:
-        """The registered consumers, as pairs of consumer key and consumer."""
+        """The registered consumers, as `(key, consumer)` pairs."""
         return tuple(self._state.takers.items())
 
     def holds_any(self, taker: bytes) -> bool:

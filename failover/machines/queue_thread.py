@@ -35,7 +35,7 @@ class QueueThread:
         """An immutable view of the queue, as currently applied on this member. Safe to read from any thread."""
         return cast(QueueView, self.member.state)
 
-    picture = view  # the name in earlier releases
+    picture = view  # the old name of `view`, kept for compatibility
 
     def put(self, topic: str, value: Any, *, timeout: float | None = None) -> Future[int]:
         """Append an item to a topic, and return a future for its number. See `Queue.put`.
@@ -45,11 +45,11 @@ class QueueThread:
         return self.member.run(lambda _: self._queue.put(topic, value, timeout=timeout))
 
     def get(self, topic: str, *, timeout: float = float("inf")) -> Future[Item | None]:
-        """Return a future for the oldest item in `topic`, or for None if none arrives within `timeout` seconds.
+        """Return a future for the oldest item in `topic`, or for None if no item arrives within `timeout` seconds.
 
-        Canceling the future does not cancel the request, so this process would still hold the item. Use `timeout`
-        instead. If the member is closed during the call, the future raises `OutcomeUnknown` and any item that was
-        taken is redelivered. See `Queue.get`.
+        Canceling the future does not cancel the request, so this process could still take an item and hold it. Use
+        `timeout` to stop waiting instead. If the member is closed during the call, the future raises
+        `OutcomeUnknown` and any item that was taken is redelivered. See `Queue.get`.
         """
 
         async def get(_: failover.Member) -> Item | None:
@@ -67,7 +67,7 @@ class QueueThread:
         """Return an item to the queue for redelivery. See `Item.nack`."""
         return self.member.run(lambda _: item.nack())
 
-    give_back = nack  # the name in earlier releases
+    give_back = nack  # the old name of `nack`, kept for compatibility
 
 
 @contextmanager
@@ -102,4 +102,5 @@ def start_queue(
             yield QueueThread(member, opened.result())
         finally:
             member.run(close)
-            living.exception(2 * RELEASE_TIMEOUT_S)  # closing waits at most half this long for the host
+            # Wait for the queue to close. It waits at most `RELEASE_TIMEOUT_S` for the host, so allow twice that.
+            living.exception(2 * RELEASE_TIMEOUT_S)

@@ -29,9 +29,9 @@ CHUNK_SIZE = 60_000
 class Rules:
     """Base class for a small game's state machine: override `first_state` and `play`.
 
-    Pass an instance to `open_member` or `start_member`. Views, snapshots, restores and digests are provided. The
-    whole state is serialized after every move, which is fine up to about 10 kB. For a larger state, implement
-    `StateMachine` directly or use `open_dictionary`.
+    Pass an instance to `open_member` or `start_member`. This class implements `view`, `snapshot`, `restore` and
+    `digest` for you. It serializes the whole state after every move, which is fast enough for states of up to
+    about 10 kB. For a larger state, implement `StateMachine` directly or use `open_dictionary`.
     """
 
     def __init__(self) -> None:
@@ -39,7 +39,10 @@ class Rules:
         self._stored, self._state = round_trip(self._state)
 
     def first_state(self) -> dict[Any, Any]:
-        """Return a new game's state. It may contain None, bool, int, float, str, bytes, and lists and dicts."""
+        """Return the initial state of a new game.
+
+        The state may contain None, bool, int, float, str and bytes values, and lists and dicts of these.
+        """
         return {}
 
     def play(self, state: dict[Any, Any], move: Any, context: Context) -> Any:
@@ -57,12 +60,15 @@ class Rules:
         """Decode a move, pass it to `play` and encode the reply. Rolls the state back if `play` raises."""
         try:
             reply = PLAIN.encode(self.play(self._state, PLAIN.decode(command), context))
-            # Round-trip the state so that it matches what a restored member would have: tuples become lists.
+            # Serialize and deserialize the state, so that it is identical to the state of a member that restored
+            # it from a snapshot. For example, this turns tuples into lists.
             self._stored, self._state = round_trip(self._state)
-        except (MemoryError, RecursionError):  # not deterministic across computers, so must not become a reply
+        # These errors may occur on only some computers, so turning them into a reply would make members diverge.
+        except (MemoryError, RecursionError):
             raise
         except Exception as error:
-            if not isinstance(error, MalformedBytes):  # MalformedBytes means that the move was not a plain value
+            # MalformedBytes just means that the move could not be decoded.
+            if not isinstance(error, MalformedBytes):
                 log.warning(
                     "%s.play raised an exception; the state was rolled back", type(self).__name__, exc_info=error
                 )

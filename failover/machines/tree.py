@@ -19,13 +19,14 @@ V = TypeVar("V")
 FANOUT_MAX = 32
 """Maximum number of children or values in a node."""
 FANOUT_MIN = 8
-"""A node with fewer entries than this is merged with a neighbor, so that deletions do not leave many tiny
-nodes.
-"""
+"""A node with fewer entries than this is merged with a neighbor, so that deletions leave no tiny nodes."""
 
 
 class _Node:
-    """A tree node. A leaf (height 0) holds keys and values; an inner node holds children and their first keys."""
+    """A node of the B+ tree.
+
+    A leaf (height 0) holds keys and their values. An inner node holds child nodes and the first key of each child.
+    """
 
     __slots__ = ("children", "height", "keys")
 
@@ -36,7 +37,7 @@ class _Node:
 
 
 class Tree(Generic[V]):
-    """An immutable sorted map with byte string keys. None cannot be stored, because it marks an absent key."""
+    """An immutable sorted map with byte string keys. Values cannot be None, because None marks an absent key."""
 
     __slots__ = ("_length", "_root")
 
@@ -46,7 +47,7 @@ class Tree(Generic[V]):
 
     @classmethod
     def from_sorted(cls, pairs: Iterable[tuple[bytes, V]]) -> Tree[V]:
-        """Bulk-load a tree. The caller must ensure that the keys are strictly ascending."""
+        """Build a tree from key-value pairs. The caller must ensure that the keys are strictly ascending."""
         nodes, length = [], 0
         keys: list[bytes] = []
         values: list[V] = []
@@ -91,7 +92,7 @@ class Tree(Generic[V]):
         return self._changed(key, None, self._length - 1)
 
     def items(self, start: bytes = b"") -> Iterator[tuple[bytes, V]]:
-        """Yield the key-value pairs in key order, beginning at `start`."""
+        """Yield the key-value pairs in key order, skipping keys that are less than `start`."""
         waiting = [self._root]
         while waiting:
             node = waiting.pop()
@@ -120,11 +121,13 @@ def differences(before: Tree[V], after: Tree[V]) -> Iterator[tuple[bytes, V | No
     while old or new:
         one: Any = old[-1] if old else None
         two: Any = new[-1] if new else None
-        if one is two:  # a shared subtree, and all smaller keys have already been compared
+        if one is two:  # both trees share this subtree, and all keys before it have been compared, so skip it
             old.pop()
             new.pop()
         elif isinstance(one, _Node) and not (isinstance(two, _Node) and two.height > one.height):
-            _expand(old)  # expand the taller node first, so that shared subtrees line up
+            # Expand the taller node first, so that a shared subtree reaches the top of both stacks at the same
+            # time.
+            _expand(old)
         elif isinstance(two, _Node):
             _expand(new)
         elif two is None or (one is not None and one[0] < two[0]):
@@ -152,7 +155,10 @@ def _parent_of(nodes: list[_Node]) -> _Node:
 
 
 def _put(node: _Node, key: bytes, value: Any) -> list[_Node]:
-    """Set `key` in a subtree, or delete it if `value` is None. Return the zero to two replacement nodes."""
+    """Set `key` to `value` in the subtree at `node`, or delete the key if `value` is None.
+
+    Returns the nodes that replace `node`: none if it became empty, two if it was split, and otherwise one.
+    """
     if node.height:
         return _put_below(node, key, value)
     at = bisect_left(node.keys, key)
@@ -189,7 +195,7 @@ def _merge(left: _Node, right: _Node) -> _Node:
 
 
 def _split(node: _Node) -> list[_Node]:
-    """Return the node as a list: split in two if it is too large, or omitted if it is empty."""
+    """Split `node` in two if it is too large. Return a list of the resulting nodes, or [] for an empty node."""
     size = len(node.keys)
     if size <= FANOUT_MAX:
         return [node] if size else []
