@@ -101,7 +101,7 @@ class Dictionary(Reads[K, V]):
         await self.member.read_barrier()
         return self.view
 
-    async def set(self, key: K, value: V, *, timeout: float | None = None) -> None:  # noqa: ASYNC109  # has its own exceptions
+    async def set(self, key: K, value: V, *, timeout: float | None = None) -> None:  # noqa: ASYNC109  # custom timeout errors
         """Set `key` to `value`, replacing any existing value."""
         await self._change({}, {key: value}, timeout)
 

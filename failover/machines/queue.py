@@ -317,7 +317,10 @@ class Queue:
                 code, index, rest = await self._request(encode(queue_machine.HELLO, number(hold_us)))
                 if code == FULL:
                     most = queue_machine.CONSUMERS_MAX
-                    raise Full(f"the queue already has the maximum of {most} consumers; close one and try again")
+                    raise Full(
+                        f"the queue already has {most} consumers, which is the maximum; close a consumer and "
+                        "try again"
+                    )
                 await self._wait_applied(index)
                 self._consumer, self._renewed_at = rest.take_untrusted(8), trio.current_time()
             return self._consumer
@@ -415,7 +418,7 @@ def _topic(topic: str) -> bytes:
     except (AttributeError, UnicodeEncodeError):
         raise failover.UsageError(f"topic must be a valid Unicode string, got {topic!r}") from None
     if len(coded) > TOPIC_SIZE_MAX:
-        raise failover.UsageError(f"topic must be at most {TOPIC_SIZE_MAX} bytes, got {len(coded)}")
+        raise failover.UsageError(f"topic must be at most {TOPIC_SIZE_MAX} bytes in UTF-8, got {len(coded)} bytes")
     return sized(coded, 1)
 
 
