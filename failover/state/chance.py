@@ -1,7 +1,8 @@
-"""Deterministic random numbers, seeded from a command's epoch, log index and timestamp.
+"""Deterministic random numbers, seeded from a command's log index, its timestamp and the epoch of its host.
 
-They are meant for games among friends: a host running modified code can choose the timestamp, and therefore the
-numbers. Tamper-proof randomness needs a seed from every player; see docs/explanation/hexhold.md for an example.
+These numbers are meant for games among friends: a host running modified code can choose the timestamp, and
+therefore the numbers. Tamper-proof randomness needs a seed from every player; see docs/explanation/hexhold.md for
+an example.
 """
 
 from __future__ import annotations
@@ -65,8 +66,9 @@ class Chance:
             items[last], items[other] = items[other], items[last]
 
     def sample(self, items: Sequence[_T], count: int) -> list[_T]:
-        """Return `count` elements of `items`, chosen without replacement. Raises ValueError if there are too
-        few.
+        """Return `count` random elements of `items`, chosen without replacement.
+
+        Raises ValueError if `count` is negative or greater than the number of items.
         """
         if not 0 <= count <= len(items):
             raise ValueError(f"count must be from 0 to {len(items)}, the number of items, got {count}")

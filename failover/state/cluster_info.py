@@ -1,6 +1,6 @@
 """Replicated cluster metadata that Raft's membership does not cover: names, addresses, secrets and invites.
 
-It changes only when a log record is applied, and every snapshot includes it.
+The metadata changes only when a log record is applied, and every snapshot includes it.
 """
 
 from __future__ import annotations
@@ -29,16 +29,25 @@ from failover.state.log_records import (
 )
 
 MEMBERS_MAX = 28
-"""The most members in the Raft membership, which must fit in the single datagram that announces a snapshot."""
+"""The maximum number of members in a cluster.
+
+The limit exists because the whole Raft membership must fit in the single datagram that announces a snapshot.
+"""
 DEPARTED_MAX = 64
-"""How many departed members are remembered. A departed member can never rejoin under the same id."""
+"""How many members that have left or were removed are remembered. They can never rejoin under the same id."""
 INVITES_MAX = 64
-"""How many invites are stored. A new invite evicts a used-up one if there is any, and otherwise the oldest."""
+"""The maximum number of stored invites.
+
+At the limit, a new invite replaces an invite that is used up, or the oldest invite if none is used up.
+"""
 
 ANCESTORS_MAX = 8
-"""How many ancestor generations are remembered, starting with the newest."""
+"""How many earlier generations (history branches that this one was forked from) are remembered.
+
+The newest ones are kept.
+"""
 FORMER_MAX = 16
-"""How many members of ancestor generations are remembered so that they can rejoin."""
+"""How many of the members that were left behind by `continue_alone` are remembered, so that they can rejoin."""
 
 ADMITTED, DONE = b"admitted", b"done"
 
@@ -53,21 +62,26 @@ class ClusterInfo:
     cluster: ClusterId
     generation: Generation
     secrets: tuple[Secrets, ...]
-    """The most recent versions of the shared secrets, newest first."""
+    """The most recent versions of the cluster's shared secrets, newest first."""
     members: dict[MemberId, MemberInfo]
     invites: dict[bytes, OpenInvite]
     departed: tuple[MemberId, ...] = ()
-    """The most recent members to leave or be removed, oldest first."""
+    """The members that most recently left the cluster or were removed from it, oldest first."""
     are_new_secrets_due: bool = False
-    """Whether the secrets need rotating because a departed member knows the newest version."""
+    """Whether the shared secrets must be rotated, because a member that has left knows their newest version."""
     ancestors: tuple[Ancestor, ...] = ()
-    """The generations from which this one descends, newest first."""
+    """The generations (branches of the cluster's history) from which the current one was forked, newest first."""
     former: Mapping[MemberId, MemberInfo] = field(default_factory=dict)
-    """Members of ancestor generations that are not in this one. They may rejoin without an invite."""
+    """Members that were left behind when `continue_alone` forked the cluster. They may rejoin without an
+    invite.
+    """
     version: int = 1
     """The version of the game rules that is in effect."""
     level: int = FEATURE_LEVEL
-    """The library feature level that is in effect. The log contains no record that needs a higher level."""
+    """The cluster's feature level, which determines the kinds of log record that its members may use.
+
+    The log never contains a record that needs a higher level.
+    """
 
     @classmethod
     def founded(cls, record: Founding) -> ClusterInfo:
@@ -84,7 +98,11 @@ class ClusterInfo:
         )
 
     def admits(self, action: Admit, unix_now: float) -> bool:
-        """Return whether the host may propose this admission. Current and former members need no open invite."""
+        """Return whether the member named in `action` may be admitted.
+
+        A new member needs an open invite. A current member does not, and neither does a member that was left
+        behind by `continue_alone`.
+        """
         if action.info.member in self.members or action.info.member in self.former:
             return True
         invite = self.invites.get(action.invite)
@@ -96,10 +114,13 @@ class ClusterInfo:
         return info.name if info is not None else ""
 
     def after(self, action: SystemAction) -> tuple[ClusterInfo, bytes]:
-        """Apply a committed system action, and return the new metadata and the reply for the requester."""
+        """Apply a committed library action, such as admitting a member or opening an invite.
+
+        Returns the new metadata, and the reply for the member that requested the action.
+        """
         match action:
             case OpenInvite():
-                if action.invite in self.invites:  # a duplicate must not reset the remaining uses
+                if action.invite in self.invites:  # a duplicate request must not reset the number of uses left
                     return self, DONE
                 return replace(self, invites=self._invites_with_free_slot() | {action.invite: action}), DONE
             case CloseInvite():
@@ -116,13 +137,17 @@ class ClusterInfo:
                 return replace(self, members=self.members | {action.info.member: action.info.sanitized()}), DONE
 
             case UpgradeVersion():
-                # A member may have restarted with an older program since the host proposed this upgrade.
+                # Check again what all members support, because a member may have restarted with an older program
+                # since the host proposed this upgrade.
                 known = self.supported_by_all()
                 version = max(self.version, min(action.version, known.version))
                 return replace(self, version=version, level=max(self.level, min(action.level, known.level))), DONE
 
     def supported_by_all(self) -> UpgradeVersion:
-        """Return the highest version and level that all members, even offline ones, support. Never a downgrade."""
+        """Return the highest game rules version and library feature level that all members support.
+
+        Offline members count too. The result is never lower than the cluster's current version and level.
+        """
         versions = [info.versions for info in self.members.values()]
         version = min((each.newest for each in versions), default=self.version)
         if any(each.oldest > version for each in versions):
@@ -131,7 +156,9 @@ class ClusterInfo:
         return UpgradeVersion(max(self.version, version), max(self.level, level))
 
     def after_fork(self, record: NewGeneration) -> ClusterInfo:
-        """Return the metadata of a new generation, whose only member is the one that called `continue_alone`."""
+        """Return the metadata after `continue_alone` has forked the cluster, leaving its caller as the only
+        member.
+        """
         stayed = {member: info for member, info in self.members.items() if member != record.founder}
         former = {**_without(self.former, record.founder), **stayed}
         return replace(
@@ -143,8 +170,10 @@ class ClusterInfo:
         )
 
     def _after_departing(self, action: RemoveMember) -> ClusterInfo:
-        """Remove a member. It still knows the secrets, so mark them for rotation; a removal also closes all
-        invites.
+        """Return the metadata after a member has left or was removed.
+
+        That member still knows the shared secrets, so they are marked for rotation. If the member was removed by
+        another member, all invites are closed as well.
         """
         return replace(
             self,
@@ -155,7 +184,11 @@ class ClusterInfo:
         )
 
     def _after_rotating(self, secrets: Secrets) -> ClusterInfo:
-        """Rotate the secrets. If two successive hosts both proposed secrets for one departure, the first wins."""
+        """Return the metadata with the new shared secrets, or unchanged if no rotation is due.
+
+        Two successive hosts may both propose new secrets after the same member leaves. Only the first proposal
+        counts.
+        """
         if not self.are_new_secrets_due or secrets.version != self.secrets[0].version + 1:
             return self
         return replace(self, secrets=(secrets, *self.secrets)[:SECRETS_MAX], are_new_secrets_due=False)
@@ -170,11 +203,13 @@ class ClusterInfo:
     def _after_admitting(self, action: Admit) -> tuple[ClusterInfo, bytes]:
         if action.info.member in self.members:
             return self, ADMITTED
-        # The host checked the invite, and this entry has already changed the Raft membership, so it cannot fail.
+        # The admission must not fail here: the host has checked the invite, and this log entry has already added
+        # the member to the Raft membership.
         members, invites = self.members | {action.info.member: action.info.sanitized()}, self.invites
         former = _without(self.former, action.info.member)
         if (invite := invites.get(action.invite)) is not None:
-            # Keep a used-up invite, so that a joiner whose response was lost can retry with it.
+            # Keep the invite even if it is now used up, so that the joiner can retry with it if the response is
+            # lost.
             invites = invites | {action.invite: replace(invite, uses=max(0, invite.uses - 1))}
         return replace(self, members=members, invites=invites, former=former), ADMITTED
 
@@ -188,9 +223,13 @@ class Invite:
     """An open invite, as returned by `Member.invites`."""
 
     id: bytes
-    """The invite's 16-byte id, for `Member.close_invite`. It is not secret: joining needs the whole ticket."""
+    """The invite's 16-byte id, to pass to `Member.close_invite`. The id is not secret and is not enough to
+    join.
+    """
     fingerprint: str
-    """8 hex digits that identify the invite. `failover ticket` prints the same digits for its ticket."""
+    """Eight hex digits that identify the invite. `failover ticket` prints the same digits for the invite's
+    ticket.
+    """
     uses: int
     """How many more members can join with this invite."""
     expires_at: int

@@ -21,9 +21,9 @@ from failover.state.log_records import Caller, IdempotencyKey
 OUTSTANDING_MAX = 64
 """The most requests that one member may have in flight."""
 WINDOW = 2 * OUTSTANDING_MAX
-"""The deduplication window: request numbers must be within this distance of the oldest unacknowledged one.
+"""The deduplication window: how far a request's number may be ahead of its sender's oldest unacknowledged one.
 
-It also bounds the cached replies per member, to 8 MiB if every reply has the maximum size of 64 KiB.
+The window also limits the cached replies per member, to 8 MiB if every reply has the maximum size of 64 KiB.
 """
 
 
@@ -35,19 +35,23 @@ class _Session:
 
 
 class ClientSessions:
-    """The latest session of each member, with the cached replies that the member has not acknowledged."""
+    """Deduplicates retried requests, by tracking each member's latest session (one run of its process).
+
+    For each session, the table caches the replies that the member has not yet acknowledged.
+    """
 
     def __init__(self) -> None:
         self._sessions: dict[MemberId, _Session] = {}
 
     def is_new(self, caller: Caller) -> bool:
-        """Return whether the request should be applied: it is not a duplicate and is within the window."""
+        """Return whether a request should be applied: it is not a duplicate, and its number is within `WINDOW`."""
         session = self._sessions.get(caller.member)
         if session is None or caller.session > session.session:
             return True
         if caller.session < session.session or caller.number < session.answered_below:
             return False
-        # Refused and abandoned requests never reach the log, so the caller's acknowledgment may be ahead of ours.
+        # The request may acknowledge more replies than this table has recorded, because refused and abandoned
+        # requests never reach the log. Use the higher of the two values.
         below = max(session.answered_below, caller.answered_below)
         return caller.number not in session.replies and caller.number < below + WINDOW
 
@@ -70,7 +74,9 @@ class ClientSessions:
                 del session.replies[number]
 
     def newest_session(self, member: MemberId) -> int:
-        """Return the highest session number in which `member` had a request applied, or 0 if there is none."""
+        """Return the number of `member`'s latest session (process run) that had a request applied, or 0 if
+        none.
+        """
         session = self._sessions.get(member)
         return session.session if session is not None else 0
 
@@ -88,7 +94,11 @@ class ClientSessions:
     def load(
         self, rows: Iterable[tuple[MemberId, int, int, Iterable[tuple[int, bytes]]]], *, with_replies: bool = True
     ) -> None:
-        """Replace the table with the output of `dump`. A witness never replies, so it loads only the numbers."""
+        """Replace the table with the output of `dump`.
+
+        If `with_replies` is false, the request numbers are kept but the cached replies are discarded. A witness
+        uses this, because it never replies to requests.
+        """
         self._sessions = {
             member: _Session(session, below, {n: reply if with_replies else b"" for n, reply in replies})
             for member, session, below, replies in rows
@@ -96,8 +106,9 @@ class ClientSessions:
 
 
 KEYS_MAX = 256
-"""Idempotency keys kept per member. It is four times `OUTSTANDING_MAX`, so a restarted member finds all its
-keys.
+"""The maximum number of idempotency keys that are remembered for each member.
+
+It is four times the limit on requests in flight, so the keys that a restarted member retries are still known.
 """
 KEPT_BYTES_MAX = 4 * 1024 * 1024
 """The size limit of the idempotency table for all members together, including keys, replies and overhead."""
@@ -115,13 +126,13 @@ class KeyStatus(Enum):
     MISUSED = "misused"
     """The key was already used for a request with a different body."""
     UNKNOWN = "unknown"
-    """The key is not greater than the greatest evicted key, so the request may have been applied."""
+    """The key is no greater than a key that was evicted from the table, so its request may have been applied."""
 
 
 @immutable
 class _CachedReply:
     body_digest: bytes
-    """The digest of the request's body."""
+    """A hash of the request's body, used to detect that the same key is reused for a different request."""
     reply: bytes
 
 
@@ -130,18 +141,18 @@ class _Keys:
     """One member's idempotency keys and cached replies."""
 
     max_evicted: bytes = b""
-    """The greatest key that has been evicted. Every key in `kept` is greater."""
+    """The greatest idempotency key that has been evicted from the table. Every key in `kept` is greater."""
     kept: dict[bytes, _CachedReply] = field(default_factory=dict)
     size: int = 0
 
     def add(self, key: bytes, kept: _CachedReply) -> int:
-        """Cache a reply and return its size in bytes, including overhead."""
+        """Cache a reply under an idempotency key, and return the new entry's size in bytes, including overhead."""
         self.kept[key] = kept
         self.size += (size := _size(key, kept))
         return size
 
     def evict(self) -> int:
-        """Evict the smallest key and return the number of bytes freed."""
+        """Evict the smallest (oldest) idempotency key with its cached reply, and return the bytes freed."""
         self.max_evicted = min(self.kept)
         size = _size(self.max_evicted, self.kept.pop(self.max_evicted))
         self.size -= size
@@ -149,18 +160,18 @@ class _Keys:
 
 
 def digest_of(body: bytes) -> bytes:
-    """Return the hash of a request body that is used to detect reuse of a key for a different request."""
+    """Hash a request body, so that the reuse of an idempotency key for a different request can be detected."""
     return hashlib.blake2s(body, digest_size=16).digest()
 
 
 class IdempotencyTable:
     """A bounded cache of the replies to requests with idempotency keys. It outlives restarts of the requester.
 
-    Each member's keys increase (see `Member.new_key`). The table keeps the greatest keys with their replies, and
-    remembers the greatest key that it has evicted. An unknown key above that mark is certainly new. An unknown key
-    at or below it may have been applied, so it is never applied again. RIFL (SOSP 2015) orders a client's requests
-    for the same reason. In contrast, tables that expire keys by time, as payment APIs do, would run an old request
-    twice.
+    Each member's keys increase (see `Member.new_key`). For each member, the table keeps the greatest keys with
+    their replies, and remembers the greatest key that it has evicted. An unknown key that is greater than that
+    evicted key is certainly new. Any other unknown key may belong to a request that was already applied, so the
+    request is not applied. RIFL (SOSP 2015) orders a client's requests for the same reason. In contrast, tables
+    that expire keys by time, as payment APIs do, would run an old request twice.
     """
 
     def __init__(self) -> None:
@@ -173,7 +184,7 @@ class IdempotencyTable:
         return self._size
 
     def status(self, member: MemberId, mark: IdempotencyKey) -> KeyStatus:
-        """Look up an idempotency key of `member`, and check that the request body matches."""
+        """Return whether `member` has used this idempotency key before and, if so, with the same request body."""
         keys = self._members.get(member)
         if keys is None:
             return KeyStatus.NEW
@@ -183,11 +194,11 @@ class IdempotencyTable:
         return KeyStatus.NEW if mark.key > keys.max_evicted else KeyStatus.UNKNOWN
 
     def reply(self, member: MemberId, key: bytes) -> bytes:
-        """Return the cached reply for a key whose status is `DONE`."""
+        """Return the cached reply for an idempotency key. The key's status must be `KeyStatus.DONE`."""
         return self._members[member].kept[key].reply
 
     def add(self, member: MemberId, mark: IdempotencyKey, reply: bytes) -> None:
-        """Cache the reply to a newly applied request, and evict old keys if a limit is exceeded.
+        """Cache the reply to a newly applied request, and evict old idempotency keys if a limit is exceeded.
 
         When the table as a whole is too large, the member that uses the most space loses its smallest key. A
         member that floods the table therefore evicts only its own keys.
@@ -201,7 +212,7 @@ class IdempotencyTable:
             self._size -= largest.evict()
 
     def forget(self, member: MemberId) -> None:
-        """Discard the keys of a member that has left. This is safe because member ids are never reused."""
+        """Discard the idempotency keys of a member that has left. This is safe because ids are never reused."""
         keys = self._members.pop(member, None)
         if keys is not None:
             self._size -= keys.size

@@ -26,16 +26,23 @@ REQUEST_KEY_SIZE_MAX = 64
 USES_MAX = 64
 """The most members that one invite can admit."""
 LIFETIME_MAX_S = 2**62
-"""The longest lifetime of an invite. Added to the current time, it must still fit in a signed 64-bit integer."""
+"""The maximum lifetime of an invite, in seconds.
+
+It is chosen so that the current time plus the lifetime still fits in a signed 64-bit integer.
+"""
 TERMS_MAX = 8
-"""How many term boundaries an `Ancestor` records from the log that two generations share."""
+"""The maximum number of Raft terms in `Ancestor.terms`, which summarizes the log up to a fork in the history."""
 FEATURE_LEVEL = 1
-"""This library's protocol feature level. `MIN_LEVEL` gives the level that each record and action requires."""
+"""The feature level of this library: a number that increases when new kinds of log record are added.
+
+`MIN_LEVEL` gives the level that each kind of record and action requires.
+"""
 VERSION_MAX = 65_535
-"""The upper bound for both game rules versions and feature levels."""
+"""The maximum value of a game rules version, and also of a library feature level."""
 ADDRESS_SIZE_MAX = names.TEXT_SIZE_MAX
-"""The longest address string, in characters. An IP address with a port needs up to 53; a DNS name may need
-more.
+"""The maximum length of an address string, in characters.
+
+An IP address with a port needs up to 53 characters, and a DNS name may need more.
 """
 
 Command = Annotated[bytes, MaxSize(COMMAND_SIZE_MAX)]
@@ -56,12 +63,15 @@ class Versions:
     oldest: Version = 1
     """The oldest rules version that the member's state machine supports."""
     level: Level = FEATURE_LEVEL
-    """The feature level of the member's library."""
+    """The feature level of the member's library, which determines the kinds of log record that it understands."""
 
 
 @immutable
 class MemberInfo:
-    """A member's replicated metadata. The addresses are only hints and may be stale."""
+    """A member's replicated metadata: its id, name, addresses and supported versions.
+
+    The addresses may be out of date.
+    """
 
     member: MemberId
     name: Name
@@ -78,7 +88,7 @@ class MemberInfo:
         return tuple(each for each in claimed if isinstance(each, Address))
 
     def parsed_names(self) -> tuple[names.HostName, ...]:
-        """Return the DNS names among the member's addresses, up to `NAMES_MAX`."""
+        """Return the DNS names among the member's addresses. At most `NAMES_MAX` names are returned."""
         claimed = map(names.parse_claimed, self.addresses)
         return tuple(each for each in claimed if isinstance(each, names.HostName))[: names.NAMES_MAX]
 
@@ -98,7 +108,7 @@ class Founding:
 
 @immutable
 class TermEnd:
-    """The index of the last entry of one term in a log."""
+    """A Raft term, and the index of the last log entry in that term."""
 
     term: Term
     last_index: LogIndex
@@ -106,20 +116,25 @@ class TermEnd:
 
 @immutable
 class Ancestor:
-    """A generation from which another was forked, and the point of the fork."""
+    """An earlier generation (branch of the cluster's history), and the log position where it was forked."""
 
     generation: Generation
     index: LogIndex
-    """The last log index that the two generations share."""
+    """The index of the last log entry that this ancestor and the branch forked from it have in common."""
     terms: Annotated[tuple[TermEnd, ...], MaxSize(TERMS_MAX)]
-    """The last terms of the shared log, newest first. Two logs with the same term at an index are identical up to
-    that index (Raft paper, section 5.3).
+    """Where each of the most recent Raft terms ends in the log before the fork, newest first.
+
+    This is enough to compare logs, because two logs with the same term at an index are identical up to that index
+    (Raft paper, section 5.3).
     """
 
 
 @immutable
 class NewGeneration:
-    """Forks a new generation for `continue_alone`. Its log entry also makes `founder` the only member."""
+    """The log record with which `continue_alone` starts a new generation (branch of the cluster's history).
+
+    The log entry that contains this record also makes `founder` the only member of the cluster.
+    """
 
     generation: Generation
     founder: MemberId
@@ -128,15 +143,18 @@ class NewGeneration:
 
 @immutable
 class Caller:
-    """Identifies the request that a record came from. Each (member, session, number) is applied at most once."""
+    """Identifies the request that produced a log record.
+
+    At most one record is applied for each combination of `member`, `session` and `number`.
+    """
 
     member: MemberId
     session: int
-    """The incarnation number of the requesting process, which increases with every restart."""
+    """Identifies one run of the requesting member's process. The number increases with every restart."""
     number: int
     """The request's sequence number within the session, starting at 1."""
     answered_below: int
-    """The caller needs no more replies to requests below this number, so cached ones can be discarded."""
+    """The sender no longer needs the replies to requests numbered below this, so they need not stay cached."""
 
 
 @immutable
@@ -146,16 +164,16 @@ class AppCommand:
     time_us: int
     """Cluster time in microseconds, assigned by the host."""
     caller: Caller | None
-    """The request that produced this command; None if the host proposed it on its own."""
+    """Identifies the request that produced this command; None if the host proposed it without a request."""
     body: Command
 
 
 @immutable
 class IdempotencyKey:
-    """Identifies a request across restarts of its sender."""
+    """A request's idempotency key and body hash, which identify the request even after its sender restarts."""
 
     key: RequestKey
-    """The key that the sender chose."""
+    """The idempotency key, as chosen by the sender of the request."""
     asked: Key
     """A digest of the request's body, to detect reuse of the key for a different request."""
 
@@ -172,14 +190,16 @@ class KeyedCommand:
 
 @immutable
 class OpenInvite:
-    """Opens an invite, which admits any joiner that knows its secret."""
+    """The log action that opens an invite. Any joiner that knows the invite's secret can then be admitted."""
 
     invite: Key
     secret: Key = field(repr=False)
     uses: int
-    """How many members the invite admits. In `ClusterInfo.invites`, this counts the remaining uses."""
+    """How many members may join with the invite. The copy in `ClusterInfo.invites` counts the uses that are
+    left.
+    """
     expires_at: int
-    """The expiry as Unix time, checked against the admitting host's clock; 0 means never."""
+    """When the invite expires, as Unix time; 0 means never. The host compares it with its own clock."""
 
     def is_open(self, unix_now: float) -> bool:
         """Return whether the invite has uses left and has not expired."""
@@ -188,10 +208,11 @@ class OpenInvite:
 
 @immutable
 class OpenInviteFor:
-    """Asks the host to open an invite with a relative lifetime, because the requester's clock may be hours off.
+    """Asks the host to open an invite that expires after a given number of seconds.
 
-    The host converts this to an `OpenInvite`, so it never appears in the log and needs no feature level. Older
-    hosts refuse it.
+    The request gives a duration instead of an expiry time because the requester's clock may be hours off. The host
+    converts the request to an `OpenInvite`, so this class never appears in the log and needs no entry in
+    `MIN_LEVEL`. Hosts with an older library refuse the request.
     """
 
     invite: Key
@@ -223,21 +244,26 @@ class Admit:
 
 @immutable
 class AdmitWitness(Admit):
-    """Admits a witness. It is a separate kind so that a host without witness support refuses it."""
+    """Admits a witness as a new member.
+
+    This is a separate kind of action so that an older host, which does not support witnesses, refuses it.
+    """
 
 
 @immutable
 class RemoveMember:
-    """Ends a membership and marks the secrets for rotation. The same log entry changes the Raft membership.
+    """Removes a member from the cluster, and marks the shared secrets for rotation.
 
-    The new secrets come in a later entry, because a departing voter still receives this one: the change needs its
+    The same log entry changes the Raft membership. The new secrets come in a later entry, so that the departing
+    member cannot read them: a departing voter still receives this entry, because the membership change needs its
     vote.
     """
 
     member: MemberId
     is_removal: bool = False
-    """True if another member requested this, which also closes all invites, because the removed member knows them.
-    The host sets this field.
+    """True if the member is being removed by another member, rather than leaving voluntarily.
+
+    A removal also closes all invites, because the removed member knows their secrets. The host sets this field.
     """
 
 
@@ -250,8 +276,9 @@ class UpdateAddresses:
 
 @immutable
 class NewSecrets:
-    """Rotates the shared secrets to a version that the host generated. Departed members cannot read later
-    traffic.
+    """Replaces the cluster's shared secrets with new ones that the host generated.
+
+    Members that have left the cluster cannot decrypt the traffic that follows.
     """
 
     secrets: Secrets
@@ -259,8 +286,9 @@ class NewSecrets:
 
 @immutable
 class UpgradeVersion:
-    """Upgrades the cluster's rules version and feature level, capped at what all members support when it is
-    applied.
+    """Upgrades the cluster's game rules version and library feature level.
+
+    When this action is applied, both values are capped at what all members support at that point.
     """
 
     version: Version
@@ -272,7 +300,7 @@ SystemAction = OpenInvite | Admit | RemoveMember | UpdateAddresses | CloseInvite
 
 @immutable
 class SystemCommand:
-    """A command for the library itself. `action` is an encoded `SystemAction`."""
+    """A command for the library rather than the application. `action` holds an encoded `SystemAction`."""
 
     time_us: int
     caller: Caller | None
@@ -281,22 +309,26 @@ class SystemCommand:
 
 RECORDS = Codec({1: Founding, 2: AppCommand, 3: SystemCommand, 4: NewGeneration, 5: KeyedCommand})
 
-# A host's own commands can arrive by the ten thousand, so they have a fixed layout that needs no CBOR library. It
-# is still the CBOR array `[2, time_us, null, body]`, with an 8-byte time and a 2-byte length.
+# The host can propose tens of thousands of commands of its own in a burst, so those commands use a fixed layout
+# that is encoded without the CBOR library. The layout is still valid CBOR: the array `[2, time_us, null, body]`,
+# with an 8-byte time and a 2-byte body length.
 _HOST_COMMAND = struct.Struct(">3sQ2sH")
 _BEFORE_TIME, _BEFORE_LENGTH = b"\x84\x02\x1b", b"\xf6\x59"
 _HEADER_SIZE = _HOST_COMMAND.size
 
 
 def encode_host_command(time_us: int, body: bytes) -> bytes:
-    """Encode an `AppCommand` that has no caller."""
+    """Encode an `AppCommand` that the host proposed itself, and that therefore has no caller."""
     if len(body) > 0xFFFF:
         return RECORDS.encode(AppCommand(time_us, None, body))
     return _HOST_COMMAND.pack(_BEFORE_TIME, time_us, _BEFORE_LENGTH, len(body)) + body
 
 
 def decode_host_command_untrusted(record: bytes) -> AppCommand | None:
-    """Decode a valid record in the fixed layout. Returns None for anything else, which is left to `RECORDS`."""
+    """Decode a record that has the fixed layout written by `encode_host_command`.
+
+    Returns None for any other record, which the caller must then decode with the general `RECORDS` codec.
+    """
     if len(record) < _HEADER_SIZE:
         return None
     before_time, time_us, before_length, length = _HOST_COMMAND.unpack_from(record)
@@ -307,10 +339,11 @@ def decode_host_command_untrusted(record: bytes) -> AppCommand | None:
 
 
 def is_app_command(record: bytes) -> bool:
-    """Return True if the first two bytes identify `record` as an `AppCommand`: a short CBOR array starting with 2.
+    """Return True if the first two bytes of `record` show that it is an `AppCommand`, without decoding it.
 
-    False is inconclusive, because CBOR has longer encodings of the same value. This shortcut matters because
-    nearly all records in a long log are application commands, and decoding each takes 3 microseconds.
+    Such a record is a short CBOR array whose first item is 2. A result of False is inconclusive, because CBOR has
+    longer encodings of the same value. This shortcut matters because nearly all records in a long log are
+    application commands, and decoding each takes 3 microseconds.
     """
     return record[1:2] == b"\x02" and record[0] >> 3 in (0b10000, 0b10001, 0b10010)
 
@@ -329,8 +362,9 @@ ACTIONS = Codec(
 )
 
 REQUESTED_ACTIONS = Codec({**ACTIONS.kinds, 1_000: OpenInviteFor})
-"""The actions that a member can request. The host converts kinds from 1,000 up to another action before
-appending.
+"""The codec for the actions that a member can request from the host.
+
+Kinds numbered 1,000 and above never appear in the log: the host first converts them to another action.
 """
 
 MIN_LEVEL: Mapping[type, int] = {
@@ -348,8 +382,9 @@ MIN_LEVEL: Mapping[type, int] = {
     KeyedCommand: 1,
     AdmitWitness: 1,
 }
-"""The feature level that introduced each kind. A kind is never appended before the cluster has reached its level.
+"""The library feature level that introduced each kind of log record and action.
 
-To add a kind, increment `FEATURE_LEVEL` (unless it has been incremented since the last release) and list the kind
-here. Never change an existing number.
+The host never appends a kind to the log before the cluster has reached that kind's level. To add a kind, increment
+`FEATURE_LEVEL` (unless it has been incremented since the last release) and list the kind here. Never change an
+existing number.
 """

@@ -1,7 +1,7 @@
 """Guards calls into the application's state machine: wraps its exceptions and times its snapshot chunks.
 
-An exception stops the member with an error that names the method and the log index. A slow snapshot chunk stalls
-the member's main loop, and causes a single warning.
+If the state machine raises an exception, the member stops with an error that names the method and the log index. A
+snapshot chunk that is slow to produce stalls the member's main loop, so the library logs a warning, once.
 """
 
 from __future__ import annotations
@@ -17,11 +17,20 @@ from failover.ids import LogIndex
 log = logging.getLogger("failover")
 
 CHUNK_BUDGET_S = 0.005
-"""The time budget for one chunk of `StateMachine.snapshot`, chosen so that a 20 ms heartbeat is not delayed."""
+"""How long `StateMachine.snapshot` may take to produce one chunk, in seconds.
+
+The budget is short enough not to delay heartbeats that are sent every 20 ms.
+"""
 SLOW_CHUNKS_TO_WARN = 5
-"""Warn after this many consecutive chunks over budget. Fewer could just mean that the computer is busy."""
+"""Warn after this many consecutive snapshot chunks have exceeded `CHUNK_BUDGET_S`.
+
+Fewer slow chunks could just mean that the computer is busy.
+"""
 VERY_SLOW_CHUNK_S = 0.05
-"""Warn if a single chunk takes longer than this, which is most of a short lease."""
+"""Warn if producing a single snapshot chunk takes longer than this many seconds.
+
+A stall of this length uses up most of the host's lease if the lease is configured to be short.
+"""
 
 
 class wrap_machine_errors:  # noqa: N801  # used like a function
@@ -38,16 +47,18 @@ class wrap_machine_errors:  # noqa: N801  # used like a function
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        # Library errors, such as unreadable storage, are not the state machine's fault. The exception is
-        # MalformedBytes, which here comes from the state machine parsing its own data.
+        # Let the library's own errors, such as a storage failure, pass through, because they are not the state
+        # machine's fault. MalformedBytes is wrapped, though: here it comes from the state machine parsing its own
+        # data.
         is_ours = isinstance(error, FailoverError) and not isinstance(error, MalformedBytes)
         if isinstance(error, Exception) and not is_ours:
             raise MachineFailed(self._method, self._index, f"{type(error).__name__}: {error}") from error
 
 
 def checked_chunks(pieces: Iterator[bytes], index: LogIndex) -> Iterator[bytes]:
-    """Yield the chunks of a state machine's snapshot, raising MachineFailed if it raises or yields a non-bytes
-    value.
+    """Yield the chunks of a state machine's snapshot.
+
+    Raises MachineFailed if the state machine raises an exception or yields something other than bytes.
     """
     while True:
         with wrap_machine_errors("snapshot", index):
@@ -60,7 +71,7 @@ def checked_chunks(pieces: Iterator[bytes], index: LogIndex) -> Iterator[bytes]:
 
 
 class ChunkTimer:
-    """Times the chunks of a state machine's snapshots, and warns once if they are too slow."""
+    """Measures how long a state machine takes to produce each snapshot chunk, and warns once if it is slow."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -70,12 +81,12 @@ class ChunkTimer:
 
     @property
     def slow_ms(self) -> float:
-        """The slowest chunk's duration in milliseconds, or 0 if there has been no reason to warn."""
+        """How long the slowest snapshot chunk took, in milliseconds; 0 unless a warning has been logged."""
         return self._longest_s * 1_000 if self._is_slow else 0.0
 
     @contextmanager
     def chunk(self) -> Iterator[None]:
-        """Time the `with` block as one chunk."""
+        """Measure the duration of the `with` block, and record it as the time taken by one snapshot chunk."""
         began = self._clock()
         yield
         self._record(self._clock() - began)

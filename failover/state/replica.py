@@ -67,11 +67,11 @@ class Replica:
     def __init__(self, machine: StateMachine, level: int = FEATURE_LEVEL) -> None:
         self.machine = machine
         self.on_action: Callable[[SystemAction, ClusterInfo, ClusterInfo], None] = lambda *_: None
-        """Called after each system action, with the cluster info from before and after it."""
+        """Called after each library action (such as admitting a member), with the old and the new cluster info."""
         self.is_witness = isinstance(machine, WitnessMachine)
         """Whether this member is a witness, which keeps no application state."""
         self.versions = versions.versions_of(machine, level)
-        """The rules versions and the feature level that this program supports."""
+        """The game rules versions and the library feature level that this program supports."""
         self.kinds = versions.kinds_of(level)
         self.answered_requests = ClientSessions()
         self.answered_keys = IdempotencyTable()
@@ -79,29 +79,29 @@ class Replica:
         self.time_us = 0
         """Cluster time in microseconds: the greatest timestamp applied so far."""
         self.only_evictions_since_rotation = False
-        """Whether every departure since the last secret rotation was the host evicting an absent member to free a
-        slot.
+        """True if the only members to leave since the secrets were last rotated were absent members evicted by the
+        host.
 
-        The host does not rotate the secrets for those. Otherwise, the secrets held by tickets and offline members
-        would soon all be obsolete.
+        The host evicts an absent member to free a slot for a joiner, and does not rotate the secrets afterward. If
+        it did, the secrets held by tickets and by offline members would soon all be obsolete.
         """
         self.applied_index = LogIndex(0)
         self._epoch = Epoch(NO_GENERATION, Term(0))
-        """The epoch of the last applied command, cached because it rarely changes."""
+        """The epoch of the host that proposed the last applied command. It is cached because it rarely changes."""
         self._cached_digest: tuple[LogIndex, bytes] | None = None
         with wrap_machine_errors("view", self.applied_index):
             self.view: object = machine.view()
 
     def apply(self, entry: Entry, record: object = None) -> bytes | None:
-        """Apply a committed entry. Pass its `record` if it has been decoded already, as part of a batch.
+        """Apply a committed log entry. If the entry has already been decoded, pass the result as `record`.
 
         Returns:
-            The reply for the entry's caller. A duplicate request gets the original reply and changes nothing.
-            None means that there is no reply: the entry is not a command, or its caller is gone.
+            The reply for the member that sent the request. A duplicate request gets the original reply and changes
+            nothing. None means that there is no reply: the entry is not a command, or its sender is gone.
 
         Raises:
-            ApplyFailed: the state machine raised an exception, so this member must stop.
-            WrongVersion: the rest of the log needs a newer program, so this member must stop.
+            ApplyFailed: The state machine raised an exception, so this member must stop.
+            WrongVersion: The rest of the log needs a newer program, so this member must stop.
         """
         self.applied_index = entry.index
         if record is None and entry.command:
@@ -122,13 +122,14 @@ class Replica:
         return None
 
     def refresh_view(self) -> None:
-        """Replace `view` with a new view of the state machine. Call this once after each batch of entries."""
+        """Store a fresh view of the state machine in `self.view`. Call this once after each batch of entries."""
         with wrap_machine_errors("view", self.applied_index):
             self.view = self.machine.view()
 
     def digest(self) -> bytes:
-        """Return the state machine's digest. Raises MachineFailed if the call fails or returns an invalid
-        value.
+        """Return the state machine's hash of its state.
+
+        Raises MachineFailed if `StateMachine.digest` raises an exception or returns an invalid value.
         """
         with wrap_machine_errors("digest", self.applied_index):
             digest = self.machine.digest()
@@ -137,22 +138,26 @@ class Replica:
             return digest
 
     def cached_digest(self) -> bytes:
-        """Return `digest`, computed at most once per applied index, because it may hash the whole state."""
+        """Return `self.digest()`, cached until the next entry is applied, because computing it may be slow."""
         if self._cached_digest is None or self._cached_digest[0] != self.applied_index:
             self._cached_digest = (self.applied_index, self.digest())
         return self._cached_digest[1]
 
     def knows_invite(self, invite: bytes) -> bool:
-        """Return whether the invite was opened and has not been closed or evicted. It may be used up or
-        expired.
+        """Return whether the invite with this id is still stored, even if it is used up or has expired.
+
+        An invite is stored from when it is opened until it is closed or evicted to make room for a newer one.
         """
         return self.cluster_info is not None and invite in self.cluster_info.invites
 
     def snapshot(self) -> Iterator[bytes]:
-        """Return a snapshot of the whole replicated state as chunks. It excludes entries applied after this call.
+        """Return a snapshot of the whole replicated state, as an iterator of chunks.
+
+        Entries that are applied after this call do not affect the snapshot.
 
         Raises:
-            MachineFailed: the state machine raised, either here or during iteration, so this member must stop.
+            MachineFailed: The state machine raised an exception, either here or during iteration, so this member
+                must stop.
         """
         assert self.cluster_info is not None, "cannot take a snapshot before the first record is applied"
         tables = [
@@ -171,9 +176,9 @@ class Replica:
         """Replace the whole replicated state with a snapshot taken at log index `index`.
 
         Raises:
-            MalformedBytes: the library's tables in the snapshot are invalid. Nothing was changed.
-            WrongVersion: this program does not support the snapshot's version. Nothing was changed.
-            MachineFailed: the state machine raised, so this member must stop.
+            MalformedBytes: The library's own data in the snapshot is invalid. Nothing was changed.
+            WrongVersion: This program does not support the snapshot's version. Nothing was changed.
+            MachineFailed: The state machine raised an exception, so this member must stop.
         """
         rest = iter(chunks)
         values, first = unframed_untrusted(rest)
@@ -184,14 +189,16 @@ class Replica:
         self.time_us, self.cluster_info = tables.time_us, tables.cluster_info
         self.answered_requests.load(tables.sessions, with_replies=not self.is_witness)
         self.answered_keys.load(tables.keys)
-        self.only_evictions_since_rotation = False  # snapshots do not record this, so assume the safer value
+        # Snapshots do not include this flag. False is the safe value, because it lets the host rotate the secrets.
+        self.only_evictions_since_rotation = False
         self.applied_index, self._cached_digest = index, None
         self.refresh_view()
 
     def _apply_once(self, entry: Entry, record: AppCommand | KeyedCommand | SystemCommand) -> bytes | None:
         caller = record.caller
         is_new = caller is not None and self._is_member(caller) and self.answered_requests.is_new(caller)
-        # Raft uses a membership as soon as it is appended, so `cluster_info` must follow it even for a duplicate.
+        # Skip a duplicate request, unless its entry changes the membership. Raft adopts a new membership as soon
+        # as the entry is appended, so `cluster_info` must be updated to match, even for a duplicate.
         if caller is not None and not is_new and entry.membership is None:
             return self.answered_requests.reply(caller) if self._is_member(caller) else None
         reply: bytes | None
@@ -206,18 +213,21 @@ class Replica:
         return reply
 
     def _apply_keyed(self, entry: Entry, record: KeyedCommand) -> bytes | None:
-        """Apply a command with an idempotency key, or return the reply that an earlier use of the key got."""
+        """Apply a command that has an idempotency key. If the key was used before, return the cached reply."""
         member, mark = record.caller.member, record.mark
         fate = self.answered_keys.status(member, mark)
-        if fate is not KeyStatus.NEW:  # if there is no reply, the sender retries and the host explains why
+        # Do not apply the command. If this returns None instead of a reply, the sender retries, and the host then
+        # reports that the key was misused or is too old.
+        if fate is not KeyStatus.NEW:
             return self.answered_keys.reply(member, mark.key) if fate is KeyStatus.DONE else None
         reply = self._apply_to_machine(entry, record)
         self.answered_keys.add(member, mark, reply)
         return reply
 
     def _is_member(self, caller: Caller) -> bool:
-        """Return whether the caller is still a member. A departed member's requests can no longer be
-        deduplicated.
+        """Return whether the sender of a request is still a member of the cluster.
+
+        Once a member has left, its deduplication records are discarded, so its requests must not be applied.
         """
         assert self.cluster_info is not None
         return caller.member in self.cluster_info.members
@@ -255,7 +265,10 @@ class Replica:
         return reply
 
     def _adopt_version(self, index: LogIndex, before: int, cluster_info: ClusterInfo) -> None:
-        """Migrate the state machine from version `before` to the cluster's. Raises WrongVersion if unsupported."""
+        """Migrate the state machine from rules version `before` to the version in `cluster_info`.
+
+        Raises WrongVersion if this program does not support the cluster's version.
+        """
         versions.check(self.versions, cluster_info.version, cluster_info.level)
         migrate = getattr(self.machine, "migrate", None)
         if migrate is None:

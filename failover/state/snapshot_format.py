@@ -1,7 +1,8 @@
-"""Snapshot framing: a 4-byte length, the library's tables as CBOR, then the state machine's bytes.
+"""The layout of a snapshot: a 4-byte length, the library's own data as CBOR, then the state machine's bytes.
 
-The tables can hold megabytes of cached replies, and the main loop allows 5 ms per chunk, so they are encoded
-incrementally.
+The library's data (its "tables") consists of the cluster metadata and the deduplication tables, which can hold
+megabytes of cached replies. Producing one chunk must not block the main loop for more than 5 ms, so the tables are
+encoded incrementally.
 """
 
 from __future__ import annotations
@@ -16,15 +17,16 @@ from failover.errors import MalformedBytes
 
 LENGTH_SIZE = 4
 BYTES_PER_STEP = 256 * 1024
-"""Yield to the main loop after encoding this many bytes."""
+"""While encoding a snapshot, let the main loop run each time this many bytes have been encoded."""
 ITEMS_PER_STEP = 200
-"""Yield to the main loop after encoding this many values, which takes about a millisecond."""
+"""While encoding a snapshot, let the main loop run after this many values, which take about 1 ms to encode."""
 
 
 def framed(tables: list[Any], first: bytes, rest: Iterator[bytes]) -> Iterator[bytes]:
-    """Yield a snapshot: the length of the encoded tables, the tables, then the state machine's chunks.
+    """Yield a snapshot's chunks: the library's encoded tables, prefixed by their length, then the game's data.
 
-    Empty chunks are yielded while the tables are being encoded, to let the main loop run.
+    `first` and `rest` are the state machine's chunks. While the tables are being encoded, this yields empty chunks
+    to let the main loop run.
     """
     blocks: list[bytes] = []
     block, items = bytearray(), 0
@@ -42,9 +44,10 @@ def framed(tables: list[Any], first: bytes, rest: Iterator[bytes]) -> Iterator[b
 
 
 def unframed_untrusted(chunks: Iterator[bytes]) -> tuple[list[Any], bytes]:
-    """Read the tables from the start of a snapshot, and return them with any extra bytes that were read.
+    """Read the library's tables from the start of a snapshot.
 
-    The chunk boundaries need not match those from `framed`. Raises MalformedBytes if the framing is invalid.
+    Returns the tables, and any bytes of the state machine's data that were read along with them. The chunks may be
+    split differently from the output of `framed`. Raises MalformedBytes if the snapshot's layout is invalid.
     """
     held = _read(chunks, b"", LENGTH_SIZE)
     end = LENGTH_SIZE + int.from_bytes(held[:LENGTH_SIZE], "little")
@@ -56,7 +59,7 @@ def unframed_untrusted(chunks: Iterator[bytes]) -> tuple[list[Any], bytes]:
 
 
 def _read(chunks: Iterator[bytes], held: bytes, size: int) -> bytes:
-    """Return `held` extended with further chunks to at least `size` bytes."""
+    """Append chunks to the bytes in `held` until there are at least `size` bytes, and return the result."""
     parts, found = [held], len(held)
     while found < size:
         chunk = next(chunks, None)

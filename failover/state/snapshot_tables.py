@@ -1,7 +1,7 @@
-"""Converts the library's tables at the start of a snapshot to and from plain values.
+"""Converts the library's part of a snapshot (cluster metadata and deduplication tables) to and from plain values.
 
-A snapshot comes from disk or from another member, so the tables are validated like a message: if any value has the
-wrong type or is out of bounds, the whole snapshot is rejected. `Replica` interprets the tables.
+A snapshot comes from disk or from another member, so these tables are validated like a network message: if any
+value has the wrong type or is out of bounds, the whole snapshot is rejected. `Replica` interprets the tables.
 """
 
 from __future__ import annotations
@@ -30,19 +30,21 @@ from failover.state.log_records import (
 )
 
 VERSION_AT, LEVEL_AT = 9, 10
-"""The positions of the version and the level in the cluster table. They must never change, so that an older
-program can report a version mismatch even if it cannot parse the rest.
+"""The positions of the game rules version and the library feature level in a snapshot's cluster metadata.
+
+They must never change, so that an older program can report a version mismatch even if it cannot parse the rest of
+the snapshot.
 """
 
 Sessions = tuple[tuple[MemberId, int, int, tuple[tuple[int, bytes], ...]], ...]
-"""The layout that `ClientSessions.dump` returns."""
+"""The type of the rows that `ClientSessions.dump` returns for a snapshot."""
 Keys = tuple[tuple[MemberId, RequestKey, tuple[tuple[RequestKey, Key, bytes], ...]], ...]
-"""The layout that `IdempotencyTable.dump` returns."""
+"""The type of the rows that `IdempotencyTable.dump` returns for a snapshot."""
 
 
 @immutable
 class _Info:
-    """A `MemberInfo` as stored in a snapshot, with its `Versions` flattened."""
+    """A `MemberInfo` as stored in a snapshot, with the fields of its `Versions` inlined."""
 
     member: MemberId
     name: Name
@@ -71,7 +73,7 @@ class _Cluster:
 
 @immutable
 class _Tables:
-    """The top-level layout of the tables in a snapshot."""
+    """The stored layout of the library's part of a snapshot: cluster time, metadata and deduplication tables."""
 
     time_us: int
     sessions: Sessions
@@ -90,7 +92,10 @@ class Tables:
 
 
 def versions_in_untrusted(values: list[Any]) -> tuple[int, int]:
-    """Return a snapshot's rules version and feature level without parsing the rest. May raise MalformedBytes."""
+    """Return the game rules version and library feature level of a snapshot, without parsing the rest of it.
+
+    Raises MalformedBytes if either value is missing or invalid.
+    """
     cluster = values[2] if len(values) > 2 else None
     if type(cluster) is not list or len(cluster) <= LEVEL_AT:
         raise MalformedBytes("snapshot has no valid cluster table")
@@ -101,8 +106,8 @@ def versions_in_untrusted(values: list[Any]) -> tuple[int, int]:
 
 
 def read_untrusted(values: list[Any]) -> Tables:
-    """Validate and decode a snapshot's tables. Raises MalformedBytes if they are invalid."""
-    with_keys = values if len(values) > 3 else [*values, []]  # older versions wrote no idempotency table
+    """Validate and decode the library's part of a snapshot. Raises MalformedBytes if it is invalid."""
+    with_keys = values if len(values) > 3 else [*values, []]  # older snapshots have no idempotency table
     found = decoder_of(_Tables, tagged=False)(with_keys)
     cluster = found.cluster
     if not cluster.secrets:
@@ -131,7 +136,7 @@ def _infos(rows: Iterable[_Info]) -> dict[MemberId, MemberInfo]:
 
 
 def dump_cluster_info(cluster_info: ClusterInfo) -> list[object]:
-    """Return `cluster_info` as plain values, in the layout of `_Cluster`."""
+    """Convert `cluster_info` to plain values for a snapshot, in the order of the fields of `_Cluster`."""
     members, former = map(_dump_infos, (cluster_info.members, cluster_info.former))
     ancestors = [
         [each.generation, each.index, [[end.term, end.last_index] for end in each.terms]]

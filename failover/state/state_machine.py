@@ -19,7 +19,10 @@ if TYPE_CHECKING:
     View = TypeVarWithDefault("View", covariant=True, default=object)  # noqa: PLC0105  # shown in help texts
 else:
     View = TypeVar("View", covariant=True)  # noqa: PLC0105
-"""The type that `StateMachine.view` returns and `Member.state` has. Plain `Member` means `Member[object]`."""
+"""The type of the value that `StateMachine.view` returns, which is also the type of `Member.state`.
+
+Without a type argument, `Member` means `Member[object]`.
+"""
 
 
 @immutable
@@ -29,23 +32,25 @@ class Context:
     index: LogIndex
     """The command's position in the log."""
     epoch: Epoch
-    """The epoch of the host that proposed the command."""
+    """The epoch (period as host) in which the host proposed the command."""
     sender: MemberId | None
-    """The authenticated member that sent the request; None for a command that the host proposed on its own."""
+    """The authenticated id of the member that sent the request; None if the host proposed the command itself."""
     time: float
     """Cluster time in seconds, assigned by the host. It never decreases, and it pauses while there is no host."""
     version: int = 1
-    """The version of the game rules under which to apply the command. It is the same whenever the log is
-    replayed.
+    """The version of the game rules under which to apply the command.
+
+    A command gets the same version whenever the log is replayed, even after later upgrades.
     """
     _random: Chance | None = field(default=None, init=False, repr=False, compare=False)
 
     @property
     def random(self) -> Chance:
-        """A random number generator that gives the same results on every member: `context.random.randint(1,
-        6)`.
+        """A random number generator that gives the same results on every member.
+
+        For example, `context.random.randint(1, 6)` rolls a die.
         """
-        if self._random is None:  # created on first use, because most commands need none
+        if self._random is None:  # create the generator on first use; most commands never need it
             object.__setattr__(self, "_random", Chance(self.epoch, self.index, self.time))
         assert self._random is not None
         return self._random
@@ -100,15 +105,15 @@ class StateMachine(Protocol[View]):
         ...
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """Replace the whole state with a snapshot that this member or another one took.
+        """Replace the whole state with a snapshot, which may have been taken by this member or by another one.
 
         The chunks are about 64 KiB each, regardless of how `snapshot` divided the data. Process them one at a
-        time: fetching each chunk lets the member handle network traffic, and no other method of the state machine
-        is called meanwhile.
+        time: fetching each chunk lets the member handle network traffic. No other method of the state machine is
+        called until `restore` returns.
 
-        Joining a large snapshot and parsing it in one call blocks the member's thread. With the built-in UDP
-        transport, a separate thread keeps answering heartbeats, unless that call holds the GIL. If a voter's
-        heartbeats stop, the host may lose its lease.
+        If you concatenate the chunks of a large snapshot and parse them in one call, that call blocks the member's
+        thread. With the built-in UDP transport, a separate thread keeps answering heartbeats, unless the call
+        holds the GIL. If a voter stops answering heartbeats, the host may lose its lease.
         """
         ...
 
@@ -121,14 +126,14 @@ class StateMachine(Protocol[View]):
 
 
 class WitnessMachine:
-    """A `StateMachine` without state. Opening a member with it makes that member a witness.
+    """A `StateMachine` without state. A member that is opened with it is a witness, which only votes.
 
-    Its empty replies are never sent, because a witness never hosts. The application's part of a snapshot stays on
-    disk, unread.
+    The empty replies from `apply` are never sent, because a witness never becomes the host. The witness stores the
+    application's part of a snapshot on disk, but never reads it.
     """
 
     version, oldest_version = VERSION_MAX, 1
-    """A witness supports every rules version, so that it never holds up an upgrade."""
+    """A witness claims to support every version of the game rules, so that it never blocks an upgrade."""
 
     def apply(self, command: bytes, context: Context) -> bytes:
         """Ignore the command."""
@@ -139,12 +144,14 @@ class WitnessMachine:
         return None
 
     def snapshot(self) -> Iterator[bytes]:
-        """Fail, because the Raft core never asks a witness for a snapshot."""
+        """Raise AssertionError. This is never called, because the Raft core never asks a witness for a
+        snapshot.
+        """
         raise AssertionError("a witness has no state to snapshot")
 
     def restore(self, chunks: Iterable[bytes]) -> None:
         """Ignore the snapshot without reading it."""
 
     def digest(self) -> bytes:
-        """Return an empty digest, which is never compared."""
+        """Return an empty digest. A witness's digest is never compared with those of other members."""
         return b""

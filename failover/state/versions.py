@@ -28,7 +28,10 @@ from failover.state.state_machine import StateMachine
 
 
 def versions_of(machine: StateMachine, level: int) -> Versions:
-    """Return the versions that `machine` supports, with feature level `level`. Raises UsageError if invalid."""
+    """Return the game rules versions that `machine` supports, together with the library feature level `level`.
+
+    Raises UsageError if the state machine's `version` or `oldest_version` attribute is invalid.
+    """
     newest = getattr(machine, "version", 1)
     oldest = getattr(machine, "oldest_version", newest)
     if type(newest) is not int or type(oldest) is not int or not 1 <= oldest <= newest <= VERSION_MAX:
@@ -40,7 +43,10 @@ def versions_of(machine: StateMachine, level: int) -> Versions:
 
 
 def incompatibility(versions: Versions, version: int, level: int) -> str | None:
-    """Return why a program cannot join a cluster at this version and level, or None if it can."""
+    """Return the reason why a program that supports `versions` cannot join a cluster, or None if it can.
+
+    `version` and `level` are the cluster's game rules version and library feature level.
+    """
     known = f"version {versions.newest}"
     if versions.oldest < versions.newest:
         known = f"versions {versions.oldest} to {versions.newest}"
@@ -60,16 +66,17 @@ def incompatibility(versions: Versions, version: int, level: int) -> str | None:
 
 
 def check(versions: Versions, version: int, level: int) -> None:
-    """Raise WrongVersion unless `versions` supports this rules version and feature level."""
+    """Raise WrongVersion unless `versions` includes this game rules version and library feature level."""
     reason = incompatibility(versions, version, level)
     if reason is not None:
         raise WrongVersion(f"{reason} (the storage file is unchanged)")
 
 
 def feature_gate_error(kind: type, cluster_info: ClusterInfo) -> str | None:
-    """Return why the cluster's feature level does not allow this kind of record or action, or None if it does.
+    """Return an error message if the cluster's feature level is too low for the record or action type `kind`.
 
-    Check this before appending, because a member stops when it finds an unknown kind in the log.
+    Returns None if the type is allowed. Check this before appending to the log, because a member with an older
+    library stops when it finds a type that it does not know.
     """
     needed = MIN_LEVEL[kind]
     if needed <= cluster_info.level:
@@ -80,19 +87,24 @@ def feature_gate_error(kind: type, cluster_info: ClusterInfo) -> str | None:
 
 
 class Kinds:
-    """Codecs for the records and actions that exist at one feature level."""
+    """The codecs for the kinds of log record and action that a library with a given feature level supports."""
 
     def __init__(self, level: int) -> None:
         self.records, self.actions = _up_to(RECORDS, level), _up_to(ACTIONS, level)
         self.requested_actions = REQUESTED_ACTIONS if level == FEATURE_LEVEL else self.actions
-        """The codec for the actions that a member can request from a host at this level."""
+        """The codec for the actions that a member can request from a host whose library has this feature level."""
 
     def record(self, data: bytes) -> object:
-        """Decode the record in a log entry. Raises WrongVersion if its kind needs a newer library."""
+        """Decode the record in a log entry. Raises WrongVersion if only a newer library knows this kind of
+        record.
+        """
         return _known(self.records, data)
 
     def records_of(self, entries: Sequence[Entry]) -> Iterator[object]:
-        """Yield the record in each entry, or None for an entry without a command. Raises as `record` does."""
+        """Yield the decoded record of each log entry, or None for an entry that has no command.
+
+        Raises WrongVersion if only a newer library knows a record's kind.
+        """
         commands = [entry.command for entry in entries]
         decoded = list(map(decode_host_command_untrusted, commands))
         others = self.records.decode_all_untrusted([commands[at] for at, each in enumerate(decoded) if not each])
@@ -111,7 +123,10 @@ class Kinds:
 
 @lru_cache
 def kinds_of(level: int) -> Kinds:
-    """Return the codecs for `level`. Only tests pass less than `FEATURE_LEVEL`, to simulate older libraries."""
+    """Return the codecs for the log records and actions that exist at the library feature level `level`.
+
+    Only tests pass a level below `FEATURE_LEVEL`, to simulate older libraries.
+    """
     return Kinds(level)
 
 

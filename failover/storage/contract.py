@@ -13,7 +13,7 @@ from failover.raft.messages import Entry
 
 @immutable
 class Identity:
-    """The member and the cluster that a `Storage` belongs to. It is written once and never changes."""
+    """Identifies the member and the cluster that a `Storage` belongs to. It is stored once and never changes."""
 
     member: MemberId
     """The member's id, which is its public key."""
@@ -46,7 +46,7 @@ class SnapshotWriter(Protocol):
         ...
 
     def finish(self, meta: SnapshotMeta, *, replaces_log: bool) -> None:
-        """Atomically replace the stored snapshot with this one. Durable on return; see `Storage.save_snapshot`."""
+        """Atomically and durably replace the stored snapshot with this one. See `Storage.save_snapshot`."""
         ...
 
     def abandon(self) -> None:
@@ -67,19 +67,25 @@ class Storage(Protocol):
     """
 
     def identity(self) -> Identity | None:
-        """Return the identity that `found` stored, or None if the storage is new."""
+        """Return the identity that was stored by the `found` method, or None if the storage is new."""
         ...
 
     def found(self, identity: Identity, hard_state: HardState) -> None:
-        """Initialize a new storage with its identity and hard state. Durable on return; asserts that it is new."""
+        """Initialize a new storage with the member's identity and Raft hard state.
+
+        The change is durable when this returns. Calling this on a storage that already has an identity fails an
+        assertion.
+        """
         ...
 
     def begin_incarnation(self, at_least: int) -> tuple[int, int]:
-        """Advance the incarnation number, which counts restarts, to `max(stored + 1, at_least)`. Durable on
-        return.
+        """Advance the incarnation number, a counter that increases every time the member starts.
+
+        The new value is the stored value plus one, or `at_least` if that is greater. It is durable when this
+        returns.
 
         Returns:
-            The previous incarnation number (0 on the first run) and the new one.
+            The previous incarnation number (0 on the first start) and the new one.
         """
         ...
 
@@ -88,7 +94,7 @@ class Storage(Protocol):
         ...
 
     def write(self, batch: tuple[Write, ...]) -> None:
-        """Apply the writes in order, as one transaction. Durable on return."""
+        """Apply the writes in order, as one transaction. They are durable when this returns."""
         ...
 
     def snapshot_writer(self) -> SnapshotWriter:
@@ -100,15 +106,16 @@ class Storage(Protocol):
         ...
 
     def save_snapshot(self, meta: SnapshotMeta, chunks: Iterable[bytes], *, replaces_log: bool) -> None:
-        """Atomically replace the stored snapshot. Durable on return.
+        """Atomically replace the stored snapshot. The change is durable when this returns.
 
         Args:
             meta: The snapshot's log position and membership.
             chunks: The snapshot's data. It is consumed one chunk at a time, so it need not fit in memory.
-            replaces_log: True for a snapshot received from another member. The same transaction then deletes the
-                whole log, or only the entries up to `last_index` if the log has that entry with `last_term`. False
-                for this member's own snapshot. The log is then left for `Write.compact_to` to shorten, and the
-                snapshot is ignored if a newer one has been stored in the meantime.
+            replaces_log: Pass True for a snapshot received from another member. The same transaction then deletes
+                the whole log, unless the log contains the snapshot's last entry (same index and term); in that
+                case, the entries after that one are kept. Pass False for this member's own snapshot. The log is
+                then left unchanged until `Write.compact_to` shortens it, and the snapshot is ignored if a newer
+                one has been stored in the meantime.
         """
         ...
 
@@ -129,15 +136,15 @@ class Storage(Protocol):
         ...
 
     def set_note(self, key: str, value: bytes) -> None:
-        """Store a small metadata value, such as peer addresses or join secrets, under `key`. Durable on return."""
+        """Durably store a small metadata value, such as peer addresses or join secrets, under `key`."""
         ...
 
     def begin_anew(self, hard_state: HardState, notes: Mapping[str, bytes | None]) -> None:
-        """Reset the storage: atomically delete the log and the snapshot, but keep the identity. Durable on return.
+        """Reset the storage: atomically and durably delete the log and the snapshot, but keep the identity.
 
         Args:
             hard_state: Replaces the stored hard state.
-            notes: Metadata values to set in the same transaction. None deletes a key.
+            notes: Metadata values to set in the same transaction. A value of None deletes its key.
         """
         ...
 

@@ -26,13 +26,14 @@ def is_apple_build(connection: sqlite3.Connection) -> bool:
 
 
 def flush_after_commit(connection: sqlite3.Connection, descriptor: int) -> None:
-    """Flush the drive's cache, unless the connection is deferring syncs (`synchronous` below FULL).
+    """Flush the drive's write cache, unless `PRAGMA synchronous` is below FULL, which means syncs are deferred.
 
     Args:
-        connection: the connection that has just committed.
-        descriptor: any open file on the same drive.
+        connection: The connection that has just committed.
+        descriptor: Any open file on the same drive as the database.
     """
     (level,) = connection.execute("PRAGMA synchronous").fetchone()
     if sys.platform != "win32" and level > _SYNC_NORMAL:
-        with suppress(OSError):  # not every drive supports this; SQLite also settles for a plain fsync then
+        # Not every drive supports this call. SQLite also falls back to a plain fsync on such drives.
+        with suppress(OSError):
             fcntl.fcntl(descriptor, _F_FULLFSYNC)

@@ -1,9 +1,10 @@
 """Detects copied storage files by recording the file's computer, file system and inode inside the file.
 
 A file is rejected only if it is certainly a copy: it is on the same computer and file system as recorded, but has
-a different inode. Moving a file within a file system keeps its inode. On another computer, another file system, or
-one without stable inodes, a move cannot be distinguished from a copy. The member then starts, and its peers detect
-a copy from the incarnation numbers that they have seen.
+a different inode. Moving a file within a file system keeps its inode. On another computer, on another file system,
+or on a file system without stable inodes, a move cannot be distinguished from a copy. The member is then allowed
+to start. If the file is a copy, the other members detect that from the member's start counter (its incarnation
+number), which they compare with the values that they have seen before.
 """
 
 from __future__ import annotations
@@ -28,8 +29,10 @@ _MASK = 2**64 - 1
 STABLE_INODE_FILE_SYSTEMS = frozenset({
     "ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "jfs", "zfs", "bcachefs", "apfs", "hfs", "ntfs", "refs",
 })  # fmt: skip
-"""File systems whose inode numbers are stable and unique. FAT and FUSE assign new numbers on each mount, overlay
-file systems sometimes do, and network shares depend on the server.
+"""The file systems whose inode numbers are stable and unique, and can therefore identify a file.
+
+FAT and FUSE assign new inode numbers on each mount, and overlay file systems sometimes do. On network shares, the
+behavior depends on the server.
 """
 
 
@@ -39,15 +42,15 @@ class FileLocation:
 
     salt: bytes
     machine: bytes
-    """A salted hash of the computer's id; all zeros if it has none."""
+    """A salted hash of the computer's id, or all zeros if the computer has no id."""
     device: int
     file_system: int
-    """The file system's id (`f_fsid`). Unlike it, `device` (`st_dev`) may change on reboot."""
+    """The file system's id (`f_fsid`). It is stable across reboots, whereas `device` (`st_dev`) may change."""
     file: int
     """The inode number; 0 if the file system has no stable inode numbers."""
 
     def is_copy_of(self, recorded: FileLocation) -> bool:
-        """Return whether this is certainly a different file from the one whose location `noted` recorded."""
+        """Return whether the file at this location is certainly a copy of the file at the location `recorded`."""
         is_known = _UNKNOWN not in (self.machine, recorded.machine) and 0 not in (self.file, recorded.file)
         is_same_disk = (self.machine, self.device, self.file_system) == (
             recorded.machine,
@@ -58,12 +61,13 @@ class FileLocation:
 
 
 def location_of(path: Path, machine: bytes | None, salt: bytes | None = None) -> FileLocation:
-    """Return the current location of a file.
+    """Return the current location of a file: its computer, file system and inode number.
 
     Args:
-        path: the file, which must exist.
-        machine: the computer's id, or None if it has none.
-        salt: the salt of the location that the result will be compared with; None generates a new salt.
+        path: The file, which must exist.
+        machine: The computer's id, or None if it has none.
+        salt: The salt for hashing the computer's id. To compare the result with a recorded location, pass that
+            location's salt. None generates a new salt.
     """
     salt = secrets.token_bytes(_SALT_SIZE) if salt is None else salt
     hashed = _UNKNOWN if machine is None else blake2s(machine, key=salt, digest_size=_HASH_SIZE).digest()

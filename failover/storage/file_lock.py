@@ -20,12 +20,13 @@ if sys.platform != "win32":
 
 
 class FileLock:
-    """An exclusive lock, held from construction until `release` or process exit.
+    """An exclusive lock on a storage file, held from construction until `release` or process exit.
 
-    It does nothing on Windows, where SQLite's lock belongs to its own file handle.
+    On Windows, this class does nothing. SQLite's own lock is enough there, because it belongs to SQLite's file
+    handle rather than to the whole process.
 
     Raises:
-        StorageInUse: another process, or another `FileLock` in this process, holds the lock.
+        StorageInUse: Another process, or another `FileLock` in this process, holds the lock.
     """
 
     def __init__(self, path: Path) -> None:
@@ -38,7 +39,9 @@ class FileLock:
             try:
                 if not _lock(descriptor):
                     raise StorageInUse(f"{path} is open in another process; close it there, or use another file")
-                if _is_at(descriptor, self._path):  # otherwise the previous holder just deleted it; retry
+                # Check that the locked file is still at its path. If not, the previous holder has just deleted it,
+                # so retry.
+                if _is_at(descriptor, self._path):
                     self._descriptor = descriptor
                     inherited_files.close_on_fork(descriptor)
             finally:

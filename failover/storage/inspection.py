@@ -20,30 +20,32 @@ from failover.storage.sqlite_reader import check_records, find_log_range, load_e
 
 @dataclass(frozen=True, slots=True)
 class Inspection:
-    """A summary of a storage file's contents. Only `notes` contains secrets."""
+    """A summary of a storage file's contents. The `notes` field is the only one that contains secrets."""
 
     member: MemberId | None
     """The id of the member that owns the file; None if it never created or joined a cluster."""
     cluster: ClusterId | None
     """The id of the member's cluster; None if it has none."""
     incarnation: int
-    """The incarnation number, which is at least the number of times that a member has opened the file."""
+    """The member's start counter, which increases by at least one each time the member opens the file."""
     hard_state: HardState
     snapshot: SnapshotMeta | None
     snapshot_size: int
     """The size of the stored snapshot, in bytes."""
     first: LogIndex
-    """The index of the first stored entry; greater than `last` if the log is empty."""
+    """The index of the first stored log entry. It is greater than `last` if the log is empty."""
     last: LogIndex
     entries_size: int
-    """The total size of the stored entries' commands, in bytes."""
+    """The total size of the commands in the stored log entries, in bytes."""
     membership: Membership | None
-    """The latest stored membership, which may be uncommitted."""
+    """The latest Raft membership in the stored log or snapshot. It may not be committed yet."""
     file_size: int
     """The size on disk in bytes, including the write-ahead log."""
     place: str
-    """The file's location compared with where it was last opened: "here", "copied" (from another file on this
-    computer), "elsewhere" (moved or copied from another computer or file system), or "unknown".
+    """How the file's current location compares with the location at which it was last opened.
+
+    The value is "here" (unchanged), "copied" (a copy of another file on this computer), "elsewhere" (moved or
+    copied from another computer or file system), or "unknown".
     """
     notes: dict[str, bytes] = field(repr=False)
     """The metadata records by key. Some contain secrets and must not be displayed."""

@@ -18,7 +18,7 @@ from failover.raft.effects import SnapshotMeta, Write
 
 @immutable
 class LogRange:
-    """The indexes of the first and the last stored entry, and of the last entry that the snapshot covers."""
+    """The log indexes of the first stored entry, the last stored entry, and the snapshot's last entry."""
 
     first: int = 1
     last: int = 0
@@ -30,7 +30,7 @@ class LogRange:
         require(1 <= self.first <= self.snapshot_index + 1, self)
 
     def after_write(self, write: Write) -> LogRange:
-        """Return the range after `write`, which truncates, appends and compacts, in that order."""
+        """Return the log range after `write` is applied. A write truncates, then appends, then compacts."""
         first, last = self.first, self.last
         if write.truncate_from is not None:
             assert write.truncate_from > self.snapshot_index, "cannot truncate entries that the snapshot covers"
@@ -45,12 +45,12 @@ class LogRange:
         return LogRange(first, last, self.snapshot_index)
 
     def after_snapshot(self, meta: SnapshotMeta, *, replaces_log: bool, log_matches: bool) -> LogRange:
-        """Return the range after storing a snapshot.
+        """Return the log range after storing a snapshot.
 
         Args:
-            meta: the snapshot's log position.
-            replaces_log: as in `Storage.save_snapshot`.
-            log_matches: whether the log has the snapshot's last entry, or the previous snapshot ends with it.
+            meta: The snapshot's log position.
+            replaces_log: True if the snapshot came from another member; see `Storage.save_snapshot`.
+            log_matches: Whether the new snapshot's last entry is in the log or ends the previous snapshot.
         """
         assert meta.last_index >= self.snapshot_index, "a snapshot must not be older than the stored one"
         if not replaces_log:

@@ -31,7 +31,10 @@ def machine_id() -> bytes | None:
 
 
 def _of_linux() -> bytes | None:
-    """Read machine-id(5), which has 32 hex digits, or "uninitialized" in an image that has not booted yet."""
+    """Read the id from the machine-id(5) file.
+
+    The file contains 32 hex digits, or the word "uninitialized" in a system image that has not booted yet.
+    """
     for file in _LINUX_FILES:
         with suppress(OSError, ValueError):
             text = file.read_text(encoding="ascii").strip()

@@ -28,18 +28,25 @@ _PRIVATE_KEY_SIZE = 32
 
 
 INDEX_FACTOR = 2654435761
-"""Mixes an entry's index into its checksum. It is odd, so multiplying by it is invertible modulo 2**32."""
+"""The factor by which a log entry's index is multiplied to seed the entry's checksum.
+
+It is odd, so indexes that differ modulo 2**32 give different products.
+"""
 
 
 def term_seed(term: int) -> int:
-    """Return the term's contribution to an entry's checksum seed, folding the upper 32 bits into the lower."""
+    """Return the value that a log entry's term adds to the seed of the entry's checksum.
+
+    The term's upper 32 bits are folded into the lower 32, so that all bits affect the 32-bit seed.
+    """
     return (term ^ term >> 32) * 40503
 
 
 def entry_checksum(index: int, term: int, command: bytes, membership: bytes | None) -> int:
     """Return the CRC-32 of a log entry.
 
-    The seed depends on the index and the term, so an intact row at the wrong position also fails the check.
+    The CRC's initial value depends on the entry's index and term, so an intact row that is stored at the wrong
+    position also fails the check.
     """
     checksum = crc32(command, (index * INDEX_FACTOR + term_seed(term)) & 0xFFFFFFFF)
     return checksum if membership is None else crc32(membership, checksum)
@@ -51,7 +58,7 @@ def seal(record: bytes, name: str) -> bytes:
 
 
 def unseal_untrusted(sealed: object, name: str) -> bytes:
-    """Verify and strip the checksum that `seal` appended."""
+    """Verify the checksum that `seal` appended to a record, and return the record without it."""
     if not isinstance(sealed, bytes) or len(sealed) < _CHECKSUM.size:
         raise MalformedBytes(f"record {name} is too short or is not bytes")
     record, checksum = sealed[: -_CHECKSUM.size], sealed[-_CHECKSUM.size :]
@@ -61,8 +68,10 @@ def unseal_untrusted(sealed: object, name: str) -> bytes:
 
 
 def pack_membership(membership: Membership) -> bytes:
-    """Encode a membership as four 16-bit counts, then the sorted ids of those four sets, then the witnesses'
-    ids.
+    """Encode a Raft membership as bytes.
+
+    The encoding starts with the sizes of four sets, as 16-bit integers: `voters`, `outgoing`, `learners` and
+    `learners_next`. The sorted member ids of each set follow, and then the ids of the witnesses.
     """
     sets = (membership.voters, membership.outgoing, membership.learners, membership.learners_next)
     ids = b"".join(member for members in (*sets, membership.witnesses) for member in sorted(members))
@@ -99,7 +108,10 @@ def unpack_membership_untrusted(data: bytes) -> Membership:
 
 
 def pack_hard_state(state: HardState) -> bytes:
-    """Encode the term, the promise ceiling and, if the member has voted, the id that it voted for."""
+    """Encode Raft's hard state: the term, the promise ceiling and, if the member has voted, the candidate's id.
+
+    The promise ceiling is an upper bound on how long the member has promised a host not to vote for another.
+    """
     return _HARD_STATE.pack(state.term, state.promise_ceiling_s) + (state.voted_for or b"")
 
 

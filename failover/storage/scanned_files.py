@@ -1,6 +1,7 @@
 """Retries file operations on Windows, where a virus scanner briefly prevents renaming or deleting a new file.
 
-SQLite retries its own operations (os_win.c, winRetryIoerr); this module covers the library's.
+SQLite already retries its own file operations (os_win.c, winRetryIoerr). This module does the same for the file
+operations that this library performs directly.
 """
 
 from __future__ import annotations

@@ -31,25 +31,33 @@ from failover.storage.sqlite_file import LockedConnection, corrupt, open_exclusi
 from failover.storage.sqlite_reader import check_records, find_log_range, load_entries, read_record
 
 CHUNK_SIZE = 256 * 1024
-"""Snapshots are stored in rows of this size, one per transaction, so a log write waits for at most one row."""
+"""The size in bytes of the rows in which a snapshot is stored.
+
+Each row is written in its own transaction, so a log write never waits for more than one row to be written.
+"""
 
 CHUNKS_PER_SYNC = 4
-"""Sync after this many snapshot chunks. Only the final sync is needed for durability, but periodic syncs limit the
-snapshot data that the next log write has to flush to less than 1 MiB.
+"""Sync to disk after writing this many snapshot chunks.
+
+Only the final sync is needed for durability. The periodic syncs ensure that a log write never has to flush 1 MiB
+or more of pending snapshot data.
 """
 
 FREED_BYTES, FREED_ENTRIES = 256 * 1024, 1024
-"""Each write deletes up to this much of the compacted log, plus twice what it appends.
+"""How many bytes and entries of the compacted log each write may delete, plus twice the amount that it appends.
 
-Deletion is gradual because all members compact at the same index, so its cost would delay a commit on all of them
-at once. Deleting 16 MiB in one transaction takes about 72 ms.
+Compacted entries are deleted gradually because all members compact at the same index. Deleting them all at once
+would delay a commit on every member at the same time: deleting 16 MiB in one transaction takes about 72 ms.
 """
 
 _INSERT_ENTRY = "INSERT INTO entry VALUES (?, ?, ?, ?, ?)"
 _INSERT_ENTRIES = {rows: _INSERT_ENTRY + ", (?, ?, ?, ?, ?)" * (rows - 1) for rows in (128, 16, 4, 1)}
-"""`sqlite3` gives up the GIL for every statement or row that it steps through, and has to win it back from the
-main thread each time. So entries are inserted many at a time, within the 999 parameters that old versions
-allow."""
+"""INSERT statements for several log entries at once, keyed by the number of rows.
+
+`sqlite3` releases the GIL for every statement or row that it processes, and must then wait to reacquire it from
+the main thread. Inserting many rows per statement avoids most of those waits. The largest statement stays within
+the limit of 999 parameters in old SQLite versions.
+"""
 _SYNC_NORMAL = 1
 _T = TypeVar("_T")
 
@@ -79,7 +87,7 @@ class SqliteStorage:
         """The absolute path of the storage file, which stays valid if the working directory changes."""
         self._file_stat = self.file.stat()
         self._writer: _SqliteSnapshotWriter | None = None
-        self._garbage: list[int] = []  # numbers of unreferenced chunks that are waiting to be deleted
+        self._garbage: list[int] = []  # the numbers of unreferenced snapshot chunks that have yet to be deleted
         try:
             with translate_errors(self.path):
                 check_records(self._connection(), self.path)
@@ -115,7 +123,8 @@ class SqliteStorage:
         meta = self.snapshot_meta()
         entries = load_entries(self._connection(), self.path, self._log_range, meta)
         if self._writer is None and not self._garbage:
-            # Delete chunks left by a crash, but only after validation, so that a damaged file is not modified.
+            # Delete the snapshot chunks that a crash left behind. Do this only after validating the file, so that
+            # a damaged file is never modified.
             self._delete_unreferenced_chunks()
         return Stored(hard_state, meta, entries)
 
@@ -204,7 +213,9 @@ class SqliteStorage:
     # --- helpers -----------------------------------------------------------------------------------------
 
     def _refuse_copy(self, machine: bytes | None) -> None:
-        """Raise StorageCopied if the file is a copy; otherwise record its current location, even in a new file."""
+        """Raise StorageCopied if the storage file is a copy. Otherwise, record the file's current location in
+        it.
+        """
         noted = self._read("place", unpack_location_untrusted)
         now = location_of(self.path, machine, None if noted is None else noted.salt)
         if noted is not None and now.is_copy_of(noted):
@@ -215,7 +226,8 @@ class SqliteStorage:
         if now != noted:
             with self._transaction():
                 self._put("place", pack_location(now))
-            # Checkpoint, so that a copy made without the write-ahead log also contains the location.
+            # Move the write-ahead log into the main file, so that a copy of the main file alone also contains the
+            # recorded location.
             self._connection().execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
 
     def _connection(self) -> LockedConnection:
@@ -240,8 +252,9 @@ class SqliteStorage:
                 raise
 
     def _check_not_moved(self) -> None:
-        """Raise StorageFailed if the file is no longer at its path. Writes to a deleted file would be lost
-        silently.
+        """Raise StorageFailed if the storage file is no longer at its path.
+
+        Without this check, writes to a deleted file would be lost silently.
         """
         try:
             is_there = os.path.samestat(self._file_stat, self.file.stat())
@@ -255,10 +268,10 @@ class SqliteStorage:
 
     @contextmanager
     def _synced(self, at_once: bool) -> Iterator[None]:
-        """Defer syncing the block's commit, unless `at_once` is true.
+        """Skip the disk sync for the transaction in the `with` block, unless `at_once` is true.
 
-        A deferred commit becomes durable with the next synced one. A power failure before that rolls it back
-        entirely (https://www.sqlite.org/pragma.html#pragma_synchronous, NORMAL in WAL mode).
+        A commit that is not synced becomes durable with the next synced commit. A power failure before then rolls
+        it back entirely (https://www.sqlite.org/pragma.html#pragma_synchronous, NORMAL in WAL mode).
         """
         connection = self._connection()
         (level,) = connection.execute("PRAGMA synchronous").fetchone()
@@ -272,15 +285,16 @@ class SqliteStorage:
             connection.execute(f"PRAGMA synchronous = {level}")
 
     def _find_oldest(self) -> int:
-        """Return the lowest index in the `entry` table, including compacted rows, or the log's start if it is
-        empty.
+        """Return the lowest log index in the `entry` table, counting compacted rows that are not deleted yet.
+
+        If the table is empty, this returns the index at which the log starts.
         """
         with translate_errors(self.path):
             (oldest,) = self._connection().execute("SELECT min(log_index) FROM entry").fetchone()
         return self._log_range.first if oldest is None else int(oldest)
 
     def _delete_compacted(self, batch: tuple[Write, ...]) -> int:
-        """Delete a limited number of compacted entries, and return the index of the oldest remaining row."""
+        """Delete a limited number of compacted log entries, and return the index of the oldest remaining row."""
         if self._oldest >= self._log_range.first:
             return self._oldest
         brought = [entry for write in batch for entry in write.entries]
@@ -291,7 +305,9 @@ class SqliteStorage:
         bounds = (self._log_range.first, FREED_ENTRIES + 2 * len(brought))
         totals = f"SELECT ifnull(max(log_index), 0), total(size) FROM ({rows})"  # noqa: S608  # constant SQL
         upto, total_size = self._connection().execute(totals, bounds).fetchone()
-        if total_size > room:  # reading row by row is slow, but these entries are large and therefore few
+        # The rows exceed the byte budget, so find where to stop. Reading row by row is slow, but these entries are
+        # large, so only a few are read.
+        if total_size > room:
             for index, size in self._connection().execute(rows, bounds):
                 upto, room = index, room - size
                 if room <= 0:
@@ -321,8 +337,8 @@ class SqliteStorage:
         with self._synced(number % CHUNKS_PER_SYNC == 0), self._transaction() as connection:
             row = (number, data, crc32(data, number & 0xFFFFFFFF))
             connection.execute("INSERT INTO chunk VALUES (?, ?, ?)", row)
-            # Delete two obsolete chunks for each new one. Deleting them all at the end would delay commits, by
-            # about 50 ms for a 16 MiB snapshot.
+            # Delete two obsolete chunks for each new one. Deleting them all when the snapshot is finished would
+            # delay commits by about 50 ms for a 16 MiB snapshot.
             freed = [(old,) for old in self._garbage[-2:]]
             connection.executemany("DELETE FROM chunk WHERE number = ?", freed)
         del self._garbage[-2:]
@@ -376,7 +392,7 @@ class SqliteStorage:
 
 
 class _SqliteSnapshotWriter:
-    """Buffers snapshot data, and stores a row whenever `CHUNK_SIZE` bytes are available."""
+    """Buffers snapshot data, and writes a database row whenever `CHUNK_SIZE` bytes have accumulated."""
 
     def __init__(self, storage: SqliteStorage, first_chunk: int) -> None:
         self._storage = storage

@@ -26,8 +26,10 @@ FORMAT_VERSION = 1
 """The version of the schema below, stored as SQLite's `user_version`."""
 
 QUICK_CHECK_SIZE_MAX = 64 * 1024 * 1024
-"""Files up to this size get `PRAGMA quick_check` when they are opened, which takes 1.5 ms per cached MiB. Larger
-files would open noticeably slower, so they rely on the row checksums, which are verified on reading anyway.
+"""The maximum size, in bytes, of a file that is verified with `PRAGMA quick_check` when it is opened.
+
+The check takes 1.5 ms per MiB if the file is in the operating system's cache, so larger files would open
+noticeably more slowly. They rely on the row checksums instead, which are verified on every read anyway.
 """
 
 _SCHEMA = f"""
@@ -46,24 +48,25 @@ _PRAGMAS = (
     # Hold the lock until the connection closes, so that no other process can write between transactions. This also
     # keeps the write-ahead log's index in private memory, with no -shm file or shared mapping.
     ("locking_mode", "EXCLUSIVE"),
-    # A commit is a single append to the write-ahead log, whereas the default journal needs three syncs.
+    # In WAL mode, a commit is a single append to the write-ahead log. With the default rollback journal, a commit
+    # needs three disk syncs.
     ("journal_mode", "WAL"),
-    # Sync on every commit. With NORMAL, a power failure could undo a vote.
+    # Sync to disk on every commit. With the setting NORMAL, a power failure could undo a stored Raft vote.
     ("synchronous", "FULL"),
-    # On macOS, a plain fsync leaves the data in the drive's cache; elsewhere these two pragmas do nothing. They
-    # are not enough with Apple's build of SQLite; see `drive_cache`.
+    # On macOS, a plain fsync leaves the data in the drive's cache, and these two pragmas make SQLite flush that
+    # cache. They do nothing on other systems, and are not enough with Apple's build of SQLite; see `drive_cache`.
     ("fullfsync", "ON"),
     ("checkpoint_fullfsync", "ON"),
     # Checkpoint the write-ahead log after this many pages (4 MiB). There are no other readers, so checkpoints
     # always complete and the log stays bounded.
     ("wal_autocheckpoint", "1000"),
-    # If a huge batch grows the write-ahead log, truncate it to this size after the next checkpoint.
+    # If a huge batch makes the write-ahead log larger than this, truncate the log after the next checkpoint.
     ("journal_size_limit", str(16 * 1024 * 1024)),
     # Detect damaged pages as they are read.
     ("cell_size_check", "ON"),
     # Do not let an untrusted schema call functions with side effects.
     ("trusted_schema", "OFF"),
-    # With memory-mapped reads, an I/O error would kill the process with SIGBUS.
+    # Disable memory-mapped reads, because with them an I/O error would kill the process with SIGBUS.
     ("mmap_size", "0"),
     # Keep any temporary tables in memory, not in a directory that other users can read.
     ("temp_store", "MEMORY"),
@@ -83,11 +86,11 @@ _FAILED = {
     sqlite3.SQLITE_NOMEM: "out of memory",
     sqlite3.SQLITE_INTERRUPT: "the call was interrupted",
 }
-_SHORT_READ = 522  # SQLITE_IOERR_SHORT_READ: the file ends mid-page, which is corruption
+_SHORT_READ = 522  # SQLITE_IOERR_SHORT_READ: the file ends in the middle of a page, so it is corrupt
 
 
 def corrupt(path: Path, found: str) -> StorageCorrupt:
-    """Return a StorageCorrupt error that gives the path, the problem `found`, and the remedy."""
+    """Return a StorageCorrupt error whose message gives the path, the problem (`found`) and how to recover."""
     return StorageCorrupt(f"{path}: {found}; if this is your game's storage file, {_MOVE_AWAY}")
 
 
@@ -120,7 +123,7 @@ class LockedConnection(sqlite3.Connection):
     """Whether each commit must be followed by an explicit flush of the drive's cache; see `drive_cache`."""
 
     def commit_durably(self) -> None:
-        """Commit the transaction, and flush the drive's cache if SQLite does not."""
+        """Commit the transaction, then flush the drive's cache if this build of SQLite does not do that itself."""
         self.execute("COMMIT")
         if self.flushes_drive and self.lock.descriptor is not None:
             flush_after_commit(self, self.lock.descriptor)
@@ -143,11 +146,13 @@ def open_exclusive(path: Path) -> LockedConnection:
         if not path.exists():
             _create(path)
         check_is_ours(path)
-        # SQLite would silently open the file read-only, and fail later with a vague "disk I/O error".
+        # Check for write access here. Otherwise, SQLite would silently open the file read-only, and fail later
+        # with a vague "disk I/O error".
         if not (os.access(path, os.W_OK) and os.access(path.parent, os.W_OK)):
             raise StorageFailed(f"{path}: {_FAILED[sqlite3.SQLITE_READONLY]}")
         if os.name == "posix" and path.stat().st_mode & 0o077:  # other users could read the private key
-            with suppress(OSError):  # the file system has no permissions, or another user owns the file
+            # Chmod fails if the file system has no permissions or another user owns the file.
+            with suppress(OSError):
                 path.chmod(0o600)
         lock = FileLock(path)
         try:
@@ -158,8 +163,9 @@ def open_exclusive(path: Path) -> LockedConnection:
         assert isinstance(connection, LockedConnection)
         connection.lock = lock
         try:
-            # No query may run before the locking mode is set. Recent versions of SQLite read the schema for every
-            # SELECT, which would map a -shm file that Windows then refuses to delete.
+            # Set the locking mode before running any query. Recent versions of SQLite read the schema for every
+            # SELECT. In the default locking mode, that maps a shared-memory (-shm) file, which Windows then
+            # refuses to delete.
             _lock_and_check(path, connection)
             connection.flushes_drive = is_apple_build(connection)
         except BaseException:
@@ -174,8 +180,9 @@ def open_read_only(path: Path) -> sqlite3.Connection:
         if not path.exists():
             raise StorageFailed(f"{path}: there is no such file")
         check_is_ours(path)
-        # If there is a write-ahead log, either the file is in use, which the first read reports, or a crash left
-        # the log and it must be read too. Otherwise, use `immutable` to keep SQLite from creating auxiliary files.
+        # If a write-ahead log exists, open the file normally. Either the file is in use, in which case the first
+        # read fails, or a crash left the log behind and its contents must be read too. If there is no log, use
+        # `immutable` to keep SQLite from creating auxiliary files.
         left_over = path.with_name(path.name + "-wal").exists()
         connection = _connect(path, "mode=ro" if left_over else "mode=ro&immutable=1")
         try:
@@ -187,23 +194,24 @@ def open_read_only(path: Path) -> sqlite3.Connection:
 
 
 def check_is_ours(path: Path) -> None:
-    """Raise StorageCorrupt if this library did not write the file. Never modifies it.
+    """Raise StorageCorrupt if this library did not write the file. The file is never modified.
 
-    This reads through an `immutable` connection, which takes no locks and creates no files. A plain `open` and
-    `close` would release this process's POSIX locks on the file (https://www.sqlite.org/howtocorrupt.html, 2.2).
+    This reads through an `immutable` SQLite connection, which takes no locks and creates no files. Opening and
+    closing the file directly would release this process's POSIX locks on it
+    (https://www.sqlite.org/howtocorrupt.html, 2.2).
     """
     if path.is_dir():
         raise StorageCorrupt(f"{path} is a directory; give the path of a file inside it")
     if not path.is_file():
         raise StorageCorrupt(f"{path} is not a regular file; choose another path")
-    if path.stat().st_size == 0:  # `_create` never leaves an empty file
+    if path.stat().st_size == 0:  # this library never leaves an empty file; see `_create`
         raise corrupt(path, "the file is empty, so it is not a storage file or the disk lost its contents")
     with closing(_connect(path, "mode=ro&immutable=1")) as connection:
         try:
             found = connection.execute("PRAGMA application_id").fetchone()[0]
         except sqlite3.DatabaseError as error:
             if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_CORRUPT:
-                return  # another process may be writing; the file is checked again under the lock
+                return  # another process may be mid-write; the file is checked again once it is locked
             raise
     if found != APPLICATION_ID:
         raise corrupt(path, "the file is another program's database")
@@ -252,8 +260,8 @@ def _lock_and_check(path: Path, connection: sqlite3.Connection) -> None:
         verdict = connection.execute("PRAGMA quick_check(1)").fetchone()[0]
         if verdict != "ok":
             raise corrupt(path, f"damaged ({' '.join(verdict.split())})")
-    # Inspecting a file after a crash can leave a -shm file behind. It is unused, since this connection has the
-    # lock.
+    # Inspecting a file after a crash can leave SQLite's shared-memory (-shm) file behind. This connection holds
+    # the exclusive lock, so that file is not in use and can be deleted.
     retry_if_locked(partial(path.with_name(path.name + "-shm").unlink, missing_ok=True))
 
 
@@ -274,7 +282,7 @@ def _create(path: Path) -> None:
     """Create an empty storage file atomically: build it under a temporary name, then link it to `path`."""
     for suffix in ("-wal", "-journal"):
         left_over = path.with_name(path.name + suffix)
-        if left_over.exists():  # SQLite would replay it into the new file
+        if left_over.exists():  # SQLite would apply this leftover journal to the new file
             raise corrupt(left_over, f"this journal belongs to {path.name}, which is missing")
     new_directories = [parent for parent in path.parents if not parent.exists()]
     path.parent.mkdir(parents=True, exist_ok=True)
@@ -289,7 +297,7 @@ def _create(path: Path) -> None:
         try:
             _link_into_place(temporary, path)
         except FileExistsError:
-            return  # another process created it first; the caller opens that file or finds it in use
+            return  # another process created the file first; the caller will try to open that file
     finally:
         for suffix in ("", "-wal", "-journal"):
             retry_if_locked(partial(temporary.with_name(temporary.name + suffix).unlink, missing_ok=True))
@@ -299,7 +307,8 @@ def _create(path: Path) -> None:
 
 def _link_into_place(temporary: Path, path: Path) -> None:
     try:
-        # Unlike a POSIX rename, a hard link never replaces a file that was created in the meantime.
+        # Use a hard link because, unlike a POSIX rename, it never replaces a file that another process has created
+        # in the meantime.
         retry_if_locked(partial(os.link, temporary, path))
     except FileExistsError:
         raise
@@ -308,8 +317,9 @@ def _link_into_place(temporary: Path, path: Path) -> None:
 
 
 def sync_directory(directory: Path) -> None:
-    """Sync a directory, so that new files in it survive a power failure. Syncing the file alone does not do
-    that.
+    """Sync a directory to disk, so that newly created files in it survive a power failure.
+
+    Syncing a new file does not make its directory entry durable.
     """
     if not hasattr(os, "O_DIRECTORY"):
         return  # Windows cannot sync a directory, and NTFS journals directory changes anyway

@@ -41,8 +41,9 @@ def read_record(
 
 
 def check_records(connection: sqlite3.Connection, path: Path) -> None:
-    """Validate all records. Otherwise, a record with a corrupted name would look as if it had never been
-    written.
+    """Validate the name and checksum of every row in the `record` table.
+
+    Without this check, a record with a corrupted name would appear never to have been written.
     """
     with _report_corruption(path):
         names = set()
@@ -62,8 +63,9 @@ def check_records(connection: sqlite3.Connection, path: Path) -> None:
 
 
 def find_log_range(connection: sqlite3.Connection, path: Path) -> LogRange:
-    """Return the range of the stored log, checking only its ends. Compacted rows awaiting deletion are
-    excluded.
+    """Return the index range of the stored log, without validating the entries between its two ends.
+
+    Compacted rows that have not been deleted yet are excluded.
     """
     with _report_corruption(path):
         recorded_first = read_record(connection, path, "log_first", records.unpack_number_untrusted)
@@ -109,10 +111,10 @@ def load_entries(
 
 
 def _entries_untrusted(connection: sqlite3.Connection, first: int) -> list[Entry]:
-    """Read and verify the entries from index `first` on. Raises TypeError if a column has the wrong type.
+    """Read and verify the log entries from index `first` on. Raises TypeError if a column has the wrong type.
 
-    `records.entry_checksum` is inlined because this loop delays every restart, and each function call in it costs
-    0.1 s per million entries.
+    The code of `records.entry_checksum` is inlined here, because this loop delays every restart, and each function
+    call in the loop costs 0.1 s per million entries.
     """
     entries: list[Entry] = []
     expected, term_before, mark = first, Term(0), 0
@@ -139,7 +141,10 @@ def _entries_untrusted(connection: sqlite3.Connection, first: int) -> list[Entry
 
 @contextmanager
 def _without_collector() -> Iterator[None]:
-    """Pause the garbage collector, which would repeatedly scan up to a million new entries that have no cycles."""
+    """Pause the garbage collector while the log is loaded.
+
+    The collector would otherwise scan up to a million new entries repeatedly, although they contain no cycles.
+    """
     was_on = gc.isenabled()
     gc.disable()
     try:
