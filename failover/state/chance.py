@@ -44,7 +44,7 @@ class Chance:
             ValueError: The range is empty or has more than 2**64 values.
         """
         if high < low:
-            raise ValueError(f"low must not be greater than high, got {low} and {high}")
+            raise ValueError(f"low must not be greater than high, got low={low} and high={high}")
         count = high - low + 1
         if count > 2**64:
             raise ValueError("the range must contain at most 2**64 integers")
@@ -71,7 +71,7 @@ class Chance:
         Raises ValueError if `count` is negative or greater than the number of items.
         """
         if not 0 <= count <= len(items):
-            raise ValueError(f"count must be from 0 to {len(items)}, the number of items, got {count}")
+            raise ValueError(f"count must be from 0 to {len(items)} (the number of items), got {count}")
         left = list(items)
         self.shuffle(left)
         return left[:count]

@@ -107,7 +107,7 @@ class Replica:
         if record is None and entry.command:
             record = self.kinds.record(entry.command)
         if isinstance(record, (AppCommand, KeyedCommand, SystemCommand)):
-            if record.time_us > self.time_us:  # noqa: PLR1730  # `max` would be slower, for every entry
+            if record.time_us > self.time_us:  # noqa: PLR1730  # faster than `max` on this hot path
                 self.time_us = record.time_us
             if type(record) is AppCommand and record.caller is None:
                 return self._apply_to_machine(entry, record)
@@ -243,7 +243,8 @@ class Replica:
             reply = self.machine.apply(record.body, context)
             if not isinstance(reply, bytes) or len(reply) > COMMAND_SIZE_MAX:
                 raise TypeError(
-                    f"apply must return bytes of length 0 to {COMMAND_SIZE_MAX}, got {type(reply).__name__}"
+                    f"apply must return a bytes object of 0 to {COMMAND_SIZE_MAX} bytes, got "
+                    f"{type(reply).__name__}"
                 )
         except Exception as error:
             raise ApplyFailed(entry.index, f"{type(error).__name__}: {error}") from error

@@ -98,10 +98,10 @@ def versions_in_untrusted(values: list[Any]) -> tuple[int, int]:
     """
     cluster = values[2] if len(values) > 2 else None
     if type(cluster) is not list or len(cluster) <= LEVEL_AT:
-        raise MalformedBytes("snapshot has no valid cluster table")
+        raise MalformedBytes("the cluster metadata in the snapshot is missing or invalid")
     version, level = cluster[VERSION_AT], cluster[LEVEL_AT]
     if not all(type(each) is int and 0 <= each <= VERSION_MAX for each in (version, level)):
-        raise MalformedBytes("snapshot has no valid version and feature level")
+        raise MalformedBytes("the rules version or feature level in the snapshot is invalid")
     return version, level
 
 

@@ -16,7 +16,7 @@ from failover.state.log_records import VERSION_MAX
 if TYPE_CHECKING:
     from typing_extensions import TypeVar as TypeVarWithDefault
 
-    View = TypeVarWithDefault("View", covariant=True, default=object)  # noqa: PLC0105  # shown in help texts
+    View = TypeVarWithDefault("View", covariant=True, default=object)  # noqa: PLC0105  # the name is public
 else:
     View = TypeVar("View", covariant=True)  # noqa: PLC0105
 """The type of the value that `StateMachine.view` returns, which is also the type of `Member.state`.

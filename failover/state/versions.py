@@ -37,7 +37,7 @@ def versions_of(machine: StateMachine, level: int) -> Versions:
     if type(newest) is not int or type(oldest) is not int or not 1 <= oldest <= newest <= VERSION_MAX:
         raise UsageError(
             "the state machine's oldest_version and version must be integers with 1 <= oldest_version <= "
-            f"version <= {VERSION_MAX}, got {oldest!r} and {newest!r}"
+            f"version <= {VERSION_MAX}, got oldest_version={oldest!r} and version={newest!r}"
         )
     return Versions(newest, oldest, level)
 

@@ -99,6 +99,6 @@ def pack_location(location: FileLocation) -> bytes:
 
 def unpack_location_untrusted(data: bytes) -> FileLocation:
     if len(data) != _LOCATION.size:
-        raise MalformedBytes("file location has the wrong length")
+        raise MalformedBytes("the stored file location has the wrong length")
     salt, machine, device, file_system, number = _LOCATION.unpack(data)
     return FileLocation(salt, machine, device, file_system, int.from_bytes(number, "big"))

@@ -54,7 +54,9 @@ class LogRange:
         """
         assert meta.last_index >= self.snapshot_index, "a snapshot must not be older than the stored one"
         if not replaces_log:
-            assert meta.last_index <= self.last, "a local snapshot must cover only stored entries"
+            assert meta.last_index <= self.last, (
+                "this member's own snapshot must not extend past the end of the stored log"
+            )
             return replace(self, snapshot_index=meta.last_index)
         last = self.last if log_matches else meta.last_index
         return LogRange(LogIndex(meta.last_index + 1), last, meta.last_index)

@@ -85,11 +85,11 @@ def pack_membership(membership: Membership) -> bytes:
 def unpack_membership_untrusted(data: bytes) -> Membership:
     """Decode a membership, accepting only the canonical encoding that `pack_membership` produces."""
     if len(data) < _COUNTS.size:
-        raise MalformedBytes("membership is too short")
+        raise MalformedBytes("the stored membership is too short")
     counts = _COUNTS.unpack_from(data)
     witness_count, odd = divmod(len(data) - _COUNTS.size - MEMBER_ID_SIZE * sum(counts), MEMBER_ID_SIZE)
     if odd or witness_count < 0:
-        raise MalformedBytes("membership length does not match its counts")
+        raise MalformedBytes("the length of the stored membership does not match the member counts in its header")
     sets: list[frozenset[MemberId]] = []
     start = _COUNTS.size
     for count in (*counts, witness_count):
@@ -101,9 +101,11 @@ def unpack_membership_untrusted(data: bytes) -> Membership:
     try:
         membership = Membership(*sets)
     except AssertionError as error:
-        raise MalformedBytes("membership is inconsistent") from error
+        raise MalformedBytes(
+            "the stored membership is inconsistent: its sets of members contradict each other"
+        ) from error
     if pack_membership(membership) != data:
-        raise MalformedBytes("membership has duplicate or unsorted ids")
+        raise MalformedBytes("the stored membership has duplicate or unsorted member ids")
     return membership
 
 
@@ -117,10 +119,10 @@ def pack_hard_state(state: HardState) -> bytes:
 
 def unpack_hard_state_untrusted(data: bytes) -> HardState:
     if len(data) not in (_HARD_STATE.size, _HARD_STATE.size + MEMBER_ID_SIZE):
-        raise MalformedBytes("hard state has the wrong length")
+        raise MalformedBytes("the stored Raft hard state has the wrong length")
     term, ceiling = _HARD_STATE.unpack_from(data)
     if term > INTEGER_MAX or not (math.isfinite(ceiling) and ceiling >= 0):
-        raise MalformedBytes("hard state has a value out of range")
+        raise MalformedBytes("the stored Raft hard state has a value out of range")
     voted_for = data[_HARD_STATE.size :]
     return HardState(Term(term), MemberId(voted_for) if voted_for else None, ceiling)
 
@@ -154,7 +156,7 @@ def pack_identity(identity: Identity) -> bytes:
 
 def unpack_identity_untrusted(data: bytes) -> Identity:
     if len(data) != MEMBER_ID_SIZE + _PRIVATE_KEY_SIZE + CLUSTER_ID_SIZE:
-        raise MalformedBytes("identity has the wrong length")
+        raise MalformedBytes("the stored identity has the wrong length")
     key_end = MEMBER_ID_SIZE + _PRIVATE_KEY_SIZE
     return Identity(MemberId(data[:MEMBER_ID_SIZE]), data[MEMBER_ID_SIZE:key_end], ClusterId(data[key_end:]))
 
@@ -166,6 +168,6 @@ def pack_number(number: int) -> bytes:
 
 def unpack_number_untrusted(data: bytes) -> int:
     if len(data) != _NUMBER.size:
-        raise MalformedBytes("counter has the wrong length")
+        raise MalformedBytes("a stored counter has the wrong length")
     number: int = _NUMBER.unpack(data)[0]
     return number

@@ -53,7 +53,7 @@ def check_records(connection: sqlite3.Connection, path: Path) -> None:
             records.unseal_untrusted(sealed, name)
             names.add(name)
         if "identity" in names and "hard_state" not in names:
-            raise MalformedBytes("the file has an identity but no term and vote")
+            raise MalformedBytes("the file contains the member's identity, but its Raft term and vote are missing")
         snapshot = read_record(connection, path, "snapshot", records.unpack_snapshot_untrusted)
         if snapshot:
             _, first, count = snapshot
@@ -76,11 +76,13 @@ def find_log_range(connection: sqlite3.Connection, path: Path) -> LogRange:
         if first is None:
             first, last = snapshot_index + 1, snapshot_index
         if recorded_first is not None and recorded_first != first:
-            raise MalformedBytes(f"the log starts at index {first}, expected {recorded_first}")
+            raise MalformedBytes(f"the log starts at index {first}, but should start at index {recorded_first}")
         try:
             return LogRange(first, last, snapshot_index)
         except AssertionError as error:
-            text = f"the log from {first} to {last} is inconsistent with the snapshot at {snapshot_index}"
+            text = (
+                f"the log from index {first} to {last} is inconsistent with the snapshot at index {snapshot_index}"
+            )
             raise MalformedBytes(text) from error
 
 
