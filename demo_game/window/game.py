@@ -275,7 +275,7 @@ class Game:
         return page
 
     def _write_toasts(self, page: Page) -> None:
-        """Add the toasts near the bottom of the window. If an overlay is open, they go lower to avoid it."""
+        """Draw the toasts near the bottom of the window. If an overlay is open, they go lower to avoid it."""
         page.base = TOAST_LAYERS
         y = page.look.height - (8.0 if self.overlays else 132.0)
         for told, _ in reversed(self._toasts):

@@ -89,7 +89,7 @@ def show(looks: DisplayOptions, first: LaunchOptions, table: TableOf, named: str
     """Open the window and block until it closes.
 
     Args:
-        looks: The display options.
+        display: The display options.
         first: What to open first.
         table: A function that is called when the first game is opened. It returns the `SessionConfig` that serves
             as the template for all games, and the commands that set up the first game's lobby. Choices in the menu

@@ -144,7 +144,7 @@ class Page:
         """Add a line of text, truncated to fit `room`, and return its width.
 
         Args:
-            words: The text, without line breaks.
+            text: The text, without line breaks.
             x: The left edge, center or right edge, depending on `anchor`.
             y: The vertical center.
             size: The font size.
@@ -275,7 +275,7 @@ class Page:
         Args:
             name: The action name passed to `Screen.act` when the button is pressed.
             box: The button's bounds.
-            words: The label.
+            label: The text on the button.
             under: A smaller second line, such as a keyboard shortcut or an explanation.
             kind: The style: `main` (primary action), `quiet`, `danger` or `on` (selected).
             enabled: False grays out the button and ignores presses.

@@ -247,9 +247,7 @@ class Link:
 
     @property
     def pending(self) -> Command | None:
-        """The oldest command from the player that is still awaiting a reply, or None. Automatic ones are
-        ignored.
-        """
+        """The oldest command that the player sent and that is still awaiting a reply, or None."""
         return self._requests.pending
 
     @property
@@ -327,9 +325,7 @@ class Link:
             self._invitation.request(self._member, self.table)
 
     def late_ticket(self) -> Future[str] | None:
-        """Request a single-use ticket, for example to add a witness. This works even after the game has
-        started.
-        """
+        """Request a single-use ticket, for example to add a witness. This also works during a game."""
         if self._member is None or self.is_closed:
             return None
         return self._wake_when_done(self._member.invite(expires_s=CODE_VALID_S))
@@ -356,9 +352,7 @@ class Link:
             self._toast_on_error(self._member.hand_over())
 
     def crash_host(self) -> None:
-        """Kill the current host's process. If the host is another member, it must have been started with
-        `--dev`.
-        """
+        """Kill the current host's process. A remote host complies only if it was started with `--dev`."""
         if self._member is not None and not self.is_closed:
             if self.is_host:
                 crash()

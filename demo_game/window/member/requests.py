@@ -48,9 +48,7 @@ class Requests:
 
     @property
     def pending(self) -> Command | None:
-        """The oldest command from the player that is still awaiting a reply, or None. Automatic ones are
-        ignored.
-        """
+        """The oldest command that the player sent and that is still awaiting a reply, or None."""
         return next((p.order.command for p in self._pending if not p.quiet), None)
 
     @property
