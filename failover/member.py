@@ -108,7 +108,7 @@ class Member(Generic[View]):
     async def request(
         self,
         body: bytes,
-        timeout: float | None = None,  # noqa: ASYNC109  # has its own exceptions
+        timeout: float | None = None,  # noqa: ASYNC109  # custom timeout errors
         *,
         key: bytes | None = None,
     ) -> bytes:

@@ -332,9 +332,7 @@ class MemberThread(Generic[View]):
         return self._call(look)
 
     def continue_alone(self, *, accept_loss: bool = False) -> CallResult[Loss]:
-        """Recover from quorum loss by making this member the cluster's only member. See
-        `Member.continue_alone`.
-        """
+        """Recover from quorum loss by becoming the cluster's only member. See `Member.continue_alone`."""
         return self._call(lambda: self._member.continue_alone(accept_loss=accept_loss))
 
     def rejoin(self, generation: Generation) -> CallResult[None]:

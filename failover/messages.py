@@ -71,9 +71,7 @@ class Ask:
     number: int
     answered_below: int
     is_system: bool
-    """True if `body` encodes a request to the library, such as opening an invite; False for an application
-    request.
-    """
+    """True if `body` is a request to the library (such as opening an invite) rather than to the application."""
     body: Command
 
 
@@ -95,9 +93,7 @@ class Verdict(IntEnum):
     APPLIED = 1
     REFUSED = 2
     UNKNOWN = 3
-    """The request is too old for the host to know whether it was applied (it is outside the deduplication
-    window).
-    """
+    """The request is older than the deduplication window, so the host cannot know whether it was applied."""
     WAITING = 4
     """The application on the host has not yet decided whether to admit the joiner.
 

@@ -10,9 +10,7 @@ from collections.abc import Iterable, Iterator
 from failover import MalformedBytes
 
 CHUNK_SIZE = 64 * 1024
-"""The target size of a snapshot chunk, in bytes. Assembling a chunk of this size from small entries takes 0.3
-ms.
-"""
+"""The target size of a snapshot chunk, in bytes. Assembling such a chunk from small entries takes 0.3 ms."""
 
 
 def in_chunks(parts: Iterable[bytes]) -> Iterator[bytes]:

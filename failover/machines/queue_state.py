@@ -59,9 +59,7 @@ class State:
         self.counts: Tree[int] = Tree()
         """The number of items waiting for delivery in each topic. Topics with no waiting items are omitted."""
         self.held: Tree[Item] = Tree()
-        """Items that were delivered but not yet acknowledged. Each key is the consumer's key plus the item
-        number.
-        """
+        """Delivered but unacknowledged items, keyed by the consumer's key followed by the item's number."""
         self.takers: Tree[Consumer] = Tree()
 
     def copy(self) -> State:

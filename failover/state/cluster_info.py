@@ -72,9 +72,7 @@ class ClusterInfo:
     ancestors: tuple[Ancestor, ...] = ()
     """The generations (branches of the cluster's history) from which the current one was forked, newest first."""
     former: Mapping[MemberId, MemberInfo] = field(default_factory=dict)
-    """Members that were left behind when `continue_alone` forked the cluster. They may rejoin without an
-    invite.
-    """
+    """Members left behind when `continue_alone` forked the cluster. They may rejoin without an invite."""
     version: int = 1
     """The version of the game rules that is in effect."""
     level: int = FEATURE_LEVEL
@@ -156,9 +154,7 @@ class ClusterInfo:
         return UpgradeVersion(max(self.version, version), max(self.level, level))
 
     def after_fork(self, record: NewGeneration) -> ClusterInfo:
-        """Return the metadata after `continue_alone` has forked the cluster, leaving its caller as the only
-        member.
-        """
+        """Return the metadata after a member has called `continue_alone`, which makes it the only member."""
         stayed = {member: info for member, info in self.members.items() if member != record.founder}
         former = {**_without(self.former, record.founder), **stayed}
         return replace(
@@ -223,13 +219,9 @@ class Invite:
     """An open invite, as returned by `Member.invites`."""
 
     id: bytes
-    """The invite's 16-byte id, to pass to `Member.close_invite`. The id is not secret and is not enough to
-    join.
-    """
+    """The invite's 16-byte id, for `Member.close_invite`. It is not secret, because it is not enough to join."""
     fingerprint: str
-    """Eight hex digits that identify the invite. `failover ticket` prints the same digits for the invite's
-    ticket.
-    """
+    """Eight hex digits that identify the invite. `failover ticket` prints the same digits for its ticket."""
     uses: int
     """How many more members can join with this invite."""
     expires_at: int

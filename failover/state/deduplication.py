@@ -74,9 +74,7 @@ class ClientSessions:
                 del session.replies[number]
 
     def newest_session(self, member: MemberId) -> int:
-        """Return the number of `member`'s latest session (process run) that had a request applied, or 0 if
-        none.
-        """
+        """Return the latest session number in which a request from `member` was applied, or 0 if none was."""
         session = self._sessions.get(member)
         return session.session if session is not None else 0
 

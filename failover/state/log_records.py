@@ -195,9 +195,7 @@ class OpenInvite:
     invite: Key
     secret: Key = field(repr=False)
     uses: int
-    """How many members may join with the invite. The copy in `ClusterInfo.invites` counts the uses that are
-    left.
-    """
+    """How many members may join with the invite. In `ClusterInfo.invites`, this is the number of uses left."""
     expires_at: int
     """When the invite expires, as Unix time; 0 means never. The host compares it with its own clock."""
 

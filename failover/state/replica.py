@@ -79,8 +79,7 @@ class Replica:
         self.time_us = 0
         """Cluster time in microseconds: the greatest timestamp applied so far."""
         self.only_evictions_since_rotation = False
-        """True if the only members to leave since the secrets were last rotated were absent members evicted by the
-        host.
+        """True if every member that has left since the last rotation of the secrets was evicted by the host.
 
         The host evicts an absent member to free a slot for a joiner, and does not rotate the secrets afterward. If
         it did, the secrets held by tickets and by offline members would soon all be obsolete.

@@ -144,9 +144,7 @@ class WitnessMachine:
         return None
 
     def snapshot(self) -> Iterator[bytes]:
-        """Raise AssertionError. This is never called, because the Raft core never asks a witness for a
-        snapshot.
-        """
+        """Raise AssertionError, because the Raft core should never ask a witness for a snapshot."""
         raise AssertionError("a witness has no state to snapshot")
 
     def restore(self, chunks: Iterable[bytes]) -> None:

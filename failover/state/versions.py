@@ -95,9 +95,7 @@ class Kinds:
         """The codec for the actions that a member can request from a host whose library has this feature level."""
 
     def record(self, data: bytes) -> object:
-        """Decode the record in a log entry. Raises WrongVersion if only a newer library knows this kind of
-        record.
-        """
+        """Decode the record in a log entry. Raises WrongVersion if that kind of record needs a newer library."""
         return _known(self.records, data)
 
     def records_of(self, entries: Sequence[Entry]) -> Iterator[object]:

@@ -73,8 +73,7 @@ class Storage(Protocol):
     def found(self, identity: Identity, hard_state: HardState) -> None:
         """Initialize a new storage with the member's identity and Raft hard state.
 
-        The change is durable when this returns. Calling this on a storage that already has an identity fails an
-        assertion.
+        The change is durable when this returns. If an identity is already stored, the call fails an assertion.
         """
         ...
 

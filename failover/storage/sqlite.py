@@ -213,9 +213,7 @@ class SqliteStorage:
     # --- helpers -----------------------------------------------------------------------------------------
 
     def _refuse_copy(self, machine: bytes | None) -> None:
-        """Raise StorageCopied if the storage file is a copy. Otherwise, record the file's current location in
-        it.
-        """
+        """Raise StorageCopied if the storage file is a copy. Otherwise, record the file's current location."""
         noted = self._read("place", unpack_location_untrusted)
         now = location_of(self.path, machine, None if noted is None else noted.salt)
         if noted is not None and now.is_copy_of(noted):
