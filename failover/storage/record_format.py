@@ -102,7 +102,7 @@ def unpack_membership_untrusted(data: bytes) -> Membership:
         membership = Membership(*sets)
     except AssertionError as error:
         raise MalformedBytes(
-            "the stored membership is inconsistent: its sets of members contradict each other"
+            "the stored membership has an invalid combination of voters, learners and witnesses"
         ) from error
     if pack_membership(membership) != data:
         raise MalformedBytes("the stored membership has duplicate or unsorted member ids")
