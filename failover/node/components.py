@@ -51,7 +51,10 @@ log = logging.getLogger("failover")
 
 @ki_protected
 class Components:
-    """The components of one member. `Node` starts and stops them, and `Dispatcher` feeds them."""
+    """Holds the components of one member.
+
+    `Node` starts and stops the components, and `Dispatcher` delivers messages and Raft output to them.
+    """
 
     def __init__(
         self,
@@ -95,7 +98,7 @@ class Components:
         )
         self.incarnation_recorder = IncarnationRecorder(context)
 
-        # Membership and discovery.
+        # Components for membership and peer discovery.
         names = DnsCache(surroundings.resolve, clock, allow_loopback=transport.is_on_loopback)
         self.requests = RequestClient(context, opened.incarnation)
         self.directory = PeerDirectory(context, opened, stored.entries, names)
@@ -104,14 +107,14 @@ class Components:
         self.own_short_code = OwnShortCode(surroundings, nursery, lan_bind_address(real))
         self.lan_search = self._lan_search()
 
-        # The replicated state.
+        # Components that read, check and recover the replicated state.
         self.reads = ReadBarriers(context)
         self.snapshots = Snapshots(context)
         self.invites = Invites(context, self.requests, self.reads, self.directory, self.own_address)
         self.divergence = DivergenceCheck(context)
         self.generations = Generations(context, self.requests, self.directory, self.divergence)
 
-        # Hosting.
+        # Components for running the server function and handling host migration.
         self.host_changes = HostChanges(context, self.directory.info)
         self.unreliable = UnreliableMessages(context)
         self.approval = JoinApproval(context)
@@ -130,7 +133,11 @@ class Components:
         )
 
     def _lan_search(self) -> LanSearch | None:
-        """Create the mDNS search. Returns None if it is disabled, or by default if the transport is not UDP."""
+        """Create the component that finds members on the LAN with mDNS, or return None if it is not used.
+
+        It is not used if the settings disable it, or if the transport is not UDP and no custom mDNS implementation
+        is given.
+        """
         context = self.context
         open_board = context.surroundings.open_board
         if open_board is None and isinstance(self.transport.real, UdpTransport):
@@ -165,7 +172,7 @@ class Components:
         )
 
     def round_trips_s(self) -> list[float]:
-        """Return the latency to each connected member that has been measured."""
+        """Return the round-trip time in seconds to each connected member for which it has been measured."""
         members = sorted(self.engine.view.members)
 
         def latencies(peers: Peers, now: float) -> list[float | None]:
@@ -184,6 +191,9 @@ def _restore(replica: Replica, index: LogIndex, storage: Storage) -> None:
 
 
 def _with_integer_counts(timing: Timing) -> Timing:
-    """Convert counts and sizes to integers. They may be given as `8e6` or `math.inf`, but some index the log."""
+    """Return `timing` with its counts and sizes converted to integers.
+
+    Users may give these settings as floats such as `8e6` or `math.inf`, but some of them are used as log indexes.
+    """
     whole = [each.name for each in fields(timing) if isinstance(each.default, int)]
     return replace(timing, **{name: int(min(getattr(timing, name), INT_MAX)) for name in whole})

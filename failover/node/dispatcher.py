@@ -1,4 +1,4 @@
-"""Routes the engine's output to the components of a member, and applies the committed entries."""
+"""Applies committed log entries, and routes the Raft engine's other output to a member's components."""
 
 from __future__ import annotations
 
@@ -38,7 +38,9 @@ class Dispatcher:
         self._emit = parts.context.events.put
         self._view: CoreView | None = None
         self._version = parts.opened.known.version
-        """The latest application version that has been reported to the application."""
+        """The latest application version of the cluster that has been reported to the application, so that
+        `VersionRaised` is emitted once per upgrade.
+        """
         parts.replica.on_action = self._on_action
 
     def on_view(self, view: CoreView, previous_contact: tuple[float, float]) -> None:
@@ -53,7 +55,7 @@ class Dispatcher:
             parts.directory.sync()
 
     def on_effects(self, effects: Effects, received_snapshot: object) -> None:
-        """Execute the core's effects: apply entries, handle snapshots and reads, and start or stop hosting."""
+        """Act on the Raft core's output: apply entries, handle snapshots and reads, and start or stop hosting."""
         parts = self._parts
         if effects.stop_host is not None:
             parts.host_changes.on_stop_host(effects.stop_host)
@@ -80,11 +82,11 @@ class Dispatcher:
             parts.reads.on_confirmed(effects.reads)
 
     def after_iteration(self) -> None:
-        """Let the host start any membership change that is no longer blocked."""
+        """If this member is the host, start any queued membership change that is no longer blocked."""
         if (changes := self._parts.server.changes) is not None:
             changes.advance()
 
-    # --- entries ---
+    # --- applying log entries ---
 
     def _apply(self, entries: tuple[Entry, ...]) -> None:
         parts, replica, divergence = self._parts, self._parts.replica, self._parts.divergence
@@ -103,7 +105,8 @@ class Dispatcher:
         if session is not None and session.progressed:
             session.progressed.unpark_all()
         if has_membership or replica.cluster_info is not cluster_info:
-            parts.directory.sync()  # once per batch, since the memberships in between do not matter
+            # Sync once per batch of entries, because only the membership at the end of the batch matters.
+            parts.directory.sync()
             parts.generations.on_applied()
             self._report_version()
         if entries[-1].term > parts.host_changes.term and replica.cluster_info is not None:
@@ -136,10 +139,10 @@ class Dispatcher:
             self._version = cluster_info.version
             self._emit(VersionRaised(cluster_info.version))
 
-    # --- messages ---
+    # --- routing messages ---
 
     def on_message(self, sender: MemberId, message: object) -> None:
-        """Route a non-Raft message to its component. The sender may be this member itself."""
+        """Route a non-Raft message to the component that handles it. The sender may be this member itself."""
         parts = self._parts
         match message:
             case _ if sender in parts.engine.departed:
@@ -166,12 +169,18 @@ class Dispatcher:
                 parts.directory.on_peer_list(message.members)
 
     def on_joiner_message(self, sender: MemberId, message: object) -> None:
-        """Route a join request, or the lineage of a member of another generation."""
+        """Route a message from a peer that is not currently a member of this cluster.
+
+        The message is either a join request, or a `Lineage` from a member of another generation (branch of the
+        cluster's history).
+        """
         if isinstance(message, JoinRequest):
             self._parts.joiners.on_request(sender, message)
         elif isinstance(message, Lineage) and self._parts.generations.is_relative(sender):
             self._parts.generations.on_lineage(sender, message)
-        else:  # a late response to this member's own join, or a lineage from a non-member
+        # Drop anything else, such as a late response to this member's own join request, or a `Lineage` message
+        # from a peer that was never a member.
+        else:
             self._parts.engine.counters["guest: message not allowed"] += 1
 
     def _on_departed_message(self, sender: MemberId, message: object) -> None:
@@ -181,10 +190,12 @@ class Dispatcher:
             self._parts.engine.counters["departed: message not allowed"] += 1
 
     def _on_removed(self, index: int) -> None:
-        """Stop, because a member that has applied everything up to `index` reports that this one was removed."""
+        """Stop this member, because a peer reports that it was removed at or before log index `index`."""
         parts, cluster_info = self._parts, self._parts.replica.cluster_info
         if index <= parts.replica.applied_index and cluster_info is not None and self._me in cluster_info.members:
-            return  # the notice is older than what this member knows
+            # The removal notice is stale: this member has applied the log up to that index and is still in the
+            # cluster.
+            return
         if not parts.lifecycle.was_removed:
             self._emit(MemberLeft(self._me, cluster_info.name_of(self._me) if cluster_info is not None else ""))
         parts.lifecycle.was_removed = True

@@ -1,5 +1,6 @@
-"""Maintains the membership of a `Group`: admits computers that start late, and removes members that were
-replaced.
+"""Maintains the membership of a cluster that was created from a `Group` (a static list of computers).
+
+It admits computers that start late, and removes members that have been replaced.
 """
 
 from __future__ import annotations
@@ -32,22 +33,27 @@ from failover.storage.memory import MemoryStorage
 
 TICKET_SIZE_MAX = 1000
 TICKET_S = 60.0
-"""A computer that repeats its `Hello` within this time gets the same ticket."""
+"""A computer that sends `Hello` again within this many seconds gets the same ticket as before."""
 FIRST_HOST_S = 15.0
-"""How long a member waits for a host before it may conclude that its cluster can never reach a quorum."""
+"""How long a member waits for a host before it may conclude that its cluster can never reach a quorum, in
+seconds.
+"""
 PRUNE_INTERVAL_S = 1.0
 REPLACED_S = 5.0
-"""A member is removed after being disconnected for this long, if a connected member has the same name or if it is
-only a placeholder.
+"""A disconnected member is removed after this many seconds if it has been replaced by a connected member with the
+same name, or if it is only a placeholder for a computer that had not started.
 """
 GONE_S = 60.0
-"""Any member is removed after being disconnected for this long, if the group is complete without it."""
+"""A disconnected member is removed after this many seconds if the connected members already make up the group's
+full size.
+"""
 
 
 class GroupMembers:
-    """Answers bootstrap messages on a running member, and removes replaced members while this member is the host.
+    """Replies to a `Group`'s bootstrap messages after this member has started.
 
-    The host answers a `Hello` with a ticket. While there is no host, every member answers with `NoHost`.
+    The host replies to a `Hello` with a ticket. While there is no host, every member replies with `NoHost`. The
+    host also removes members that have been replaced.
     """
 
     def __init__(self, parts: Components, line: BootstrapChannel) -> None:
@@ -62,7 +68,7 @@ class GroupMembers:
         self._disconnected_since: dict[MemberId, float] = {}
 
     async def run(self) -> NoReturn:
-        """Handle bootstrap messages and prune the membership, until cancelled."""
+        """Handle bootstrap messages and remove members that have been replaced, until cancelled."""
         clock, tidy_at = self._parts.loop.clock, 0.0
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._channel.keep_resolving)
@@ -96,7 +102,10 @@ class GroupMembers:
 
     @property
     def _has_only_initial_entries(self) -> bool:
-        """Whether the log holds only the initial entries, so that no commit can have depended on this member."""
+        """Whether the log holds only the entries that were written when the cluster was created.
+
+        If so, no commit can have depended on this member.
+        """
         founding = self._founding
         return founding is not None and self._parts.engine.with_core(Core.status).last_index == len(
             founding.members
@@ -104,14 +113,17 @@ class GroupMembers:
 
     @property
     def _may_give_up(self) -> bool:
-        """Whether abandoning the cluster loses nothing more. An in-memory cluster is lost once most members
-        restart.
+        """Whether this member can abandon its cluster without losing data that could still be recovered.
+
+        That is the case if the log holds only the initial entries. It is also the case with in-memory storage,
+        because such a cluster is lost anyway once most of its members have restarted.
         """
         return self._has_only_initial_entries or type(self._parts.context.storage) is MemoryStorage
 
     def _is_quorum_impossible(self, hello: Hello, now: float) -> bool:
-        """Record a `Hello`, and return whether too many computers are outside this cluster for it to have a
-        quorum.
+        """Record a `Hello`, and return whether this cluster can no longer reach a quorum.
+
+        A quorum is impossible when too many of the group's computers are running outside this cluster.
         """
         if self._parts.engine.view.leader is not None:
             self._host_deadline = now + FIRST_HOST_S
@@ -124,7 +136,7 @@ class GroupMembers:
         self._parts.lifecycle.stop(FoundedElsewhere(f"{why}; use a new storage"))
 
     async def _answer(self, hello: Hello, source: Address) -> None:
-        """Answer a `Hello` with the initial entries, a ticket, or `NoHost`."""
+        """Reply to a `Hello` with `ClusterCreated` for an initial member, or else with a ticket or `NoHost`."""
         founding = self._founding
         if founding is not None and hello.member in {each.member for each in founding.members}:
             self._channel.send(ClusterCreated(founding), source)
@@ -146,7 +158,7 @@ class GroupMembers:
         self._tickets = {each: known for each, known in self._tickets.items() if now - known[0] < TICKET_S}
 
     async def _prune(self) -> None:
-        """On the host, remove at most one disconnected member that another computer has replaced."""
+        """If this member is the host, remove at most one disconnected member that has been replaced."""
         now = self._parts.loop.clock()
         self._expire_tickets(now)
         members = members_of(self._parts, self._parts.engine.view, self._parts.engine.with_core(Core.status))
@@ -160,7 +172,7 @@ class GroupMembers:
         if (
             self._parts.server.session is None
             or len(members) <= self._channel.group.machines
-            or len(joined) < len(self._tickets)  # a removal would invalidate the unused tickets
+            or len(joined) < len(self._tickets)  # removing a member would invalidate tickets that are still unused
         ):
             return
         names = {each.name for each in members if each.is_connected}

@@ -1,8 +1,8 @@
 """Validates the arguments of `open_member` before anything is changed.
 
-Invalid arguments raise an error with a one-line explanation. Defects that would only stop members later are logged
-as warnings, so that the developer sees them at once: a state machine's `digest` is not called until entries have
-been applied, and its `snapshot` not until there are about 20,000.
+Invalid arguments raise an error with a one-line explanation. Some defects in a state machine would only stop
+members much later, because `digest` is not called until log entries have been applied, and `snapshot` not until
+there are about 20,000 entries. This module logs such defects as warnings, so that the developer sees them at once.
 """
 
 from __future__ import annotations
@@ -46,7 +46,10 @@ def check(
 
 
 def check_member_id(member: object) -> None:
-    """Raise UsageError unless this is a member id. The host would reject anything else as an unknown action."""
+    """Raise UsageError unless `member` has the type and size of a member id.
+
+    Without this check, the host would refuse the request with a misleading error about an unsupported action.
+    """
     if not isinstance(member, bytes) or len(member) != MEMBER_ID_SIZE:
         raise UsageError(f"member must be a member id of {MEMBER_ID_SIZE} bytes, got {member!r:.80}")
 
@@ -83,7 +86,7 @@ def _check_addresses(given: Sequence[str]) -> tuple[str, ...]:
 def _is_name(name: object) -> bool:
     try:
         return isinstance(name, str) and 1 <= len(name.encode()) <= NAME_SIZE_MAX
-    except UnicodeEncodeError:  # the name contains a lone surrogate
+    except UnicodeEncodeError:  # the name contains a lone surrogate code point, which UTF-8 cannot encode
         return False
 
 
@@ -140,10 +143,10 @@ def _check_call(function: Callable[..., Any], name: str, wanted: str, hint: str,
 
 
 def find_defects(machine: StateMachine) -> Iterator[str]:
-    """Yield a warning for each defect of a new state machine that would otherwise only show up much later."""
+    """Yield a warning for each state machine defect that would otherwise show up only much later."""
     try:
         view = machine.view()
-    except Exception:  # opening the member calls `view` again and reports the error
+    except Exception:  # no warning is needed: `open_member` calls `view` again and reports the error
         return
     if any(each is view for each in getattr(machine, "__dict__", {}).values()) and type(view).__hash__ is None:
         yield (

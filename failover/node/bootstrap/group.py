@@ -1,7 +1,8 @@
-"""The static bootstrap list (`Group`), and the messages that its computers exchange before they have a cluster.
+"""Defines `Group`, a static list of computers that create a cluster together, and their messages.
 
-Each datagram is encrypted and authenticated with the group's shared secret. These datagrams use the member's own
-UDP port, and their first byte distinguishes them from the member's traffic.
+The computers exchange these bootstrap messages before they have a cluster. Each datagram is encrypted and
+authenticated with the group's shared secret. Bootstrap datagrams use the member's own UDP port, and their first
+byte distinguishes them from the member's other traffic.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from failover.state.log_records import Name, Versions
 
 SECRET_SIZE_MIN = 16
 FIRST_BYTE = b"G"
-"""Marks a bootstrap datagram. The datagrams of members start with a byte from 1 to 15."""
+"""The first byte of every bootstrap datagram. All other datagrams start with a byte from 1 to 15."""
 NONCE_SIZE = 12
 QUEUED_DATAGRAMS_MAX = 64
 
@@ -37,18 +38,18 @@ QUEUED_DATAGRAMS_MAX = 64
 class Group:
     """A static list of computers that create a cluster together. Pass it to `open_member(group=...)`.
 
-    All computers must use the same `Group`. They may start in any order. The cluster is created once, when a
-    majority of them is running, and the others join it later.
+    All computers must use the same `Group`. They may start in any order. The cluster is created as soon as a
+    majority of the computers is running, and the remaining computers join it later.
     """
 
     addresses: tuple[str, ...]
-    """The computers' addresses, such as "10.0.0.1:7700". A DNS name, such as "tasks.node:7700", may resolve to one
-    computer or to all of them.
+    """The computers' addresses, such as "10.0.0.1:7700". A DNS name, such as "tasks.node:7700", may resolve to a
+    single computer or to all computers in the group.
     """
     secret: bytes = field(repr=False)
     """A shared secret of at least 16 random bytes. Any computer that knows the secret can join the cluster."""
     size: int = 0
-    """The number of computers, from 1 to 7. The default of 0 means one for each entry in `addresses`."""
+    """The number of computers, from 1 to 7. The default of 0 uses the length of `addresses`."""
 
     def __post_init__(self) -> None:
         """Validate the size, the secret and the addresses."""
@@ -76,19 +77,22 @@ class Group:
         return tuple(map(host_names.parse, self.addresses))
 
     def digest(self) -> bytes:
-        """Return a hash of the size and the addresses, with which computers check that they have the same list."""
+        """Return a hash of the group's size and addresses.
+
+        The computers compare these hashes to check that they are all configured with the same group.
+        """
         words = " ".join([str(self.machines), *sorted({str(place) for place in self.places()})])
         return blake2s(words.encode(), digest_size=8).digest()
 
 
 @dataclass(frozen=True, slots=True)
 class Hello:
-    """Announces a computer that is not in a cluster yet. It is sent periodically to all addresses of the group."""
+    """Message sent periodically to the whole group by a computer that is not in a cluster yet."""
 
     member: MemberId
-    """The member id that the sender will have."""
+    """The member id that the sender will use once it is in a cluster."""
     group: Annotated[bytes, MaxSize(8)]
-    """The sender's `Group.digest`."""
+    """The sender's `Group.digest`, which lets the receiver check that both use the same group."""
     name: Name
     addresses: Annotated[tuple[Annotated[str, MaxSize(64)], ...], MaxSize(2)]
     versions: Versions
@@ -97,42 +101,48 @@ class Hello:
     in both directions may create a cluster together.
     """
     supports: Annotated[bytes, MaxSize(32)]
-    """The id of the computer that the sender supports as the cluster's creator, or empty if it has not chosen
-    yet.
+    """The id of the computer that the sender votes for as the cluster's creator. It is empty while the sender has
+    no candidate.
     """
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterCreated:
-    """Announces that the cluster has been created, and lists its initial members."""
+    """Message that announces that the cluster has been created, and lists its initial members."""
 
     founding: StaticBootstrap
 
 
 @dataclass(frozen=True, slots=True)
 class Welcome:
-    """Answers a `Hello` with a ticket, because the cluster already exists."""
+    """Message sent by the host in reply to a `Hello`. It carries a ticket for the existing cluster."""
 
     member: MemberId
-    """The member whose `Hello` this message answers."""
+    """The id of the computer that sent the `Hello`, and for which the ticket is intended."""
     ticket: Annotated[str, MaxSize(1000)]
 
 
 @dataclass(frozen=True, slots=True)
 class NoHost:
-    """Answers a `Hello` when the cluster exists but currently has no host. The receiver must wait."""
+    """Message sent in reply to a `Hello` when the cluster exists but currently has no host.
+
+    The receiver must wait, instead of creating a second cluster.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class NeverHadHost:
-    """Announces that the sender is a member of `cluster` and has never had a host."""
+    """Message sent periodically by a member of `cluster` if that cluster has never elected a host.
+
+    It lets the sender find out whether the rest of the group has formed a different cluster.
+    """
 
     cluster: ClusterId
 
 
 @dataclass(frozen=True, slots=True)
 class OtherCluster:
-    """Answers `NeverHadHost`: the group's computers have formed a different cluster, which has a host."""
+    """Message sent in reply to `NeverHadHost` by a member of a different cluster that has a host."""
 
     cluster: ClusterId
 
@@ -154,7 +164,10 @@ class BootstrapCipher:
         return datagram
 
     def decrypt_untrusted(self, datagram: bytes) -> object:
-        """Decrypt and decode a datagram. Raises MalformedBytes if it is invalid or uses a different secret."""
+        """Decrypt and decode a datagram.
+
+        Raises MalformedBytes if the datagram is invalid or was encrypted with a different secret.
+        """
         try:
             content = self._cipher.decrypt(datagram[1 : 1 + NONCE_SIZE], datagram[1 + NONCE_SIZE :], None)
         except (InvalidTag, ValueError):
@@ -164,21 +177,21 @@ class BootstrapCipher:
 
 @runtime_checkable
 class BootstrapTransport(Transport, Protocol):
-    """A transport that diverts bootstrap datagrams into a separate queue."""
+    """A transport that diverts a `Group`'s bootstrap datagrams into a separate queue."""
 
     bootstrap_datagrams: deque[tuple[bytes, Address]]
     """The most recent unread bootstrap datagrams, each with its source address."""
 
 
 class GroupTransport(UdpTransport):
-    """A UDP transport that separates bootstrap datagrams from the member's own traffic."""
+    """A UDP transport that separates a `Group`'s bootstrap datagrams from the member's other traffic."""
 
     def __init__(self, bind: str, port: int) -> None:
         super().__init__(bind, port)
         self.bootstrap_datagrams: deque[tuple[bytes, Address]] = deque(maxlen=QUEUED_DATAGRAMS_MAX)
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
-        """Return the next datagram for the member, and queue any bootstrap datagrams that precede it."""
+        """Return the next ordinary datagram, moving any bootstrap datagrams before it to their own queue."""
         while (received := super().receive_nowait()) is not None and received[0][:1] == FIRST_BYTE:
             self.bootstrap_datagrams.append(received)
         return received

@@ -47,18 +47,22 @@ RESOLVE_S = 5.0
 ADDRESSES_PER_NAME_MAX = 16
 """The maximum number of IP addresses that are used for one DNS name."""
 ADDRESSES_MAX = 2
-"""The maximum number of addresses per computer in a bootstrap message. Members publish the rest later."""
+"""The maximum number of addresses per computer in a bootstrap message. A computer publishes its remaining
+addresses after it has become a member.
+"""
 CREATED_SIZE_MAX = 1_100
 """The maximum encoded size of a `ClusterCreated` message in bytes, so that it fits into one datagram."""
 ANNOUNCE_COUNT = 3
 NO_HOST_S = 5.0
-"""After receiving `NoHost`, a computer refrains from creating a second cluster for this long."""
+"""How long a computer refrains from creating a cluster after it receives `NoHost`, in seconds. That message shows
+that a cluster already exists.
+"""
 NOTE_FOUNDING = "founding"
 NOT_STARTED = "(not started yet)"
 
 
 class BootstrapChannel:
-    """Sends and receives bootstrap messages on the member's socket."""
+    """Sends and receives a `Group`'s bootstrap messages on the member's socket."""
 
     def __init__(self, group: Group, transport: Transport, surroundings: Surroundings) -> None:
         if not isinstance(transport, BootstrapTransport):
@@ -81,7 +85,9 @@ class BootstrapChannel:
                 self.send(message, Address(ip, place.port))
 
     async def keep_resolving(self) -> NoReturn:
-        """Resolve the group's DNS names periodically. A service's name may not exist until an instance has
+        """Resolve the group's DNS names periodically, until cancelled.
+
+        A single lookup is not enough, because a service's DNS name may not exist until one of its instances has
         started.
         """
         while True:
@@ -93,12 +99,18 @@ class BootstrapChannel:
             await trio.sleep(RESOLVE_S)
 
     def drain_socket(self) -> None:
-        """Read the socket before the member runs, queuing bootstrap datagrams and discarding all others."""
+        """Read all waiting datagrams, keeping the bootstrap datagrams and discarding the others.
+
+        This is needed until the main loop starts, because nothing else reads the socket before then.
+        """
         while self._transport.receive_nowait() is not None:
             pass
 
     def received(self) -> Iterator[tuple[object, Address]]:
-        """Yield each queued message with its source, skipping those with a different secret or address list."""
+        """Yield each queued bootstrap message with its source address.
+
+        Messages from a computer that has a different secret or address list are skipped with a warning.
+        """
         while self._transport.bootstrap_datagrams:
             datagram, source = self._transport.bootstrap_datagrams.popleft()
             try:
@@ -112,7 +124,7 @@ class BootstrapChannel:
             yield message, source
 
     def warn_once(self, what: object, words: str) -> None:
-        """Log a warning about mismatched configuration, once for each distinct key."""
+        """Log a warning about mismatched configuration, unless one was already logged for `warning_id`."""
         if what not in self._warned and len(self._warned) < 1000:
             self._warned.add(what)
             log.warning("%s; all machines need the same addresses and secret", words)
@@ -131,8 +143,8 @@ class GroupBootstrap:
         self._info = MemberInfo(me, name, addresses[:ADDRESSES_MAX], versions).sanitized()
         self._start = CreatorElection(me, line.group.machines, self._clock())
         self._source_addresses: dict[MemberId, str] = {}
-        """The source address of each computer's `Hello`, which is where the others can reach it. This computer is
-        included, because it receives its own `Hello`.
+        """The source address of each computer's `Hello`, which is an address at which the other computers can
+        reach that computer. The local computer is included, because it also receives its own `Hello`.
         """
         self._may_create_at = -math.inf
         self._log_at = self._clock() + LOG_INTERVAL_S
@@ -141,11 +153,11 @@ class GroupBootstrap:
         """Wait until the group has a cluster.
 
         Returns:
-            The ticket to join with, or None if this computer is an initial member and its storage has been
-            initialized.
+            The ticket for joining the cluster. Returns None instead if this computer is one of the initial
+            members, in which case its storage has been initialized.
 
         Raises:
-            FoundedElsewhere: an earlier attempt with this storage was interrupted.
+            FoundedElsewhere: an earlier attempt to create or join a cluster with this storage was interrupted.
         """
         if self._storage.identity() is not None:
             raise FoundedElsewhere(
@@ -206,8 +218,10 @@ class GroupBootstrap:
             )
 
     def _draft_cluster(self, founders: list[Hello]) -> StaticBootstrap:
-        """Draft the new cluster. Each absent computer gets a placeholder voter, so that it counts for the
-        quorum.
+        """Return the parameters of the new cluster, including its initial members.
+
+        Each computer that has not started yet gets a placeholder voter, so that the quorum is a majority of the
+        whole group.
         """
         infos = [self._info, *(MemberInfo(h.member, h.name, h.addresses, h.versions) for h in founders)]
         infos = [replace(info, addresses=self._reachable(info)) for info in infos]
@@ -221,7 +235,8 @@ class GroupBootstrap:
             Term(max(1, int(self._channel.surroundings.unix_time()))),
             tuple(infos),
         )
-        # This can happen with seven members, long names and IPv6.
+        # Shorten the names and address lists if the message would not fit into one datagram. This can happen with
+        # seven members, long names and IPv6 addresses.
         if len(BOOTSTRAP_CODEC.encode(ClusterCreated(founding))) > CREATED_SIZE_MAX:
             short = (replace(info, name=info.name[:8], addresses=info.addresses[:1]) for info in infos)
             founding = replace(founding, members=tuple(short))
@@ -236,6 +251,6 @@ class GroupBootstrap:
         founding.write_to(self._storage, self._private_key, promise_ceiling_s)
 
     def _join(self, ticket: Ticket, promise_ceiling_s: float) -> None:
-        """Store the identity that this computer announced in its `Hello`, so that it joins with the same id."""
+        """Store the identity that this computer announced in its `Hello`, so that it joins with that id."""
         identity = Identity(self._info.member, self._private_key, ticket.cluster)
         self._storage.found(identity, HardState(Term(0), None, promise_ceiling_s))

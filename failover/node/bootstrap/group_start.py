@@ -1,12 +1,13 @@
-"""Elects the computer that creates a group's cluster. Like the Raft core, this module does no I/O.
+"""Elects the computer that creates a `Group`'s cluster. Like the Raft core, this module does no I/O.
 
-Each computer supports the smallest id among itself and the computers that it can reach in both directions. A
-computer creates the cluster when a majority of the group supports it at the same time. Before switching to another
-candidate, a computer supports no candidate for longer than its last `Hello` stays valid, so two candidates almost
-never have a majority at once.
+Each computer supports one candidate: the computer with the smallest id among itself and the peers that it can
+reach in both directions. A candidate creates the cluster when a majority of the group supports it at the same
+time. Before a computer switches to another candidate, it withdraws its support and waits until its last `Hello`
+has expired. Two candidates therefore almost never have a majority at once.
 
 Delayed datagrams can still produce two clusters, but that is safe. Both clusters count every computer of the group
-toward their quorum, and each computer belongs to only one of them, so at most one can ever elect a host.
+toward their quorum, and each computer belongs to only one cluster, so at most one of the clusters can ever elect a
+host.
 """
 
 from __future__ import annotations
@@ -17,13 +18,19 @@ from failover.ids import MemberId
 from failover.node.bootstrap.group import Hello
 
 LISTEN_S = 1.0
-"""How long a computer waits before it supports its first candidate, and before it switches to another."""
+"""How long a computer waits before it supports a candidate for creating the cluster, in seconds. The wait applies
+at startup and whenever the computer switches candidates.
+"""
 REACHABLE_S = 1.0
-"""A computer counts as reachable for this long after its last `Hello`."""
+"""A computer counts as reachable for this many seconds after its last `Hello` arrived."""
 SUPPORT_VALID_S = 0.5
-"""The support in a `Hello` stays valid for this long. It must be shorter than `LISTEN_S`."""
+"""How long a `Hello` counts as support for the candidate that it names, in seconds. This must be shorter than
+`LISTEN_S`, so that the support expires before the sender can switch candidates.
+"""
 WAIT_FOR_ALL_S = 2.0
-"""How long a candidate with a majority waits for the remaining computers before it creates the cluster."""
+"""How long a candidate that has a majority waits for the remaining computers before it creates the cluster, in
+seconds.
+"""
 
 
 @dataclass(slots=True)
@@ -33,7 +40,7 @@ class _ReceivedHello:
 
 
 class CreatorElection:
-    """One computer's state in the election of the cluster's creator."""
+    """One computer's part in electing the computer that will create the group's cluster."""
 
     def __init__(self, me: MemberId, machines: int, now: float) -> None:
         self._me, self._machines = me, machines
@@ -48,7 +55,7 @@ class CreatorElection:
             self._hellos[hello.member] = _ReceivedHello(hello, now)
 
     def recent_senders(self, now: float) -> tuple[MemberId, ...]:
-        """Return the computers whose `Hello` arrived recently, limited to the size of the group."""
+        """Return the ids of the computers whose `Hello` arrived recently, at most as many as the group has."""
         heard = [member for member, heard in self._hellos.items() if now - heard.at <= REACHABLE_S]
         return tuple(sorted(heard)[-self._machines :])
 
@@ -58,7 +65,10 @@ class CreatorElection:
         return [hello for hello in heard if self._me in hello.hears]
 
     def founders(self, now: float) -> list[Hello] | None:
-        """Update this computer's choice. Return its supporters if it should create the cluster now, else None."""
+        """Update the candidate that this computer supports, and check whether this computer has won.
+
+        Returns the `Hello` of each supporter if this computer should create the cluster now, and None otherwise.
+        """
         here = {hello.member: hello for hello in self.mutual_peers(now)}
         self._choose(here, now)
         supporters = [
@@ -66,7 +76,9 @@ class CreatorElection:
             for heard in self._hellos.values()
             if heard.hello.supports == self._me and now - heard.at <= SUPPORT_VALID_S
         ]
-        is_too_many = len(here) + 1 > self._machines  # extra computers would make two disjoint majorities possible
+        # With more computers than the configured group size, two disjoint sets of them could each count as a
+        # majority.
+        is_too_many = len(here) + 1 > self._machines
         if is_too_many or self.supports != self._me or 2 * (len(supporters) + 1) <= self._machines:
             self._majority_since = None
             return None

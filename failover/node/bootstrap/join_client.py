@@ -1,4 +1,7 @@
-"""The joiner's side of admission: asks members to admit it, with a ticket or as a current or former member."""
+"""The joiner's side of admission: asks the members of a cluster to admit this member.
+
+A new member presents a ticket. A current or former member can also ask without one.
+"""
 
 from __future__ import annotations
 
@@ -28,18 +31,22 @@ log = logging.getLogger("failover")
 UNREACHABLE_AFTER_S = 5.0
 ADMITTED_WITHIN_S = 30.0
 CONFIRMED_WITHIN_S = 900.0
-"""The total time that a joiner waits for manual approval, even if the host changes meanwhile."""
+"""The total time that a joiner waits for manual approval, in seconds. A host migration does not restart this
+timeout.
+"""
 RETRY_DELAY_S = 0.25
 """The interval between retransmissions of the join request. Duplicate requests are harmless."""
 WAIT_S_MIN = 0.001
-"""The minimum wait, so that a rounding difference between two clocks cannot cause a busy loop."""
+"""The minimum time to wait for a datagram, in seconds. Without it, a rounding difference between the member's
+clock and trio's clock could cause a busy loop.
+"""
 NOTE_CLUSTER = "cluster"
-"""The metadata key of the last known secrets and member addresses, stored as an encoded `JoinAccepted`. A member
-needs them to find the others after a restart.
+"""The key of the metadata record that stores the cluster's last known secrets and member addresses, as an encoded
+`JoinAccepted`. A member needs this record to find the other members after a restart.
 """
 NOTE_TICKET = "ticket"
-"""The metadata key of the id of the invite that this storage last joined with, so that a ticket is not used
-again.
+"""The key of the metadata record that stores the invite id of the last ticket that this member joined with. It
+keeps the member from using the same ticket again on its next start.
 """
 
 
@@ -48,9 +55,9 @@ class _JoinProgress:
     """The responses that a joiner has received so far."""
 
     connected_at: float
-    """When a contact was last connected; initially, when the attempt began."""
+    """When this joiner last had a connection to any member. Initially, when the join attempt began."""
     pending_at: float
-    """When the last `JoinPending` arrived; initially, when the attempt began."""
+    """When the last `JoinPending` message arrived. Initially, when the join attempt began."""
     is_pending: bool = False
     answer: JoinAccepted | JoinRefused | None = None
 
@@ -75,8 +82,8 @@ class JoinClient:
     async def join(self, ticket: Ticket, known: JoinAccepted | None) -> JoinAccepted:
         """Join with a ticket, and return the cluster's secrets and members.
 
-        An existing member passes its stored information as `known`, and falls back to it if the contacts are
-        unreachable.
+        An existing member passes its stored secrets and members as `known`. If the members named in the ticket are
+        unreachable, this method returns `known` instead of raising.
 
         Raises:
             NotAdmitted, StorageCopied: see `ask`.
@@ -100,12 +107,12 @@ class JoinClient:
         """Send the join request to all contacts, and retransmit it until one of them returns a decision.
 
         Args:
-            contacts: members of the cluster. They must accept the newest secrets that `peers` has.
+            contacts: the cluster members to ask. They must accept the newest secrets that are set in `self.peers`.
             invite: the invite's id and secret, or None for a current or former member.
 
         Raises:
             NotAdmitted: the cluster refused the request.
-            StorageCopied: a contact knows of a later incarnation of this member.
+            StorageCopied: a contact has seen a later start of this member, so this storage is an outdated copy.
             Unreachable: no contact responded, or no decision arrived in time.
         """
         for contact in contacts:
@@ -174,7 +181,9 @@ def _check_timeouts(
 
 
 _STALE_TICKET_HINT = "a ticket stops working once a member is removed or more than three have left"
-"""Explains why tickets go stale: members ignore joiners whose secrets are too old (`net.secrets.SECRETS_MAX`)."""
+"""The part of an error message that explains why a ticket can become stale. Departures rotate the cluster's
+secrets, and members ignore a joiner whose secrets are too old (see `net.secrets.SECRETS_MAX`).
+"""
 
 
 def _raise_unreachable(contacts: Sequence[Contact], transport: Transport) -> None:
@@ -195,9 +204,9 @@ def _raise_unreachable(contacts: Sequence[Contact], transport: Transport) -> Non
 
 
 def known_cluster(storage: Storage) -> JoinAccepted | None:
-    """Return the stored secrets and members, or None if the storage has no cluster.
+    """Return the cluster's stored secrets and members, or None if the storage is not in a cluster yet.
 
-    Raises StorageCorrupt if the record cannot be decoded.
+    Raises StorageCorrupt if the stored metadata cannot be decoded.
     """
     note = storage.get_note(NOTE_CLUSTER)
     if note is None:
@@ -211,16 +220,21 @@ def known_cluster(storage: Storage) -> JoinAccepted | None:
 
 
 def joiner_secrets(ticket: Ticket) -> Secrets:
-    """Return the secrets that a joiner has before admission, which contain only the ticket's entry key."""
+    """Return the `Secrets` that a joiner uses until it is admitted.
+
+    They contain only the ticket's entry key. Members drop any handshake that is not authenticated with that key.
+    """
     return Secrets(0, SecretKey(bytes(32)), SecretKey(ticket.entry_key))
 
 
 def ticket_for_refresh(ticket: Ticket, known: JoinAccepted, storage: Storage) -> Ticket | None:
-    """Return the ticket reduced to contacts that are known members, or None if it offers no new secrets.
+    """Return the ticket with which an existing member should fetch newer secrets, or None if not needed.
 
     Secrets are rotated when members leave. A member that was offline for too many rotations gets no response from
-    the others, but it can fetch the current secrets with a new ticket and keep its identity. Only known members
-    are trusted for this, because an attacker can write a ticket that names the attacker's own computer.
+    the others, but it can fetch the current secrets with a new ticket and keep its identity.
+
+    The returned ticket lists only contacts that are already known as members, because an attacker can write a
+    ticket that names the attacker's own computer. If no such contact remains, the result is None.
     """
     if storage.get_note(NOTE_TICKET) == ticket.invite_id or any(
         each.entry_key == ticket.entry_key for each in known.secrets

@@ -1,8 +1,11 @@
-"""Abandons this member's generation for another one: saves its unshared commands to a file, and joins again.
+"""Moves this member from its own generation (branch of the cluster's history) to another generation.
 
-The member keeps its identity. All of this happens while the storage is being opened, before the main loop runs, so
-a running member never holds parts of two generations. The storage is reset in the last step. After a crash before
-that step, the member resumes in its old generation and can rejoin again.
+The member keeps its identity. It joins the other generation, saves the commands that only its old log contains to
+a file, and discards that log.
+
+All of this happens while the storage is being opened, before the main loop runs, so a running member never holds
+parts of two generations. The storage is reset in the last step. After a crash before that step, the member resumes
+in its old generation and can try to rejoin again.
 """
 
 from __future__ import annotations
@@ -37,24 +40,32 @@ from failover.storage.scanned_files import retry_if_locked
 log = logging.getLogger("failover")
 
 NOTE_REJOIN = "rejoin"
-"""The metadata key of an encoded `Rejoin`. The next start attempts the rejoin once and clears the record."""
+"""The key of the metadata record that stores an encoded `Rejoin` plan. On its next start, the member clears the
+record and attempts the plan once.
+"""
 NOTE_PAST_GENERATIONS = "been"
-"""The metadata key of the ids of the generations that this storage has left, 16 bytes each."""
+"""The key of the metadata record that lists the generations (branches of the cluster's history) that this member
+has left. Each generation id takes 16 bytes.
+"""
 PAST_GENERATIONS_MAX = 64
 REJOIN_CONTACTS_MAX = 16
-"""The maximum number of contacts in a `Rejoin`."""
+"""The maximum number of members that a `Rejoin` plan lists as contacts."""
 
 
 @immutable
 class Rejoin:
-    """A stored plan to join another generation: its id, its contacts, and the log prefix that both share."""
+    """A stored plan to move this member to another generation (branch of the cluster's history).
+
+    It holds the id of that generation, the members to contact there, and the log prefix that the two generations
+    share.
+    """
 
     generation: Generation
     left: Generation
     shared: Ancestor
     been: Annotated[tuple[Generation, ...], MaxSize(PAST_GENERATIONS_MAX)]
-    """The generations that this member has belonged to. Their quorums still count it, so it must never return to
-    them with an empty log.
+    """The generations (branches of the cluster's history) that this member has belonged to. They still count this
+    member toward their quorums, so it must never return to any of them with an empty log.
     """
     contacts: Annotated[tuple[MemberInfo, ...], MaxSize(REJOIN_CONTACTS_MAX)]
 
@@ -70,7 +81,9 @@ def stored_rejoin(storage: Storage) -> Rejoin | None:
     try:
         found = REJOIN_CODEC.decode_untrusted(note)
     except MalformedBytes:
-        return None  # the checksums passed, so another version wrote the plan; resume as usual
+        # The storage's checksums passed, so the plan is not corrupt but was written by another library version.
+        # Ignore the plan and resume as usual.
+        return None
     assert isinstance(found, Rejoin)
     return found
 
@@ -78,18 +91,18 @@ def stored_rejoin(storage: Storage) -> Rejoin | None:
 async def rejoin(
     newcomer: JoinClient, plan: Rejoin, storage: Storage, known: JoinAccepted
 ) -> tuple[JoinAccepted, Rejoined] | None:
-    """Ask the other generation for admission, then discard the local log.
+    """Ask to join the generation (branch of the cluster's history) in `plan`, then discard the local log.
 
     Returns:
-        The new cluster information and the event to emit, or None if the contacts are unreachable or have moved to
-        yet another generation.
+        The new generation's secrets and members, and the event to emit. Returns None if the plan's contacts are
+        unreachable or have since moved to a third generation.
 
     Raises:
         NotAdmitted, WrongVersion: this member was refused or is incompatible. The log is unchanged, and the next
             start resumes the old generation.
     """
-    # Attempt each plan only once: if the attempt fails, this member may later commit entries that are worth
-    # keeping.
+    # Clear the plan so that it is attempted only once. If the attempt fails, this member resumes and may commit
+    # new entries, which a second attempt would discard.
     storage.set_note(NOTE_REJOIN, b"")
     contacts = [Contact(each.member, each.parsed_addresses(), ()) for each in plan.contacts]
     contacts = [each for each in contacts if each.addresses][:CONTACTS_MAX]
@@ -121,9 +134,11 @@ async def rejoin(
 
 
 def save_unshared_commands(storage: Storage, plan: Rejoin) -> tuple[int, str]:
-    """Save the commands that the other generation may lack to a file next to the storage file.
+    """Save the commands that would be lost by rejoining to a file next to the storage file.
 
-    Returns the number of commands and the file's path, which is empty if no file was written.
+    These are the commands that follow the log prefix that this member shares with the generation (branch of the
+    cluster's history) that it is joining. Returns the number of commands and the file's path. The path is empty if
+    no file was written.
     """
     stored, path = storage.load(), getattr(storage, "path", None)
     places = [(entry.index, entry.term) for entry in stored.entries]
@@ -141,16 +156,16 @@ def save_unshared_commands(storage: Storage, plan: Rejoin) -> tuple[int, str]:
         return len(lines), ""
     beside = _free_name(path, plan.left)
     _write_atomically(beside, (f"{each}\n".encode() for each in lines))
-    if has_snapshot:  # commands that were compacted survive only in the snapshot
+    if has_snapshot:  # commands that were compacted out of the log survive only in the snapshot
         _write_atomically(beside.with_suffix(".snapshot"), storage.read_snapshot())
     return len(lines), str(beside)
 
 
 def shared_index(places: Sequence[tuple[LogIndex, Term]], shared: Ancestor) -> LogIndex:
-    """Return the highest index up to which the local log is known to match the other generation's log.
+    """Return the highest index up to which the local log is known to match the log that `shared` describes.
 
-    `places` holds the local log's (index, term) pairs in ascending order. Two logs that have the same term at an
-    index are identical up to that index (Raft, 5.3).
+    `positions` holds the local log's (index, term) pairs in ascending order. Two logs that have the same term at
+    an index are identical up to that index (Raft paper, section 5.3).
     """
     ends = sorted((end.last_index, end.term) for end in shared.terms)
     lasts = [last for last, _ in ends]
@@ -158,17 +173,18 @@ def shared_index(places: Sequence[tuple[LogIndex, Term]], shared: Ancestor) -> L
         if index > shared.index:
             continue
         at = bisect_left(lasts, index)
-        # This also holds below the oldest reported term end, because one leader wrote all entries of a term (Raft,
-        # 5.3).
+        # Equal terms prove that the logs match up to this index. That is true even within the oldest term that the
+        # peer reported, whose first index is unknown, because one leader wrote all entries of a term (Raft paper,
+        # section 5.3).
         if at < len(ends) and ends[at][1] == term:
             return index
         if at == 0:
-            break  # the other log's terms are unknown this far back
+            break  # the peer did not report its log's terms this far back
     return LogIndex(0)
 
 
 def _lines(entries: Iterable[Entry]) -> Iterator[str]:
-    """Yield a JSON line for each application command. System records are skipped, since they contain secrets."""
+    """Yield a JSON line for each application command, skipping system entries, which contain secrets."""
     import json  # noqa: PLC0415
 
     for entry in entries:
@@ -181,7 +197,7 @@ def _lines(entries: Iterable[Entry]) -> Iterator[str]:
 
 
 def _free_name(path: Path, left: Generation) -> Path:
-    """Return an unused file name, so that the files from earlier rejoins are not overwritten."""
+    """Return an unused name for the file of saved commands, so that earlier files are not overwritten."""
     for number in count(1):
         again = f"-{number}" if number > 1 else ""
         beside = path.with_name(f"{path.name}.left-{left.hex()[:8]}{again}.jsonl")

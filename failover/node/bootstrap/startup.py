@@ -53,10 +53,12 @@ if TYPE_CHECKING:
 log = logging.getLogger("failover")
 
 NOTE_KIND = "kind"
-"""The metadata key that marks the storage of a witness. A missing record means an ordinary member."""
+"""The key of the metadata record that marks a storage file as belonging to a witness (a tie-breaking voter that
+never hosts). If the record is missing, the storage belongs to an ordinary member.
+"""
 MEMBER, WITNESS = b"member", b"witness"
 NOTE_PORT = "port"
-"""The metadata key of the UDP port that the previous run used, in ASCII digits."""
+"""The key of the metadata record that stores the UDP port that this member last used, in ASCII digits."""
 PORT_RETRIES = 25
 PORT_RETRY_INTERVAL_S = 0.02
 
@@ -67,25 +69,29 @@ class StartupState:
 
     identity: Identity
     known: JoinAccepted
-    """The last known secrets, generation and other members."""
+    """The cluster's last known secrets, generation id and list of other members."""
     peers: Peers
     info: MemberInfo
     """This member's own name, addresses and versions."""
     incarnation: int
-    """The number of this run. It is larger than that of every earlier run with the same storage."""
+    """A number that identifies this start of the member. It increases every time the same storage is opened."""
     has_joined: bool
-    """Whether this run has just joined or rejoined the cluster, and must still receive the state."""
+    """Whether the member joined or rejoined the cluster during this startup, and therefore still has to receive
+    the replicated state.
+    """
     given: tuple[str, ...] = ()
     """The addresses that the application configured for this member."""
     rejoined: Rejoined | None = None
-    """The event to emit if this run abandoned its generation for another, else None."""
+    """The event to emit if the member moved to another generation (branch of the cluster's history) during this
+    startup, and None otherwise.
+    """
 
 
 def open_storage(storage: Storage | str | os.PathLike[str] | None) -> Storage:
-    """Open the storage, given a file path, a `Storage` object, or None for an in-memory storage.
+    """Open the storage, given a file path, a `Storage` object, or None for in-memory storage.
 
     Raises:
-        StorageCopied: the storage has been identified as a copy.
+        StorageCopied: an earlier start found that the storage is a copy or an old backup.
     """
     if storage is None:
         return MemoryStorage()
@@ -102,14 +108,17 @@ def open_storage(storage: Storage | str | os.PathLike[str] | None) -> Storage:
 
 
 def check_stored(storage: Storage, versions: Versions) -> None:
-    """Raise WrongVersion, before anything is changed, if this program is incompatible with the stored cluster."""
+    """Raise WrongVersion if this program's version is incompatible with the cluster in the storage.
+
+    This check runs before anything in the storage is changed.
+    """
     known = known_cluster(storage)
     if known is not None:
         check_versions(versions, known.version, known.level)
 
 
 async def open_transport(bind: str, port: int, storage: Storage, group: Group | None = None) -> UdpTransport:
-    """Open the UDP socket. With port 0, prefer the port of the previous run if it is free.
+    """Open the UDP socket. If `port` is 0, reuse the port from the member's previous start if it is free.
 
     Members that were all offline at once know only each other's old addresses. If each restarted on a new port,
     they would never find each other.
@@ -128,7 +137,11 @@ async def open_transport(bind: str, port: int, storage: Storage, group: Group | 
 
 
 async def _bind_with_retry(kind: type[UdpTransport], bind: str, port: int) -> UdpTransport:
-    """Open the socket. After a crash or an `exec`, the previous run's watchdog holds the port for a moment."""
+    """Open the socket, retrying briefly while the port is in use.
+
+    After a crash or an `exec`, the previous process's watchdog (a helper process that shares the socket) holds the
+    port for a moment.
+    """
     for _ in range(PORT_RETRIES):
         with suppress(PortInUse):
             return kind(bind, port)
@@ -137,7 +150,10 @@ async def _bind_with_retry(kind: type[UdpTransport], bind: str, port: int) -> Ud
 
 
 async def read_ticket(text: str | None, storage: Storage, bind: str, surroundings: Surroundings) -> Ticket | None:
-    """Parse a ticket, or exchange a short code for one. A short code is ignored if the storage has a cluster."""
+    """Parse `text` as a ticket. If it is a short code, exchange it for a ticket over the LAN first.
+
+    Returns None for a short code if the storage already belongs to a cluster.
+    """
     if text is not None and short_code_text.is_code(text):
         if storage.get_note(NOTE_CLUSTER) is not None:
             return None
@@ -147,7 +163,7 @@ async def read_ticket(text: str | None, storage: Storage, bind: str, surrounding
 
 
 def all_addresses(given: Sequence[str], transport: Transport) -> tuple[str, ...]:
-    """Return the addresses at which others may reach this member: configured ones first, then local interfaces."""
+    """Return this member's addresses: the configured ones first, then those of its network interfaces."""
     return tuple(dict.fromkeys((*given, *map(str, transport.local_addresses))))[:ADDRESSES_MAX]
 
 
@@ -163,15 +179,18 @@ class StartOptions:
     """The addresses that the application configured, already validated by `argument_checks.check`."""
     versions: Versions
     promise_ceiling_s: float
-    """The initial upper bound on the length of promises, in seconds, for a new storage."""
+    """The initial value of the stored upper bound on promises, in seconds. A promise is a period during which a
+    voter refuses to vote for another host. This value is used only for new storage.
+    """
     is_witness: bool
 
 
 async def bootstrap_group(
     line: BootstrapChannel, storage: Storage, transport: OpenedTransport, start: StartOptions
 ) -> StartOptions:
-    """Create a cluster with the group, or obtain a ticket from it. Returns at once if the storage has a
-    cluster.
+    """Create a cluster together with the `Group`, or obtain a ticket for the group's existing cluster.
+
+    Returns immediately if the storage already belongs to a cluster.
     """
     from failover.node.bootstrap.group_contact import GroupBootstrap  # noqa: PLC0415
 
@@ -186,7 +205,7 @@ async def bootstrap_group(
 async def open_identity(
     storage: Storage, transport: OpenedTransport, surroundings: Surroundings, start: StartOptions
 ) -> StartupState:
-    """Resume from the storage if possible; otherwise join with the ticket, or create a cluster."""
+    """Resume as the member in the storage if there is one. Otherwise join with the ticket, or create a cluster."""
     _check_start(storage, start)
     _check_kind(storage, is_witness=start.is_witness)
     identity = storage.identity() or _generate_identity(storage, start, surroundings.entropy)
@@ -214,7 +233,7 @@ async def open_identity(
 
 
 def _generate_identity(storage: Storage, start: StartOptions, entropy: Entropy) -> Identity:
-    """Generate and store a new identity, in the ticket's cluster or in a new cluster."""
+    """Generate and store a new member identity, for the ticket's cluster or else for a new cluster."""
     private_key = entropy(32)
     cluster = start.ticket.cluster if start.ticket else ClusterId(entropy(16))
     identity = Identity(MemberId(public_key(private_key)), private_key, cluster)
@@ -225,7 +244,11 @@ def _generate_identity(storage: Storage, start: StartOptions, entropy: Entropy) 
 async def _resume(
     newcomer: JoinClient, ticket: Ticket | None, storage: Storage, known: JoinAccepted, surroundings: Surroundings
 ) -> tuple[JoinAccepted, Rejoined | None]:
-    """Resume with the stored information, after executing a stored rejoin plan or fetching newer secrets."""
+    """Resume an existing member, and return the cluster's secrets and members.
+
+    If the storage holds a plan to rejoin another generation (branch of the cluster's history), the plan is
+    executed first. Otherwise, if the ticket is new, it is used to fetch newer secrets.
+    """
     newcomer.peers.set_generation(known.generation)
     plan = stored_rejoin(storage)
     if plan is not None and (outcome := await rejoin(newcomer, plan, storage, known)) is not None:
@@ -250,7 +273,10 @@ async def _join(
 
 
 def _check_start(storage: Storage, start: StartOptions) -> None:
-    """Raise an error if there is no way to start, or if the ticket belongs to a different cluster."""
+    """Raise an error if the member can neither resume, join nor create a cluster.
+
+    Also raises an error if the ticket and the storage belong to different clusters.
+    """
     identity = storage.identity()
     if storage.get_note(NOTE_CLUSTER) is None and start.ticket is None and not start.create:
         again = "an earlier attempt to create or join a cluster with this storage was interrupted; "
@@ -269,7 +295,7 @@ def _check_start(storage: Storage, start: StartOptions) -> None:
 
 @contextmanager
 def _mark_if_copied(storage: Storage, peers: Peers) -> Iterator[None]:
-    """Mark the storage as a copy if the block raises StorageCopied, so that later starts fail as well."""
+    """Mark the storage as a copy if the `with` block raises StorageCopied, so that later starts fail too."""
     try:
         yield
     except StorageCopied:
@@ -279,8 +305,9 @@ def _mark_if_copied(storage: Storage, peers: Peers) -> Iterator[None]:
 
 
 def _check_kind(storage: Storage, *, is_witness: bool) -> None:
-    """Record whether a new storage belongs to a witness, and raise UsageError on an attempt to change that
-    later.
+    """Record whether new storage belongs to a witness (a tie-breaking voter) or to an ordinary member.
+
+    Raises UsageError if existing storage is opened as the other kind.
     """
     kind = WITNESS if is_witness else MEMBER
     if (storage.get_note(NOTE_KIND) or MEMBER) == kind:
@@ -323,7 +350,10 @@ def _open_peers(
     transport: OpenedTransport,
     surroundings: Surroundings,
 ) -> tuple[Peers, int]:
-    """Begin a new incarnation, and return its network layer and its incarnation number."""
+    """Record a new start of this member, and return its network layer and its incarnation number.
+
+    The incarnation number identifies this start, and increases every time the storage is opened.
+    """
     known = known_cluster(storage)
     if known is not None:
         secrets = known.secrets

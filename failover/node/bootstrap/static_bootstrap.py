@@ -35,8 +35,8 @@ class StaticBootstrap:
     generation: Generation
     secrets: Secrets
     first_term: Term
-    """The term of the first entries. It exceeds the terms of any cluster that these computers created earlier, so
-    that epochs never decrease.
+    """The Raft term of the first log entries. It is higher than the terms of any cluster that these computers
+    created earlier, so that epochs, which applications use as fencing tokens, never decrease.
     """
     members: Annotated[tuple[MemberInfo, ...], MaxSize(INITIAL_MEMBERS_MAX)]
     """The initial voters, including placeholders for computers that have not started yet."""

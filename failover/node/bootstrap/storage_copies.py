@@ -1,9 +1,13 @@
-"""Persists the records that detect any storage that was copied or restored from an old backup.
+"""Persists the metadata needed to detect storage that was copied or restored from an old backup.
 
-Such a copy has forgotten votes, promises and entries that the other members rely on, so it must not run, and no
-repair is attempted. A peer detects the copy on first contact, by comparing it with the latest incarnation that the
-peer has seen (`net.crypto.copy_detection`). This module keeps those incarnations across restarts. Each is stored
-as soon as it is seen, ahead of any data that it sent. A crash within those few milliseconds loses the record.
+Such a copy has forgotten votes, promises and log entries that the other members rely on, so it must not run, and
+no repair is attempted. Each start of a member is a new incarnation with a higher number. A peer detects the copy
+on first contact, by comparing the copy's incarnation with the latest one that the peer has seen
+(`net.crypto.copy_detection`).
+
+This module keeps the peers' latest incarnations across restarts. A new incarnation is stored as soon as it is
+seen, ahead of any data that the peer sent. A crash during the few milliseconds that this write takes loses the
+record of that incarnation.
 """
 
 from __future__ import annotations
@@ -18,9 +22,13 @@ from failover.net.crypto.copy_detection import SEAL_SIZE, SealedIncarnation
 from failover.node.runtime.context import NodeContext
 
 NOTE_COPIED = "copied"
-"""The metadata key that marks this storage as a copy. The value is the later incarnation's number in ASCII."""
+"""The key of the metadata record that marks this storage as an outdated copy. The value, in ASCII digits, is the
+incarnation number of the later start of this member that a peer reported.
+"""
 NOTE_INCARNATIONS = "met"
-"""The metadata key of the latest known incarnation of each other member."""
+"""The key of the metadata record that stores each other member's latest known incarnation (a number that increases
+every time that member starts).
+"""
 
 _ROW = Struct(f">{MEMBER_ID_SIZE}sQ{SEAL_SIZE}s")
 
@@ -48,7 +56,10 @@ def mark_copy(set_note: SetNote, later: SealedIncarnation) -> None:
 
 
 def read_incarnations(note: bytes | None) -> dict[MemberId, SealedIncarnation]:
-    """Decode the stored incarnations of the other members. Raises StorageCorrupt if the record is malformed."""
+    """Decode the stored incarnation (latest known start) of each other member.
+
+    Raises StorageCorrupt if the metadata record is malformed.
+    """
     if note is None:
         return {}
     if len(note) % _ROW.size:
@@ -60,10 +71,13 @@ def read_incarnations(note: bytes | None) -> dict[MemberId, SealedIncarnation]:
 
 
 class IncarnationRecorder:
-    """Stores the other members' incarnations, and stops this member if its storage turns out to be a copy."""
+    """Stores the latest known start (incarnation) of each other member, to detect copied storage.
+
+    It also stops this member if a peer shows that this member's own storage is a copy.
+    """
 
     def __init__(self, context: NodeContext) -> None:
-        """Register the callbacks with the network's copy detector."""
+        """Register this object's callbacks with the network layer's detector of copied storage."""
         self._runs = runs = context.loop.with_peers(lambda peers, _: peers.copy_detector)
         self._engine, self._set_note = context.loop.engine, context.storage.set_note
         self._stop = context.lifecycle.stop
@@ -71,7 +85,10 @@ class IncarnationRecorder:
         runs.on_met, runs.on_later = self._store, partial(self._engine.calls.append, self._on_copy_detected)
 
     def _store(self) -> None:
-        """Store the known incarnations. At most one write is in flight, and later changes are coalesced."""
+        """Write each peer's latest known start (incarnation) to the storage.
+
+        At most one write is in flight. Changes that occur during a write are combined into the next write.
+        """
         self._is_dirty = True
         if self._is_writing:
             return

@@ -1,7 +1,7 @@
 """Resolves and caches the DNS names of members without blocking the main loop.
 
-A name is resolved only while its member is disconnected, because a connected member's address is already known. A
-name that does not resolve is logged once and does not affect the other names.
+A member's name is resolved only while that member is disconnected, because a connected member's address is already
+known. If a name does not resolve, one warning is logged, and the other names are unaffected.
 """
 
 from __future__ import annotations
@@ -26,7 +26,9 @@ log = logging.getLogger("failover")
 ADDRESSES_PER_NAME_MAX = 4
 RESOLVE_WITHIN_S = 5.0
 REFRESH_INTERVAL_S = 30.0
-"""The interval at which a disconnected member's names are resolved again, in case they have changed."""
+"""The interval at which a disconnected member's DNS names are resolved again, in seconds, in case its IP addresses
+have changed.
+"""
 POLL_INTERVAL_S = 1.0
 NAMES_KEPT_MAX = 64 * NAMES_MAX
 
@@ -84,9 +86,9 @@ class DnsCache:
         return entry is None or self._clock() - entry.asked_at >= REFRESH_INTERVAL_S
 
     async def with_addresses(self, ticket: Ticket) -> Ticket:
-        """Return the ticket with its DNS names resolved, and without the contacts that have no address.
+        """Return the ticket with its DNS names resolved, omitting any listed member that has no address.
 
-        Raises Unreachable if no contact has an address.
+        Raises Unreachable if none of the members listed in the ticket has an address.
         """
         names = list(dict.fromkeys(name for contact in ticket.contacts for name in contact.names))
         async with trio.open_nursery() as nursery:
@@ -116,7 +118,8 @@ class DnsCache:
             found: called with each member whose addresses have changed.
         """
         while True:
-            await trio.sleep(POLL_INTERVAL_S)  # sleep first, since most members connect without a lookup
+            # Sleep before the first lookup, since most members connect without one.
+            await trio.sleep(POLL_INTERVAL_S)
             for member, names in missing().items():
                 for name in list(names)[:NAMES_MAX]:
                     if self.is_due(name) and await self.refresh(name):

@@ -2,8 +2,8 @@
 
 The typical case is two laptops that both restart with new addresses. The search costs nothing while all members
 are connected: a member publishes and browses mDNS records only after a peer has been disconnected for a while.
-That peer does the same, since the disconnection is mutual. The records carry the announcements of
-`net/lan/announcements.py`. An announced address is only a hint, and is used for nothing but a handshake.
+That peer does the same, since the disconnection is mutual. The records carry the address announcements that
+`net/lan/announcements.py` defines. An announced address is not trusted, and is used only to attempt a handshake.
 """
 
 from __future__ import annotations
@@ -26,23 +26,29 @@ from failover.node.runtime.surroundings import OpenBoard
 from failover.node.runtime.trio_tools import ki_protected
 
 TXT_KEY = "f"
-"""The key of the announcement in the TXT record."""
+"""The key under which a member's address announcement is stored in its mDNS TXT record."""
 POLL_INTERVAL_S = 1.0
 READ_INTERVAL_S = 0.25
 """The interval at which received mDNS records are processed during a search."""
 MISSING_S = 4.0
-"""The search starts after a member has been disconnected for this long. By then its known addresses have been
-tried, and any resulting failover is over. That matters because starting mDNS delays the main loop by about 10 ms
-on a busy computer, and a lease can be as short as 50 ms.
+"""The mDNS search starts after a member has been disconnected for this many seconds.
+
+By then the member's known addresses have been tried, and any resulting failover is over. The search must not start
+during a failover, because starting mDNS delays the main loop by about 10 ms on a busy computer, and the host's
+lease can be as short as 50 ms.
 """
 LINGER_S = 30.0
-"""The search continues for this long after all members have connected, because others may still be searching."""
+"""The mDNS search continues for this many seconds after this member has connected to all its peers, because the
+peers may still be searching for each other.
+"""
 RETRY_INTERVAL_S = 2.0
-"""The minimum interval between attempts to reach a member at announced addresses, however many announcements
-arrive.
+"""The minimum interval between attempts to reach a member at the addresses that it announced over mDNS, in
+seconds. The limit applies no matter how many announcements arrive.
 """
 REFRESH_INTERVAL_S = 10.0
-"""The interval at which the published record is checked against the current addresses and entry key."""
+"""The interval at which this member checks whether its mDNS record must be published again, in seconds. The record
+changes when the member's addresses or the cluster's secrets change.
+"""
 
 
 @ki_protected
@@ -85,7 +91,7 @@ class LanSearch:
         return self._announcements.addresses_of(member)
 
     async def run(self) -> NoReturn:
-        """Search whenever a member stays disconnected, until cancelled."""
+        """Run until cancelled, starting an mDNS search whenever a member stays disconnected."""
         while True:
             await self._until_missing()
             board = self._open_board(lan_bind_address(self._transport), self._entropy)
@@ -140,7 +146,7 @@ class LanSearch:
             self._due.add(member)
 
     def _try_new_addresses(self, now: float) -> None:
-        """Call `on_found` for the members with new addresses, at most once per `RETRY_INTERVAL_S` for each."""
+        """Call `on_found` for each member with new addresses, at most once per `RETRY_INTERVAL_S` per member."""
         ready = {member for member in self._due if now - self._tried.get(member, -math.inf) >= RETRY_INTERVAL_S}
         self._due -= ready
         for member in sorted(ready):
@@ -149,12 +155,12 @@ class LanSearch:
 
     @property
     def dropped(self) -> Counter[str]:
-        """The counts of rejected announcements, by reason."""
+        """The counts of rejected mDNS announcements, by reason."""
         return self._announcements.counters
 
 
 def lan_bind_address(transport: Transport) -> str:
-    """Return the IPv4 address to bind for LAN discovery: the member's own, or "0.0.0.0" for all interfaces."""
+    """Return the IPv4 address to bind for LAN discovery: the transport's own, or else "0.0.0.0"."""
     bound = transport.address.ip if isinstance(transport, UdpTransport) else ""
     if bound in ("::1", "127.0.0.1"):
         return "127.0.0.1"

@@ -1,4 +1,4 @@
-"""Serves a member's short code, exchanges a typed code for a ticket, and lists the games on the LAN.
+"""Serves a member's short code, exchanges a short code for a ticket, and lists the games on the LAN.
 
 The protocol itself is in `net/lan/` and does no I/O. This module drives it with sockets and a clock.
 """
@@ -34,21 +34,29 @@ CODE_MAX_S = 86_400.0
 USES_MAX = 64
 LISTING_MIN_S, LISTING_MAX_S = 0.1, 60.0
 RECEIVE_BATCH_SIZE = 64
-"""The maximum number of datagrams to read between deadline checks, so that a flood cannot prolong a listing."""
+"""The maximum number of datagrams that `listed_games` reads before it checks its deadline again, so that a flood
+of datagrams cannot prolong the call.
+"""
 INVITE_GRACE_S = 60.0
-"""The ticket outlives its code by this many seconds, so that a joiner that gets it at the last moment can use
-it.
+"""The ticket behind a short code stays valid this many seconds longer than the code, so that a joiner that redeems
+the code at the last moment can still use the ticket.
 """
 
 
 async def preload(surroundings: Surroundings) -> None:
-    """Import spake2 in a thread. Its import computes curve constants, which would stall the loop for 30 ms."""
+    """Import the spake2 package in a worker thread.
+
+    The import computes elliptic curve constants, which would otherwise block the main loop for 30 ms.
+    """
     if surroundings.clock is system_clock:  # a thread would make a simulation nondeterministic
         await trio.to_thread.run_sync(importlib.import_module, "spake2")
 
 
 def check(uses: int, valid_s: float, listed: str) -> str:
-    """Validate the arguments of a short code, and return the sanitized title, or "" if the code is unlisted."""
+    """Validate the arguments for opening a short code.
+
+    Returns the sanitized title under which the game is listed on the LAN, or "" if the game is not listed.
+    """
     if not 1 <= uses <= USES_MAX:
         raise UsageError(f"a short code's uses must be from 1 to {USES_MAX}, got {uses}")
     if not 1 <= valid_s <= CODE_MAX_S:
@@ -57,7 +65,10 @@ def check(uses: int, valid_s: float, listed: str) -> str:
 
 
 def sanitize_title(listed: str) -> str:
-    """Return the sanitized title of a listed game. Raises UsageError if the result is empty or too long."""
+    """Sanitize the title under which a game is listed on the LAN.
+
+    Raises UsageError if the sanitized title is empty or too long.
+    """
     title = displayed_title(listed)
     size = len(title.encode())
     if not 1 <= size <= TITLE_SIZE_MAX:
@@ -67,7 +78,7 @@ def sanitize_title(listed: str) -> str:
 
 @ki_protected
 class OwnShortCode:
-    """Serves this member's short code. At most one code is open at a time."""
+    """Hands out a ticket to joiners that know this member's short code. Only one code is open at a time."""
 
     def __init__(self, surroundings: Surroundings, nursery: trio.Nursery, bind: str) -> None:
         self._surroundings = surroundings
@@ -75,18 +86,20 @@ class OwnShortCode:
         self._bind = bind
         self._scope: trio.CancelScope | None = None
         self._server: CodeServer | None = None
-        """The server of the latest code, even if it has expired. None before the first code and after `close`."""
+        """The protocol server for the most recent short code, even if that code has expired. None before the first
+        code is opened and after `close`.
+        """
         self.dropped: Counter[str] = Counter()
         """The counts of dropped datagrams, by reason."""
 
     def open(self, ticket: str, uses: int, valid_s: float, is_good: Callable[[], bool], title: str = "") -> str:
-        """Open a new short code for the ticket, close the previous code, and return the new one.
+        """Close the previous short code, open a new code for the ticket, and return the new code.
 
         Args:
             ticket: the ticket that the code is exchanged for.
             uses: how many times the ticket may be handed out.
             valid_s: the code's lifetime in seconds.
-            is_good: returns whether the ticket is still valid. The code is closed when it is not.
+            is_good: returns whether the ticket is still valid. The code is closed once this returns False.
             title: a result of `sanitize_title`, which is published on the LAN along with the code, or "" for an
                 unlisted code.
 
@@ -121,7 +134,10 @@ class OwnShortCode:
         self._server = None
 
     def relist(self, title: str) -> None:
-        """Change the title of the listed code. Raises UsageError if no code is listed or the title is invalid."""
+        """Change the title under which this game is listed on the LAN.
+
+        Raises UsageError if the game is not listed or the title is invalid.
+        """
         shown = sanitize_title(title)
         if self._server is None or not self._server.title:
             raise UsageError("no short code is listed; open one with short_code(listed=...)")
@@ -136,11 +152,12 @@ class OwnShortCode:
                 while not giver.is_over(clock()):
                     with trio.move_on_after(max(0.0, giver.deadline - clock())):
                         await rendezvous.wait_readable()
-                    if not is_good():  # the invite was closed, either directly or by the removal of a member
+                    # The ticket's invite was closed, either explicitly or because a member was removed.
+                    if not is_good():
                         log.warning("the short code is no longer valid, because its invite was closed")
                         break
-                    # Handle one datagram at a time: each may take milliseconds, and heartbeats must run in
-                    # between.
+                    # Handle only one datagram per loop iteration. Each datagram may take milliseconds to process,
+                    # and the member must be able to send heartbeats in between.
                     datagram = rendezvous.receive_nowait()
                     if datagram is not None:
                         giver.datagram_received(*datagram, clock())
