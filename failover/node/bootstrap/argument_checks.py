@@ -73,9 +73,8 @@ def _check_addresses(given: Sequence[str]) -> tuple[str, ...]:
     named = [each for each in parsed if isinstance(each, host_names.HostName)]
     if len(parsed) > CONFIGURED_ADDRESSES_MAX or len(named) > host_names.NAMES_MAX:
         raise BadAddress(
-            f"a member may have at most {CONFIGURED_ADDRESSES_MAX} addresses, of which at most "
-            f"{host_names.NAMES_MAX} may be "
-            "host names"
+            f"too many addresses: a member may have at most {CONFIGURED_ADDRESSES_MAX} in total, of which "
+            f"at most {host_names.NAMES_MAX} may be host names"
         )
     unfit = next((each for each in parsed if each.port == 0), None)
     if unfit is not None:
@@ -150,8 +149,9 @@ def find_defects(machine: StateMachine) -> Iterator[str]:
         return
     if any(each is view for each in getattr(machine, "__dict__", {}).values()) and type(view).__hash__ is None:
         yield (
-            f"view() returns the state machine's own mutable {type(view).__name__}; it changes while it is "
-            "being read, and modifying it makes this member diverge from the others, so return a copy"
+            f"view() returns the state machine's own mutable {type(view).__name__}; return a copy instead, "
+            "because the original changes while it is being read, and modifying it makes this member "
+            "diverge from the others"
         )
     try:
         digest = machine.digest()

@@ -173,14 +173,14 @@ def _check_timeouts(
         _raise_unreachable(contacts, transport)
     if now - heard.pending_at > ADMITTED_WITHIN_S:
         raise Unreachable(
-            f"members responded, but this member was not admitted within {ADMITTED_WITHIN_S:g} s because "
-            "too few are connected to elect a host; try again when more are"
+            f"the cluster responded, but did not admit this member within {ADMITTED_WITHIN_S:g} s; of its "
+            "members, too few are connected to elect a host, so try again when more are online"
         )
     if now - began > CONFIRMED_WITHIN_S:
         raise Unreachable(f"the request to join was not approved within {CONFIRMED_WITHIN_S:g} s; try again")
 
 
-_STALE_TICKET_HINT = "a ticket stops working once a member is removed or more than three have left"
+_STALE_TICKET_HINT = "a ticket stops working once a member is removed, or once more than three members have left"
 """The part of an error message that explains why a ticket can become stale. Departures rotate the cluster's
 secrets, and members ignore a joiner whose secrets are too old (see `net.secrets.SECRETS_MAX`).
 """
@@ -193,13 +193,13 @@ def _raise_unreachable(contacts: Sequence[Contact], transport: Transport) -> Non
         names = ", ".join(repr(name_of(address)) for address in addresses)
         raise Unreachable(
             f"no response from {names} within {UNREACHABLE_AFTER_S:g} s; check that the game is still "
-            f"running, that the ticket is current ({_STALE_TICKET_HINT}) and that its members use the same "
-            "kind of transport"
+            "running, that all members use the same kind of transport, and that the ticket is current "
+            f"({_STALE_TICKET_HINT})"
         )
     raise Unreachable(
         f"no response from {', '.join(map(str, addresses))} within {UNREACHABLE_AFTER_S:g} s; check that "
-        f"the game is still running, that the ticket is current ({_STALE_TICKET_HINT}) and that no firewall "
-        "blocks UDP"
+        "the game is still running, that no firewall blocks UDP, and that the ticket is current "
+        f"({_STALE_TICKET_HINT})"
     )
 
 
@@ -243,6 +243,6 @@ def ticket_for_refresh(ticket: Ticket, known: JoinAccepted, storage: Storage) ->
     members = {info.member for info in known.members}
     contacts = tuple(contact for contact in ticket.contacts if contact.member in members)
     if not contacts:
-        log.warning("ignoring the ticket, because it names no member that this storage knows")
+        log.warning("ignoring the ticket, because none of the members that it lists is known to this member")
         return None
     return replace(ticket, contacts=contacts)

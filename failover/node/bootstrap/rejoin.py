@@ -117,7 +117,8 @@ async def rejoin(
         return None
     if told.generation != plan.generation:
         log.warning(
-            "generation %s has been abandoned for another; resuming the current generation",
+            "cannot rejoin generation %s, because its members have moved to another generation; resuming "
+            "the current generation",
             plan.generation.hex()[:6],
         )
         return None
@@ -221,4 +222,6 @@ def _write_atomically(path: Path, pieces: Iterable[bytes]) -> None:
         retry_if_locked(partial(temporary.replace, path))
         sync_directory(path.parent)
     except OSError as error:
-        raise StorageFailed(f"cannot save this member's unshared commands to {path}: {error.strerror}") from error
+        raise StorageFailed(
+            f"cannot save the commands that only this member has to {path}: {error.strerror}"
+        ) from error

@@ -45,8 +45,8 @@ def refuse_copy(get_note: GetNote) -> None:
 def storage_copied_error() -> StorageCopied:
     """Return the error that explains that this storage is a copy."""
     return StorageCopied(
-        "this storage is a copy or an old backup: another member has seen a later run of it; move the "
-        "file away and join again with a ticket"
+        "this storage is a copy or an old backup: another member has seen this member run with a newer "
+        "version of the file; move the file away and join again with a ticket"
     )
 
 

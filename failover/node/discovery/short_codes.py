@@ -58,9 +58,11 @@ def check(uses: int, valid_s: float, listed: str) -> str:
     Returns the sanitized title under which the game is listed on the LAN, or "" if the game is not listed.
     """
     if not 1 <= uses <= USES_MAX:
-        raise UsageError(f"a short code's uses must be from 1 to {USES_MAX}, got {uses}")
+        raise UsageError(f"the number of uses of a short code must be from 1 to {USES_MAX}, got {uses}")
     if not 1 <= valid_s <= CODE_MAX_S:
-        raise UsageError(f"a short code's lifetime must be from 1 to {CODE_MAX_S:g} seconds, got {valid_s:g}")
+        raise UsageError(
+            f"a short code's lifetime must be from 1 to {CODE_MAX_S:g} seconds, got {valid_s:g} seconds"
+        )
     return sanitize_title(listed) if listed else ""
 
 
@@ -212,10 +214,9 @@ async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surr
     if seeker.server_count:
         raise Unreachable("a different short code is open on this network; check the code, or ask for a new one")
     raise Unreachable(
-        "no game on this network has this short code; check that both computers are on the same "
-        "network and that no firewall blocks UDP (a stateful firewall on this computer drops the reply to "
-        "a short code query), or ask for a new code, or for a ticket, which works despite a stateful "
-        "firewall"
+        "no game on this network has this short code; check that both computers are on the same network "
+        "and that no firewall blocks UDP, or ask for a new code; if this computer has a stateful "
+        "firewall, which drops replies to short code queries, ask for a ticket instead"
     )
 
 
