@@ -1,1 +1,1 @@
-"""Runs the server function, reports host migrations, and speeds them up after a crash or before sleep."""
+"""Runs the server function, reports host migrations, and speeds up failover on a crash or sleep."""

@@ -1,7 +1,8 @@
-"""The `Host` that the server function receives.
+"""Defines `Host`, the object that is passed to the server function.
 
-Every method checks the lease in the calling thread. A process that was paused is therefore refused from the moment
-it resumes, even before its server function is cancelled.
+Every method checks in the calling thread that the host's lease has not expired. If the process is paused for
+longer than the lease, calls therefore fail from the moment it resumes, even before the server function is
+cancelled.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ _OVERLOADED = "too many commands are waiting for a quorum; nothing was appended"
 
 @ki_protected
 class Host(Generic[View]):
-    """The server function's handle to the cluster. It is valid for one period as host."""
+    """The server function's handle to the cluster. It is valid until this member stops being the host."""
 
     def __init__(self, tenure: HostSession, me: MemberId) -> None:
         self._session = tenure
@@ -32,12 +33,15 @@ class Host(Generic[View]):
 
     @property
     def epoch(self) -> Epoch:
-        """The epoch of this period as host. Use it as a fencing token for external systems."""
+        """The epoch, which identifies this member's current period as host.
+
+        Use it as a fencing token for external systems.
+        """
         return self._session.epoch
 
     @property
     def state(self) -> View:
-        """The latest view of the application's state, as returned by `StateMachine.view`.
+        """The latest read-only view of the application's state, as returned by `StateMachine.view`.
 
         Raises:
             NotHost: this member is no longer the host, so another host may have changed the state.
@@ -48,7 +52,7 @@ class Host(Generic[View]):
 
     @property
     def time(self) -> float:
-        """The cluster time in seconds. It never decreases, and it does not advance while there is no host."""
+        """The cluster's shared clock, in seconds. It never decreases, and it pauses while there is no host."""
         return self._session.time_us(self._session.context.loop.clock()) / 1_000_000
 
     def is_running(self) -> bool:
@@ -57,22 +61,25 @@ class Host(Generic[View]):
 
     @property
     def lease_s(self) -> float:
-        """The remaining lease in seconds, or 0 if this member is no longer the host.
+        """The time left on the host's lease in seconds, or 0 if this member is no longer the host.
 
-        No other member can become the host before the lease ends, even if this member is cut off. Use the value as
-        the deadline for external work that must stop in time even if this process cannot stop it.
+        No other member can become the host before the lease ends, even if this member is disconnected. Use the
+        value as the deadline for external work that must stop in time even if this process cannot stop it.
 
-        The value holds even if this process dies. An exit notice would cut the lease short, so reading this
-        property turns off this member's notice, as `Settings(exit_notice=False)` does. To check whether this
-        member is still the host, use `is_running`.
+        The guarantee holds even if this process dies. Fast crash detection (the exit notice) would let another
+        member take over before the lease ends, so reading this property turns it off for this member, as
+        `Settings(exit_notice=False)` does. If you only need to know whether this member is still the host, use
+        `is_running`.
         """
         if self._session.is_running():
             self._session.context.exit_notice.turn_off()
         return max(0.0, self._session.lease_until - self._session.clock())
 
     def alive(self) -> None:
-        """Report that the server function is healthy. After the first call, call this at least every
-        `Settings.alive_s`.
+        """Report that the server function is healthy.
+
+        Calling this method is optional. After the first call, you must call it at least every `Settings.alive_s`
+        seconds, or this member gives up the host role.
 
         Raises:
             NotHost: this member is no longer the host.
@@ -81,11 +88,11 @@ class Host(Generic[View]):
         self._session.alive_at = self._session.clock()
 
     def requests(self) -> AsyncIterator[Request]:
-        """Yield the members' requests in order of arrival. Each request is yielded once per period as host.
+        """Yield the members' requests in order of arrival. This host yields each request only once.
 
-        The iteration ends only by cancellation, when this member stops being the host. If a request is neither
-        proposed nor refused, its sender keeps retransmitting it, but only the next host yields it again. Several
-        tasks may iterate at once to share the work.
+        The iteration ends only by cancellation, when this member stops being the host. If you neither propose nor
+        refuse a request, its sender keeps retransmitting it, but the request is not yielded again until the next
+        host takes over. Several tasks may iterate at once to share the work.
 
         Raises:
             NotHost: this member is no longer the host.
@@ -93,11 +100,12 @@ class Host(Generic[View]):
         return _Requests(self._session)
 
     def propose(self, command: bytes, answering: Request | None = None) -> LogIndex:
-        """Append a command and return its log index immediately, before it is stored or committed.
+        """Append a command to the log and return its index, without waiting for it to be stored or committed.
 
         Args:
-            command: 1 to 65,536 bytes.
-            answering: the request whose sender gets the reply.
+            command: the command, 1 to 65,536 bytes long.
+            answering: the request that this command is for, if any. The sender of that request gets the command's
+                reply.
 
         Raises:
             NotHost: this member is no longer the host. Nothing was appended.
@@ -111,12 +119,13 @@ class Host(Generic[View]):
         return index
 
     def send_unreliable(self, body: bytes, to: MemberId | Literal["all"] = "all") -> None:
-        """Send an unreliable message as the host, such as a 60 Hz position update. See `Member.send_unreliable`.
+        """Send an unreliable message as the host, such as a 60 Hz position update.
 
-        The message arrives with `is_from_host` set, and only on members that are in this host's epoch.
+        The message arrives with `is_from_host` set. It is delivered only to members that are in this host's epoch,
+        that is, members that regard this member as the current host. See also `Member.send_unreliable`.
 
         Args:
-            body: 1 to 1,024 bytes.
+            body: the payload, 1 to 1,024 bytes long.
             to: a member id, or "all" for all members including this one.
 
         Raises:
@@ -137,10 +146,11 @@ class Host(Generic[View]):
         return taken
 
     def unreliable(self) -> AsyncIterator[Unreliable]:
-        """Yield the unreliable messages that members send to this host. Each message goes to one reader.
+        """Yield the unreliable messages that members send to this host.
 
-        The iteration ends only by cancellation, when this member stops being the host. If the reader falls behind,
-        the latest 1,024 messages are kept.
+        If several tasks iterate at once, each message goes to only one of them. The iteration ends only by
+        cancellation, when this member stops being the host. If the reader falls behind, only the latest 1,024
+        messages are kept.
 
         Raises:
             NotHost: this member is no longer the host.
@@ -150,7 +160,7 @@ class Host(Generic[View]):
     async def commit(self, command: bytes) -> bytes:
         """Append a command, wait until this member has applied it, and return the reply from `apply`.
 
-        Once this has returned, the command is committed and every later host has it.
+        Once this method has returned, the command is committed, and every later host will have it.
 
         Raises:
             NotHost: this member was no longer the host. Nothing was appended.
@@ -177,8 +187,10 @@ class Host(Generic[View]):
 
 @ki_protected
 class _Requests:
-    """Iterates over requests. An async generator would need garbage collector finalization if it were
-    abandoned.
+    """The async iterator that `Host.requests` returns.
+
+    It is a class rather than an async generator, because an abandoned async generator has to be finalized by the
+    garbage collector.
     """
 
     def __init__(self, session: HostSession) -> None:

@@ -1,4 +1,4 @@
-"""Turns changes of the core's view into `HostChanged`, `QuorumLost` and `QuorumRegained` events."""
+"""Watches the Raft core's status, and emits `HostChanged`, `QuorumLost` and `QuorumRegained` events."""
 
 from __future__ import annotations
 
@@ -24,31 +24,37 @@ class Change:
     """One host migration in `Status.timeline`, as this member observed it."""
 
     at: float
-    """When the new host was reported, in seconds on this member's clock."""
+    """When this member emitted the event about the new host, in seconds on this member's clock."""
     event: HostChanged
     """The event that was emitted for the migration."""
 
 
 class HostChanges:
-    """Observes host migrations from this member. `info` looks up what is known about a member."""
+    """Tracks host migrations as this member observes them, and reports them to the application.
+
+    The `info` argument returns a member's name and addresses, given its id.
+    """
 
     def __init__(self, context: NodeContext, info: Callable[[MemberId], MemberInfo]) -> None:
         self._clock, self._emit, self._info = context.loop.clock, context.events.put, info
         self._heartbeat_s = context.settings.timing.heartbeat_s
         self._view = context.loop.engine.view
         self.term = Term(0)
-        """The term of the last host that was reported."""
+        """The Raft term of the last host that was reported to the application."""
         self._election: tuple[float, float, float] | None = None
-        """When this member first noticed the current election, when the old host's last message arrived, and the
-        length of this member's last promise to that host.
+        """The timing of the current election, or None if there is no election. The three values are: when this
+        member first noticed the election, when the old host's last message arrived, and for how many seconds this
+        member last promised not to vote for another host.
         """
         self._own_end: StopReason | None = None
-        """Why this member stopped hosting, until the next host is reported."""
+        """The reason why this member stopped being the host. It is reset to None once the next host has been
+        reported.
+        """
         self._is_quorum_lost = False
         self.timeline: deque[Change] = deque(maxlen=TIMELINE_MAX)
 
     def on_view(self, view: CoreView, previous_contact: tuple[float, float]) -> None:
-        """Track elections and the loss of the quorum."""
+        """Track elections, and emit an event when the quorum is lost or regained."""
         before, self._view = self._view, view
         if view is before or (view.role, view.term) != (before.role, before.term):
             log.debug("%s in term %d", view.role.value, view.term)
@@ -62,21 +68,25 @@ class HostChanges:
             voters = len(view.membership.voters) if view.membership else 0
             self._emit(QuorumLost(view.quorum_loss.reachable, voters, tuple(name for name in names if name)))
         elif view.quorum_loss is None and view.host is not None:
-            self._regain_quorum()  # the host and the term may be unchanged, if only this member was cut off
+            # The quorum can return without a new host or term, if this member was the only one that was
+            # disconnected.
+            self._regain_quorum()
 
     def on_stop_host(self, reason: StopReason) -> None:
         """Record that this member has stopped hosting."""
         self._own_end = reason
 
     def on_new_term_applied(self, cluster_info: ClusterInfo, term: Term) -> None:
-        """Report the new host, now that an entry of its term has been applied."""
+        """Emit `HostChanged` once this member has applied a log entry from the new host's term."""
         host, now = self._view.host, self._clock()
         if host is None or term != self._view.term:
             return
         began_at, heard_at, promise_s = self._election or (now, now, 0.0)
         silence_s = max(0.0, began_at - heard_at) if self.term else 0.0
         cause = self._cause(silence_s, promise_s) if self.term else "founded"
-        if cause in ("crashed", "handed over"):  # the host was probably running until its next heartbeat was due
+        # The old host was probably still running until its next heartbeat was due, so that interval does not count
+        # as downtime.
+        if cause in ("crashed", "handed over"):
             silence_s = max(0.0, silence_s - self._heartbeat_s)
         reason = "silent" if cause == "crashed" else cause
         self.term, self._election, self._own_end = term, None, None
@@ -87,13 +97,14 @@ class HostChanges:
         self._emit(event)
 
     def _cause(self, silence_s: float, promise_s: float) -> str:
-        """Return why the host of `self.term` was replaced."""
+        """Return the reason why the previous host, whose term is `self.term`, was replaced."""
         if self._own_end is not None:  # this member was the old host, so it knows the reason directly
             return "handed over" if self._own_end == StopReason.HANDED_OVER else "silent"
         if self._view.crashed_term == self.term:
             return "crashed"
-        # Voters receive the lease release. Learners infer it from an election that starts long before their
-        # promise ends.
+        # In a planned handover, the old host sends the voters a message that releases its lease. Learners do not
+        # get that message. They infer a handover if the election starts long before the old host could have timed
+        # out.
         return "handed over" if self._view.released_term >= self.term or silence_s < promise_s / 2 else "silent"
 
     def _regain_quorum(self) -> None:

@@ -34,9 +34,9 @@ _PREPARE_FOR_SLEEP = MatchRule(
 
 
 async def watch(on_change: Callable[[bool], Awaitable[None]]) -> None:
-    """Pass the argument of each PrepareForSleep signal to `on_change`, and delay sleep until that returns.
+    """Call `on_change` with the argument of each PrepareForSleep signal, delaying sleep until it returns.
 
-    Raises an exception if the bus or logind is missing, and returns if the bus closes the connection.
+    Raises an exception if the system bus or logind is missing. Returns if the bus closes the connection.
     """
     with trio.fail_after(CONNECT_TIMEOUT_S):
         bus = await open_dbus_connection("SYSTEM", enable_fds=True)
@@ -51,7 +51,8 @@ async def watch(on_change: Callable[[bool], Awaitable[None]]) -> None:
                 elif kind is MessageType.error:
                     if fields[HeaderFields.error_name] == "org.freedesktop.DBus.Error.ServiceUnknown":
                         raise OSError("logind is not running")
-                    # The signal still arrives without an inhibitor, and there may be enough time to act on it.
+                    # logind refused the lock that delays sleep. Keep listening anyway: PrepareForSleep still
+                    # arrives, and there may be enough time to hand over.
                     log.debug("cannot delay sleep: %s", fields[HeaderFields.error_name])
                 elif _is_prepare_for_sleep(message):
                     (will_sleep,) = message.body
@@ -63,18 +64,23 @@ async def watch(on_change: Callable[[bool], Awaitable[None]]) -> None:
 
 
 def _is_prepare_for_sleep(message: Message) -> bool:
-    """Return whether this is a genuine PrepareForSleep signal.
+    """Return whether the message is a PrepareForSleep signal that really comes from logind.
 
-    The bus delivers a broadcast only if it matches our rule, which requires the sender to own logind's name. A
-    signal addressed to us bypasses the rule, and any local program can send one.
+    The bus delivers a broadcast only if it matches our match rule, which requires the sender to own logind's bus
+    name. A signal that is addressed directly to this process bypasses the rule, and any local program can send
+    such a signal, so it is rejected.
     """
     fields = message.header.fields
     return fields.get(HeaderFields.member) == "PrepareForSleep" and HeaderFields.destination not in fields
 
 
 def _hold(descriptor: int, inhibitor: ExitStack) -> None:
-    """Keep the descriptor open until `inhibitor` closes. A copy in a child process would delay every suspend."""
+    """Keep logind's inhibitor descriptor open until `inhibitor` closes, and hide it from child processes.
+
+    A copy of the descriptor in a child process would never be released, and would delay every suspend.
+    """
     inhibitor.callback(os.close, descriptor)
-    os.set_inheritable(descriptor, False)  # unlike those that Python opens, it arrives without close-on-exec
+    # Descriptors that Python opens are close-on-exec, but a descriptor received over D-Bus is not.
+    os.set_inheritable(descriptor, False)
     inherited_files.close_on_fork(descriptor)
     inhibitor.callback(inherited_files.unregister, descriptor)

@@ -1,7 +1,7 @@
-"""Runs the server function while this member is the host, and replaces the host if that function fails or hangs.
+"""Runs the server function while this member is the host, and hands over if the function fails or hangs.
 
-At most one server function of a member runs at a time, because the core does not make the member host again until
-the previous one has unwound.
+A member runs at most one server function at a time, because the Raft core does not make the member the host again
+until the previous call of the function has finished.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ POLL_INTERVAL_S = 0.25
 
 
 class ServeHung(FailoverError):
-    """The server function took no request, or did not call `host.alive()`, for too long."""
+    """The server function went too long without taking a waiting request or without calling `host.alive()`."""
 
 
 class ServeReturned(FailoverError):
@@ -57,7 +57,7 @@ def _is_expected_when_stopping(error: Exception) -> bool:
 
 @ki_protected
 class ServerRunner:
-    """Starts and stops one `HostSession` and one server function for each period as host."""
+    """Starts a `HostSession` and the server function when this member becomes the host, and stops both after."""
 
     def __init__(
         self, context: NodeContext, approval: JoinApproval, unreliable: UnreliableMessages, serve: Serve | None
@@ -72,11 +72,15 @@ class ServerRunner:
         self.changes: MembershipChanges | None = None
         self._scope = trio.CancelScope(shield=True)
         self._early: deque[tuple[MemberId, Ask | KeyedAsk]] = deque(maxlen=PENDING_MAX)
-        """Requests for a term in which this member is the leader but not yet the host."""
+        """Requests that arrived after this member won the election, but before it started acting as the host."""
         self._failure: BaseException | None = None
-        """The exception of the server function for which this member is giving up the host role."""
+        """The exception with which the server function failed. It is set while this member is giving up the host
+        role because of that failure.
+        """
         self._backoff_s = 0.0
-        """The backoff after the latest failure; 0 once a period as host has ended without one."""
+        """How long this member avoids the host role after the server function's latest failure, in seconds. It is
+        reset to 0 when a period as host ends without a failure.
+        """
         self._has_warned_of_held = False
 
     def begin(self, term: Term) -> None:
@@ -94,7 +98,7 @@ class ServerRunner:
             self.on_request(*self._early.popleft())
 
     def stop(self, reason: StopReason = StopReason.CLOSED) -> None:
-        """End the session if there is one, emit `StopHost`, and cancel the server function."""
+        """End the current period as host, if any: emit `StopHost`, and cancel the server function."""
         session, self.session, self.changes, self._unreliable.hosting = self.session, None, None, None
         if session is None:
             return
@@ -107,7 +111,11 @@ class ServerRunner:
         self._approval.clear()
 
     def on_request(self, sender: MemberId, ask: Ask | KeyedAsk) -> None:
-        """Handle a request. Those for other terms are dropped, so that a delayed duplicate is never applied."""
+        """Handle a member's request to the host.
+
+        A request that is addressed to a different Raft term is dropped, so that a delayed duplicate is never
+        applied.
+        """
         view, session = self._loop.engine.view, self.session
         if ask.term != view.term or view.role is not Role.LEADER or self._context.replica.is_witness:
             return
@@ -129,10 +137,12 @@ class ServerRunner:
                 await running
                 await trio.lowlevel.checkpoint()
                 error = ServeReturned("the server function returned; it must run until it is cancelled")
-        except Exception as raised:  # in any case, this member must not remain the host without serving
+        # Catch every exception, because this member must not remain the host without a running server function.
+        except Exception as raised:
             error = raised
         except (KeyboardInterrupt, SystemExit, BaseExceptionGroup):
-            # Ctrl+C or an exit in one of its tasks ends the member's block, which hands over.
+            # Ctrl+C or sys.exit() occurred in the server function or one of its tasks. Cancel the application's
+            # `async with` block, so that the member closes normally and hands over the host role.
             self._context.nursery.cancel_scope.cancel()
             with trio.CancelScope(shield=True):
                 await session.ended.wait()
@@ -157,7 +167,7 @@ class ServerRunner:
         self._loop.command(lambda core, now: core.abdicate(self._backoff_s, now))
 
     async def watch(self) -> None:
-        """Check periodically that the server function is alive, and that the computer has not been paused."""
+        """Check periodically that the server function is not hung, and that the computer has not been paused."""
         checked_at = self._loop.clock()
         while True:
             await trio.sleep(POLL_INTERVAL_S)
@@ -166,20 +176,24 @@ class ServerRunner:
             if session is None:
                 continue
             session.clock.calibrate()
-            if session.clock.was_paused:  # another member may be the host by now
+            if session.clock.was_paused:  # another member may have become the host during the pause
                 self._loop.command(Core.resign)
             elif session.is_running():
                 self._check_liveness(session, overslept_s, now)
 
     def _check_liveness(self, session: HostSession, overslept_s: float, now: float) -> None:
         settings = self._context.settings
-        if overslept_s > POLL_INTERVAL_S:  # the computer slept, so the server function could not run either
+        # The computer was asleep and the server function could not run, so that time does not count toward its
+        # timeouts.
+        if overslept_s > POLL_INTERVAL_S:
             session.taken_at += overslept_s
             session.alive_at = None if session.alive_at is None else session.alive_at + overslept_s
         if not session.queue:
             session.taken_at = now
         if self._failure is not None:
-            self._abdicate()  # retry, because a leadership transfer to an unresponsive target is abandoned
+            # Try again to give up the host role, because the Raft core abandons a leadership transfer if its
+            # target is unresponsive.
+            self._abdicate()
         elif now - session.taken_at > settings.serve_hang_s:
             problem = (
                 f"the server function took no waiting request from host.requests() for {settings.serve_hang_s:g} s"
@@ -190,7 +204,7 @@ class ServerRunner:
                 ServeHung(f"the server function did not call host.alive() for {settings.alive_s:g} s")
             )
         elif session.held and now - session.held[1] > settings.serve_hang_s and not session.held[0].is_answered:
-            if not self._has_warned_of_held:  # only once, since some requests are meant to take long
+            if not self._has_warned_of_held:  # warn only once, since some requests are meant to take a long time
                 log.warning(
                     "the server function took a request %g s ago and has neither proposed nor refused it, "
                     "so its sender is still waiting; call `await request.propose()` or `request.refuse()`",

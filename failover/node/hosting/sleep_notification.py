@@ -1,11 +1,11 @@
-"""Notifies a member that the computer is about to sleep, so that it can hand over while the network is still up.
+"""Notifies a member that the computer is about to sleep, so that it can hand over in time.
 
 The notification only makes failover faster. Without it, the other members replace a sleeping host after the usual
 timeout, so every failure in this module is logged and otherwise ignored.
 
 On Linux, each member has its own connection to logind (see `logind`). Windows and macOS call back on a system
-thread instead. There the process registers once and never unregisters, which rules out a late callback into freed
-memory, and the callback forwards each notification to all members that are open at the time.
+thread instead. On those systems, the process registers one callback and never unregisters it, which rules out a
+late call into freed memory. The callback forwards each notification to all members that are open at the time.
 """
 
 from __future__ import annotations
@@ -27,9 +27,13 @@ from failover.node.runtime.trio_tools import ki_protected
 log = logging.getLogger("failover")
 
 WINDOWS_DELAY_S = 1.5
-"""Windows allows a program about two seconds to handle PBT_APMSUSPEND."""
+"""How long to delay sleep on Windows, in seconds. Windows allows a program about two seconds to handle
+PBT_APMSUSPEND.
+"""
 MACOS_DELAY_S = 5.0
-"""macOS would wait 30 seconds, which is too long to keep a closed laptop awake for a frozen game."""
+"""How long to delay sleep on macOS, in seconds. macOS itself would wait 30 seconds, which is too long to keep a
+closed laptop awake if the game has hung.
+"""
 
 _SYSTEM_BUS = "/var/run/dbus/system_bus_socket"
 _DEVICE_NOTIFY_CALLBACK = 2
@@ -37,23 +41,25 @@ _PBT_APMSUSPEND, _PBT_APMRESUMESUSPEND, _PBT_APMRESUMEAUTOMATIC = 0x4, 0x7, 0x12
 _CAN_SLEEP, _WILL_SLEEP, _WILL_NOT_SLEEP, _HAS_POWERED_ON = 0xE0000270, 0xE0000280, 0xE0000290, 0xE0000300
 
 OnChange = Callable[[bool], Awaitable[None]]
-"""Called with True before the computer sleeps, and with False after it wakes."""
+"""A callback that receives True before the computer sleeps, and False after it wakes."""
 
 
 @ki_protected
 async def watch_sleep(before_sleep: Callable[[], Awaitable[None]], after_wake: Callable[[], None]) -> None:
-    """Report sleep and wake-up until cancelled. Returns early if this system cannot report them.
+    """Call the callbacks when the computer sleeps and wakes, until cancelled.
+
+    Returns early if the operating system provides no sleep notifications.
 
     Args:
-        before_sleep: awaited when the system is about to suspend. The suspend is delayed until it returns, but by
-            no more than a few seconds.
+        before_sleep: awaited when the system is about to suspend. The suspend is delayed until this callback
+            returns, but by no more than a few seconds.
         after_wake: called once after each `before_sleep`, when the system resumes or abandons the suspend.
     """
     is_asleep = False
 
     async def on_change(will_sleep: bool) -> None:
         nonlocal is_asleep
-        if will_sleep == is_asleep:  # Windows reports most resumes twice
+        if will_sleep == is_asleep:  # ignore duplicates, since Windows reports most wake-ups twice
             return
         is_asleep = will_sleep
         try:
@@ -68,7 +74,8 @@ async def watch_sleep(before_sleep: Callable[[], Awaitable[None]], after_wake: C
         await _watch(sys.platform, on_change)
     except Exception as error:
         log.debug("sleep notifications are unavailable: %r", error)
-    await on_change(False)  # no wake-up will be reported any more, and the member must not wait for one
+    # Notifications have stopped. Report a wake-up now, so that the member does not keep waiting for one.
+    await on_change(False)
 
 
 async def _watch(platform: str, on_change: OnChange) -> None:
@@ -85,17 +92,24 @@ async def _watch(platform: str, on_change: OnChange) -> None:
 
 
 class _Relay:
-    """Forwards notifications from a system thread to the trio task of each member in this process."""
+    """Forwards sleep notifications from a system thread to the trio task of each member in this process."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._registration: object = None
-        """The ctypes objects that the system points to. They must live as long as the process."""
+        """The ctypes objects of the registered callback. The operating system holds pointers to them, so they must
+        live as long as the process.
+        """
         self._members: dict[trio.MemorySendChannel[tuple[bool, Future[None]]], trio.lowlevel.TrioToken] = {}
 
     async def watch(self, register: Callable[[_Relay], object], on_change: OnChange) -> None:
-        """Call `register` unless another member has, then pass notifications to `on_change` until cancelled."""
-        # The channel is never closed: an exception in a `run_sync_soon` callback would crash trio.
+        """Pass sleep notifications to `on_change` until cancelled.
+
+        The first member in the process to call this method also calls `register`, which subscribes to the
+        operating system's notifications.
+        """
+        # The channel is never closed. Sending to a closed channel would raise inside a `run_sync_soon` callback,
+        # which would crash trio.
         send, receive = trio.open_memory_channel[tuple[bool, Future[None]]](math.inf)
         with self._lock:
             if self._registration is None:
@@ -112,7 +126,7 @@ class _Relay:
                 del self._members[send]
 
     def announce(self, will_sleep: bool, timeout_s: float = 0.0) -> None:
-        """Notify all members, and block until they have handled it or the timeout expires."""
+        """Notify all members of a sleep or wake-up, and wait up to `timeout_s` for them to handle it."""
         pending = []
         with self._lock:
             for send, token in self._members.items():
@@ -127,7 +141,7 @@ _relay = _Relay()
 
 
 def _register_with_windows(relay: _Relay) -> object:
-    """Subscribe with PowerRegisterSuspendResumeNotification, which needs no window or message loop."""
+    """Subscribe to sleep notifications on Windows, with an API that needs no window or message loop."""
 
     def on_power_event(_context: int | None, event: int, _setting: int | None) -> int:
         if event == _PBT_APMSUSPEND:
@@ -147,7 +161,7 @@ def _register_with_windows(relay: _Relay) -> object:
 
 
 def _register_with_macos(relay: _Relay) -> object:
-    """Subscribe with IORegisterForSystemPower, and serve it from a run loop on a thread of its own."""
+    """Subscribe to sleep notifications on macOS, and start a thread whose run loop receives them."""
     iokit = ctypes.CDLL("/System/Library/Frameworks/IOKit.framework/IOKit")
     core = ctypes.CDLL("/System/Library/Frameworks/CoreFoundation.framework/CoreFoundation")
     iokit.IORegisterForSystemPower.restype = ctypes.c_uint32
@@ -161,7 +175,8 @@ def _register_with_macos(relay: _Relay) -> object:
             elif message in (_HAS_POWERED_ON, _WILL_NOT_SLEEP):
                 relay.announce(False)
         finally:
-            if message in (_CAN_SLEEP, _WILL_SLEEP):  # without an answer, macOS waits 30 seconds
+            # MacOS delays sleep by 30 seconds unless these are acknowledged.
+            if message in (_CAN_SLEEP, _WILL_SLEEP):
                 iokit.IOAllowPowerChange(ctypes.c_uint32(connection), ctypes.c_void_p(notification))
 
     def serve() -> None:

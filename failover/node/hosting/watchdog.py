@@ -1,8 +1,12 @@
-"""The watchdog: a small process that sends the exit notice once its member's process has ended.
+"""The watchdog: a small helper process that notifies the other members when its member's process ends.
 
-The notice voids the other members' promises, so it must never be sent while the member can still act as host. Only
-a handle to the member's process proves that. A closed pipe does not, because `exec` and `os.closerange` close it
-too. The watchdog keeps the secret that makes a notice valid, and the member only learns its hash.
+This message, the exit notice, lets the other members elect a new host at once, without waiting for the lease to
+expire. It must therefore never be sent while the member can still act as host. Only a handle to the member's
+process proves that the process has ended. A closed pipe does not, because `exec` and `os.closerange` close pipes
+too.
+
+A notice is valid only if it contains a secret that the watchdog generates. The member learns only the hash of that
+secret, called the commitment, and publishes it to the other members.
 
 This file runs as a script under `python -I -S`, so it may import only the standard library. `watchdog_runner`
 starts it, and the two exchange lines of ASCII:
@@ -27,24 +31,30 @@ if sys.platform == "win32":
 
 SECRET_SIZE = 32
 SEND_DELAYS_S = (0.0, 0.02, 0.04, 0.09)
-"""The pause before each transmission: the notice is sent 0, 20, 60 and 150 ms after the exit."""
+"""The pause before each transmission of the exit notice, in seconds. The notice, which reports that the member's
+process has ended, is sent 0, 20, 60 and 150 ms after the exit.
+"""
 EXIT_GRACE_S = 0.25
-"""An exiting process closes its pipes first. If it is still alive after this long, it was not exiting."""
+"""How long to wait for the member's process to end after it has closed its pipe, in seconds. An exiting process
+closes its pipes first. A process that is still alive after this long closed the pipe for another reason.
+"""
 _SYS_PIDFD_OPEN = 434
 
 
 class ProcessHandle:
     """A reference to the member's process that stays valid even if its pid is reused.
 
-    The pid cannot have been reused before the handle was opened, because the member must still be alive afterwards
-    to publish the commitment.
+    The pid cannot have been reused before the handle was opened. The watchdog's notice is accepted only if the
+    member has published the hash of the watchdog's secret, and the member can do that only if it is still alive
+    after the handle was opened.
     """
 
     def __init__(self, pid: int) -> None:
         if sys.platform == "win32":
             self._handle = _winapi.OpenProcess(_winapi.SYNCHRONIZE, False, pid)
         elif os.getppid() != pid:
-            # In another pid namespace, the same number would name an unrelated process.
+            # If the watchdog ran in a different pid namespace than the member, this pid would identify an
+            # unrelated process.
             raise ProcessLookupError(f"process {pid} is not the watchdog's parent")
         elif sys.platform == "linux":
             self._handle = _open_pidfd(pid)
@@ -67,7 +77,8 @@ if sys.platform == "linux":
     def _open_pidfd(pid: int) -> int:
         if hasattr(os, "pidfd_open"):
             return os.pidfd_open(pid)
-        # Python builds that target an old glibc lack the function even if the kernel has the system call.
+        # Python builds that target an old glibc lack `os.pidfd_open` even if the kernel supports it, so make the
+        # system call directly.
         import ctypes  # noqa: PLC0415  # costs memory that other builds can save
 
         descriptor: int = ctypes.CDLL(None, use_errno=True).syscall(_SYS_PIDFD_OPEN, pid, 0)
@@ -77,7 +88,7 @@ if sys.platform == "linux":
 
 
 class Watchdog:
-    """Waits for one process to end, then sends the notice from that process's own UDP socket.
+    """Waits for the member's process to end, then notifies the other members from the member's UDP socket.
 
     The socket is shared with the running member, so the watchdog never reads from it or changes its options.
     """
@@ -94,7 +105,7 @@ class Watchdog:
         self._destinations: list[tuple[str, int]] = []
 
     def run(self) -> None:
-        """Publish the commitment, wait for the member's exit, and send the notice."""
+        """Print the hash of a new secret, wait for the member to exit, and then send the secret to its peers."""
         secret = os.urandom(SECRET_SIZE)
         os.write(1, hashlib.sha256(secret).hexdigest().encode() + b"\n")
         _thread.start_new_thread(self._read_destinations, ())
@@ -106,7 +117,9 @@ class Watchdog:
                 try:
                     self._socket.sendto(self._header + secret, destination)
                 except OSError:
-                    continue  # one copy is enough, because members forward it
+                    # A failed send is harmless if any peer gets the notice, because peers forward it to each
+                    # other.
+                    continue
 
     def _read_destinations(self) -> None:
         try:
@@ -114,7 +127,9 @@ class Watchdog:
                 self._destinations = [self._parse_address(word) for word in line.split()]
         finally:
             if not self._member.wait(EXIT_GRACE_S):
-                os._exit(0)  # frees the port, which the program may want to open again after an exec
+                # The member closed the pipe but is still running. Exit to free the UDP port, which the program may
+                # want to open again after an exec.
+                os._exit(0)
 
     def _parse_address(self, word: str) -> tuple[str, int]:
         ip, port = word.split(",")
@@ -124,11 +139,14 @@ class Watchdog:
 
 
 def main() -> None:
-    """Run the watchdog and end the process, without the exit handlers or error dialogs of a frozen game."""
+    """Run the watchdog, then end the process immediately.
+
+    The watchdog may run inside a packaged game's executable, whose exit handlers and error dialogs must not run.
+    """
     try:
         Watchdog().run()
     except BaseException as error:
-        os.write(1, ascii(error).encode() + b"\n")  # the member logs this in place of the commitment
+        os.write(1, ascii(error).encode() + b"\n")  # the member reads this line from the pipe and logs it
     finally:
         os._exit(0)
 

@@ -1,6 +1,7 @@
-"""Chooses the command that starts the watchdog, without ever launching a second copy of the game.
+"""Chooses the command that starts the watchdog, the helper process that detects a member's crash.
 
-In a frozen game or an embedded interpreter, `sys.executable` is the application itself.
+If the game is packaged with PyInstaller or a similar tool, or embeds the interpreter, `sys.executable` is the game
+itself. The command must never launch a second copy of the game.
 """
 
 from __future__ import annotations
@@ -20,13 +21,16 @@ _has_freeze_support = False
 
 
 def freeze_support() -> None:
-    """Enable the exit notice in a game that is frozen with a tool such as PyInstaller.
+    """Enable fast crash detection in a game that is packaged with PyInstaller or a similar tool.
 
-    Call this at the top of the main script, before it parses arguments or opens a window. A frozen game has no
-    separate interpreter, so the library starts the game's own executable as the watchdog. In that process, this
-    call runs the watchdog and never returns. Everywhere else it returns at once.
+    Call this function at the top of the main script, before the script parses arguments or opens a window.
 
-    Without this call a frozen game has no watchdog, and a crashed host is replaced only after the timeout.
+    Fast crash detection (the exit notice) relies on a helper process, the watchdog. A packaged game has no
+    separate Python interpreter, so the library starts the game's own executable as the watchdog. In the watchdog
+    process, this function never returns. In every other process it returns at once.
+
+    Without this call, a packaged game has no watchdog, and a crashed host is replaced only after the usual
+    timeout.
     """
     global _has_freeze_support  # noqa: PLW0603  # a fact about the whole process
     if sys.argv[1:] == [WATCHDOG_ARGUMENT]:
@@ -35,14 +39,17 @@ def freeze_support() -> None:
 
 
 def watchdog_command() -> list[str] | None:
-    """Return the command line of the watchdog, or None if this program has no safe way to start one."""
+    """Return the command line that starts the watchdog process, or None if there is no safe way to start it."""
     if getattr(sys, "frozen", False):
         return [sys.executable, WATCHDOG_ARGUMENT] if _has_freeze_support else None
-    if "__compiled__" in globals():  # Nuitka, whose sys.executable names an interpreter that is not shipped
+    # The game was compiled with Nuitka, where sys.executable names an interpreter that is not shipped with the
+    # game.
+    if "__compiled__" in globals():
         return [psutil.Process().exe(), WATCHDOG_ARGUMENT] if _has_freeze_support else None
     executable = sys.executable or ""
     if sys.platform == "win32":
-        # A virtual environment's python.exe is a launcher, and `socket.share` needs the pid of the real process.
+        # Bypass a virtual environment's python.exe. It is only a launcher that starts another process, and
+        # `socket.share` needs the pid of the process that will use the socket.
         executable = getattr(sys, "_base_executable", executable)
     is_embedded = not sys.orig_argv or not _INTERPRETER_NAME.fullmatch(os.path.basename(executable))
     return None if is_embedded else [executable, "-I", "-S", os.path.abspath(watchdog.__file__)]

@@ -1,6 +1,10 @@
-"""The member's side of the watchdog: starts it, publishes its commitment, and sends it the members' addresses.
+"""Starts and supervises the watchdog, the helper process that reports this member's crash to its peers.
 
-The watchdog only makes failover faster. Whatever goes wrong here, the other members fall back to the timeout.
+This module sends the peers' addresses to the watchdog. It also publishes the watchdog's commitment, a hash with
+which the peers verify the crash report.
+
+The watchdog only makes failover faster. If anything goes wrong here, the other members detect a crash through the
+usual timeout.
 """
 
 from __future__ import annotations
@@ -36,11 +40,17 @@ _REPLY_SIZE_MAX = 512
 
 @ki_protected
 async def run_watchdog(context: NodeContext, transport: Transport) -> None:
-    """Keep a watchdog running until cancelled, from the moment that this member could become the others' host."""
+    """Keep a watchdog process running until cancelled, so that peers learn of a crash immediately.
+
+    The watchdog is not started until this member is a voter in a cluster with other members, since only then can
+    it become their host.
+    """
     if not context.settings.exit_notice or context.replica.is_witness:
         return
     if not isinstance(transport, UdpTransport) or context.loop.clock is not system_clock:
-        return  # a custom transport ends with the process, and a simulation must not start real ones
+        # The watchdog cannot use a custom transport, which ends with this process. A simulation must not start
+        # real processes.
+        return
     pid = os.getpid()
     while not _may_host_others(context):  # noqa: ASYNC110  # cheaper than waking up for every applied entry
         await trio.sleep(POLL_INTERVAL_S)
@@ -49,12 +59,14 @@ async def run_watchdog(context: NodeContext, transport: Transport) -> None:
         log.info("no exit notice: Python is embedded, or the game is frozen and did not call freeze_support()")
         return
     delay_s = RESTART_DELAY_MIN_S
-    while context.exit_notice.is_on and os.getpid() == pid:  # a forked child's exit would prove nothing
+    # Stop in a forked child, because the child's exit would not prove that the member has ended.
+    while context.exit_notice.is_on and os.getpid() == pid:
         level = logging.WARNING if delay_s == RESTART_DELAY_MIN_S else logging.DEBUG
         try:
             await _run_once(command, context, transport)
         except Exception as error:
-            # No retry: if the command is the game itself, every attempt might open another window.
+            # Do not retry. If the watchdog command is the game's own executable, every attempt might open another
+            # game window.
             log.log(
                 level, "cannot start the watchdog (%s); failover after a crash will wait for the timeout", error
             )
@@ -73,12 +85,13 @@ def _may_host_others(context: NodeContext) -> bool:
 
 
 async def _run_once(command: list[str], context: NodeContext, transport: UdpTransport) -> None:
-    """Start one watchdog and return when it has ended. Raises only if it did not start properly."""
+    """Start one watchdog process, and return when it has ended. Raises only if it fails to start."""
     async with _open_process(command, transport.fileno()) as process:
         assert process.stdin is not None and process.stdout is not None
         shared = _share_socket(transport.fileno(), process.pid)
         await process.stdin.send_all(f"{os.getpid()} {EXIT_NOTICE_HEADER.hex()} {shared}\n".encode())
-        # The first addresses go ahead of the commitment, so a published commitment always has destinations.
+        # Send the peers' addresses before publishing the hash of the watchdog's secret, so that the watchdog can
+        # reach the peers as soon as they would accept its notice.
         sent = _destinations(context)
         await process.stdin.send_all(sent)
         commitment = await _receive_commitment(process.stdout)
@@ -95,7 +108,10 @@ async def _run_once(command: list[str], context: NodeContext, transport: UdpTran
 
 @asynccontextmanager
 async def _open_process(command: list[str], socket_descriptor: int) -> AsyncIterator[trio.Process]:
-    """Start the watchdog detached from the terminal. On exit, kill and reap it, which frees the port."""
+    """Start the watchdog process, detached from the terminal.
+
+    When the `with` block ends, the process is killed and reaped, which frees the UDP port that it shares.
+    """
     options: dict[str, Any]
     if sys.platform == "win32":
         options = {"creationflags": subprocess.CREATE_NO_WINDOW | subprocess.CREATE_NEW_PROCESS_GROUP}
@@ -106,7 +122,7 @@ async def _open_process(command: list[str], socket_descriptor: int) -> AsyncIter
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=subprocess.DEVNULL,
-        cwd=os.sep,  # the game's working directory must stay removable
+        cwd=os.sep,  # a process in the game's working directory could prevent its removal
         **options,
     )
     assert process.stdio is not None
@@ -127,7 +143,7 @@ async def _open_process(command: list[str], socket_descriptor: int) -> AsyncIter
 
 
 def _share_socket(descriptor: int, pid: int) -> str:
-    """Return the text from which the watchdog rebuilds the member's socket."""
+    """Return a string from which the watchdog process can reconstruct the member's socket."""
     if sys.platform == "win32":
         borrowed = socket.socket(fileno=descriptor)
         try:
@@ -153,7 +169,10 @@ async def _receive_commitment(stream: trio.abc.ReceiveStream) -> bytes:
 
 
 def _destinations(context: NodeContext) -> bytes:
-    """Encode the direct addresses of the other members. Voters come first, since they hold the election."""
+    """Encode the other members' addresses as a line of input for the watchdog process.
+
+    Only direct addresses are included. Voters come first, because they are the ones that elect the next host.
+    """
     membership = context.loop.engine.view.membership
     members = [*sorted(membership.all_voters), *sorted(membership.learners)] if membership else []
     addresses = context.loop.with_peers(lambda peers, _: [peers.address_of(member) for member in members])

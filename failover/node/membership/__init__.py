@@ -1,1 +1,1 @@
-"""Invites, admission and removal of members, and the addresses at which they are reached."""
+"""Manages invites, the admission and removal of members, and the members' addresses."""

@@ -1,10 +1,12 @@
 """Chooses which disconnected member the host evicts when the cluster is full.
 
-A member that closes remains a member, and a player who returns with a new storage is a new member, so disconnected
-members accumulate. At most `MEMBERS_MAX` members receive the log. To admit one more, the host makes the learner
-that has been disconnected longest inactive: it is removed from the Raft membership but stays in the cluster info,
-so its keys remain valid and it can return without a ticket. If more than `INACTIVE_MAX` members are inactive, the
-one that has been disconnected longest is removed for good.
+A member that closes remains a member, and a player who returns with a new storage file is a new member, so
+disconnected members accumulate. At most `MEMBERS_MAX` members receive the log. To admit one more, the host evicts
+the learner that has been disconnected longest.
+
+An evicted member is called inactive. It is removed from the Raft membership but stays in the replicated list of
+members, so its keys remain valid and it can return without a ticket. If more than `INACTIVE_MAX` members are
+inactive, the one that has been disconnected longest is removed permanently.
 """
 
 from __future__ import annotations
@@ -19,26 +21,32 @@ from failover.raft.core import Core
 from failover.state.cluster_info import ClusterInfo
 
 INACTIVE_MAX = 40
-"""The maximum number of inactive members. Each knows the secrets, and its addresses and last replies take up space
-in every snapshot.
+"""The maximum number of inactive members (members that were evicted while offline, but may return). The number is
+limited because each of them knows the cluster's secrets, and because their addresses and cached replies take up
+space in every snapshot.
 """
 CONNECTED_S = 5.0
-"""A member counts as connected for this long after its last message."""
+"""A member counts as connected for this many seconds after its last message."""
 EVICT_AFTER_S = 20.0
-"""A learner may be evicted after it has been unresponsive for this long."""
+"""A learner may be evicted after it has been unresponsive for this many seconds."""
 EVICT_AFTER_CLOSE_S = 1.0
-"""A learner that announced its shutdown may be evicted after this long. The delay allows for a quick restart."""
+"""A learner that announced its shutdown may be evicted after this many seconds. The delay gives it time for a
+quick restart.
+"""
 
 
 class AbsentMembers:
-    """Picks members to evict during one period as host. Use it only while no membership change is in flight."""
+    """Chooses the disconnected members that the host should evict.
+
+    An instance lasts for one period as host. Use it only while no membership change is in flight.
+    """
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
         self._loop = context.loop
         self._hosting_since = context.loop.clock()
-        """The start of this period as host. Before then, this member may not have known which members were
-        connected.
+        """When this member became the host. Unresponsiveness is measured from this time at the earliest, because
+        only the host is in contact with all members.
         """
 
     def are_all_connected(self) -> bool:
@@ -49,12 +57,14 @@ class AbsentMembers:
         )
 
     def next_inactive(self) -> MemberId | None:
-        """Return the learner to make inactive, or None if none has been disconnected long enough."""
+        """Return the next learner to evict, or None if no learner has been disconnected long enough."""
         return self._longest_disconnected(filter(self._is_evictable, self._learners()))
 
     def next_to_remove(self, cluster_info: ClusterInfo) -> MemberId | None:
-        """Return an inactive member to remove for good, because it exceeds the limit or blocks a version
-        upgrade.
+        """Return an evicted (inactive) member that should be removed permanently, or None if there is none.
+
+        A member is chosen if there are more than `INACTIVE_MAX` inactive members, or if its old version keeps the
+        cluster from upgrading.
         """
         inactive = self._context.inactive_members()
         if len(inactive) > INACTIVE_MAX:
@@ -73,8 +83,8 @@ class AbsentMembers:
         return [member for member in self._context.active_members() if member in learners]
 
     def _longest_disconnected(self, members: Iterable[MemberId]) -> MemberId | None:
-        # Members that this host has never received a message from are ordered by the session of their last
-        # request.
+        # This host may never have received a message from some members. Among those, choose the member whose last
+        # request has the lowest session number, which means that it was started longest ago.
         asked = self._context.replica.answered_requests.newest_session
         return min(members, key=lambda member: (self._heard_at(member), asked(member)), default=None)
 

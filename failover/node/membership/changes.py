@@ -72,7 +72,7 @@ from failover.state.versions import feature_gate_error, incompatibility
 log = logging.getLogger("failover")
 
 CHANGES_MAX = 16
-"""The maximum number of queued changes. Further requests are dropped, and their senders retry."""
+"""The maximum number of queued membership changes. Further requests are dropped, and their senders retry."""
 
 
 @mutable
@@ -82,7 +82,10 @@ class _Change:
 
 
 class MembershipChanges:
-    """Handles the system actions during one period as host. Members send unfinished ones to the next host."""
+    """Handles admissions, removals, invites and other system actions while this member is the host.
+
+    An instance lasts for one period as host. Members send any unfinished requests again to the next host.
+    """
 
     def __init__(self, context: NodeContext, session: HostSession, approval: JoinApproval) -> None:
         self._context = context
@@ -94,25 +97,33 @@ class MembershipChanges:
         self._approval = approval
         self._absent = AbsentMembers(self._context)
         self._returning: list[MemberId] = []
-        """Inactive members that have reconnected and are waiting to receive the log again."""
+        """Members that were evicted while offline, have reconnected, and are waiting to receive the log again."""
         self._warned_full: set[MemberId] = set()
-        """Returning members for which the cluster was full. The warning is logged once for each."""
+        """Returning members that could not be reactivated because the cluster was full. The set ensures that the
+        warning is logged only once per member.
+        """
         self._changes: list[_Change] = []
         self._closing: dict[bytes, LogIndex] = {}
-        """The log index of each unapplied `CloseInvite`, by invite id. These invites no longer admit joiners."""
+        """The log index of each `CloseInvite` entry that has been appended but not yet applied, by invite id.
+        These invites already count as closed, and admit no more joiners.
+        """
         self._appended_secrets_version = 0
-        """The version of the latest secrets that this host has appended."""
+        """The version number of the newest cluster secrets that this host has appended to the log."""
         self._upgrade_index = LogIndex(0)
-        """The log index of this host's latest version upgrade. Admissions wait for it, so that they use the new
-        version.
+        """The log index of the latest cluster version upgrade that this host has appended. Admissions wait until
+        that entry is applied, so that joiners are checked against the new version.
         """
         self._checked_info: ClusterInfo | None = None
-        """The latest cluster info that was found to need neither a version upgrade nor a removal."""
+        """The latest `ClusterInfo` that was found to need neither a version upgrade nor the removal of a member.
+        The check is skipped until the `ClusterInfo` changes.
+        """
 
     # --- requests from members ---
 
     def on_request(self, caller: Caller, body: bytes) -> None:
-        """Validate a member's request for a system action, then refuse, queue or append it."""
+        """Validate a member's request for a system action, such as an admission, then refuse, queue or append
+        it.
+        """
         try:
             action = self._replica.kinds.requested_actions.decode_untrusted(body)
         except MalformedBytes:
@@ -142,7 +153,10 @@ class MembershipChanges:
             self._session.answer(caller, None)
 
     def on_member_without_host(self, member: MemberId) -> None:
-        """Reactivate the member if it is inactive. Members that have no leader trigger this twice a second."""
+        """Handle a report that `member` has no leader, by adding it back to the Raft membership if it was evicted.
+
+        A member without a leader sends such a report twice a second.
+        """
         if member not in self._returning and member in self._context.inactive_members():
             self._returning.append(member)
             self.advance()
@@ -150,16 +164,17 @@ class MembershipChanges:
     # --- pending work ---
 
     def advance(self) -> None:
-        """Start all work that is no longer blocked: queued changes, secret rotation, evictions and version
-        upgrades.
+        """Start any pending work that is no longer blocked.
+
+        This covers queued membership changes, secret rotation, evictions and version upgrades.
         """
         if self._returning and self._is_idle() and self._activate(self._returning[0]):
             del self._returning[0]
         for change in tuple(self._changes):
             if not self._is_idle():
                 return
-            # A change that cannot start yet, for example because it would leave no quorum, does not block the
-            # others.
+            # A change that cannot start yet, for example because the remaining voters would lack a quorum, stays
+            # queued and does not block later changes.
             if self._begin(change) and change in self._changes:
                 self._changes.remove(change)
         cluster_info = self._replica.cluster_info
@@ -177,7 +192,7 @@ class MembershipChanges:
             else:
                 self._upgrade_version(cluster_info)
         if len(self._membership.members) > MEMBERS_MAX and self._is_idle():
-            self._make_room()  # an older version of the library may have admitted more members
+            self._make_room()  # a host with an older library version may have exceeded the limit
 
     @property
     def _membership(self) -> Membership:
@@ -194,18 +209,19 @@ class MembershipChanges:
         if self._membership.is_joint or self._appended_secrets_version >= version:
             return
         if feature_gate_error(NewSecrets, cluster_info) is not None:
-            return  # the rotation stays due until all members support it
+            return  # the secrets are rotated later, once all members support rotation
         entropy = self._surroundings.entropy
         secrets = Secrets(version, SecretKey(entropy(32)), SecretKey(entropy(32)))
         if self._propose(None, NewSecrets(secrets)) is not None:
-            self._appended_secrets_version = version  # prevents a second rotation while this one is unapplied
+            # This prevents a second rotation before the entry for the first one has been applied.
+            self._appended_secrets_version = version
 
     def _upgrade_version(self, cluster_info: ClusterInfo) -> None:
-        """Raise the cluster's version and feature level to the highest that all members support."""
+        """Raise the cluster's application version and protocol level to the highest that all members support."""
         due = cluster_info.supported_by_all()
         is_news = (due.version, due.level) != (cluster_info.version, cluster_info.level)
-        # The cluster info may still list the versions of a different program that ran this member earlier, so
-        # check that this program supports the upgrade.
+        # The versions recorded for this member may come from a different build that used the same storage earlier.
+        # Check that the running program really supports the upgrade.
         if not is_news or incompatibility(self._replica.versions, due.version, due.level) is not None:
             self._checked_info = cluster_info
         elif (index := self._propose(None, due)) is not None:
@@ -221,13 +237,18 @@ class MembershipChanges:
                 return self._open_invite(change.caller, change.action)
 
     def _open_invite(self, caller: Caller, invite: OpenInvite) -> bool:
-        """Append the invite, except during joint consensus, when a departing member could still read its
-        secret.
+        """Append the invite to the log, and return False if that must be retried later.
+
+        Invites wait for joint consensus to end, because until then a departing member still receives the log and
+        could read the invite's secret.
         """
         return not self._membership.is_joint and self._propose(caller, invite) is not None
 
     def _answer_if_decided(self, caller: Caller, action: Admit) -> bool:
-        """Answer the request and return True if the joiner is already a member or must be refused."""
+        """Reply to a join request immediately if the joiner is already a member or must be refused.
+
+        Returns whether a reply was sent.
+        """
         cluster_info = self._replica.cluster_info
         assert cluster_info is not None
         if not is_usable(action.info.member):
@@ -252,21 +273,21 @@ class MembershipChanges:
         return True
 
     def _has_other_witness(self, joiner: MemberId) -> bool:
-        """Return whether the cluster has a witness other than the joiner.
+        """Return whether the cluster has a witness (tie-breaking voter) other than the joiner.
 
-        One witness makes an even number of voters odd, so a second would never be useful. The joiner is excluded
-        because it counts as a witness once its entry is appended, and may retransmit its request before that entry
-        is applied.
+        A witness exists to make an even number of voters odd, so a second witness would never be useful. The
+        joiner is excluded because it counts as a witness as soon as its admission is appended to the log, and it
+        may retransmit its request before that entry is applied.
         """
         return bool(self._membership.witnesses - {joiner})
 
     def _is_confirmed(self, caller: Caller, action: Admit) -> bool:
-        """Return whether the application has approved the joiner. Only approved joiners enter the queue."""
+        """Return whether the application has approved the joiner, so that its admission may be queued."""
         if self._answer_if_decided(caller, action):
             return False
         cluster_info = self._replica.cluster_info
         if cluster_info is not None and action.info.member in cluster_info.former:
-            return True  # a member of an earlier generation has already been approved
+            return True  # a former member was already approved when it first joined
         verdict, reason = self._approval.on_request(action.info, is_witness=isinstance(action, AdmitWitness))
         if verdict is Decision.OPEN:
             self._session.answer(caller, b"", messages.Verdict.WAITING)
@@ -287,7 +308,7 @@ class MembershipChanges:
         return self._change(membership.voters, learners, self._record(caller, action), witnesses)
 
     def _activate(self, member: MemberId) -> bool:
-        """Make an inactive member a learner again. Returns False if this must be retried later."""
+        """Make an evicted member a learner again. Returns False if the attempt must be retried later."""
         if member not in self._context.inactive_members():
             return True
         if len(self._membership.members) < MEMBERS_MAX:
@@ -298,7 +319,10 @@ class MembershipChanges:
         return bool(is_full)
 
     def _make_room(self) -> str:
-        """Try to make a disconnected learner inactive. Returns an error message if all are connected, else ""."""
+        """Try to free a slot in a full cluster by evicting a disconnected learner.
+
+        Returns an error message if all learners are connected, and "" otherwise.
+        """
         if self._absent.are_all_connected():
             return f"the cluster is full: all {MEMBERS_MAX} members are connected, so one must leave first"
         if (member := self._absent.next_inactive()) is not None:
@@ -309,13 +333,17 @@ class MembershipChanges:
     def _remove(self, caller: Caller, member: MemberId) -> bool:
         membership = self._membership
         if member not in membership.members and member not in self._context.inactive_members():
-            if member != caller.member:  # a member that asked to leave gets a removal notice instead
+            # A member that asked to leave is not refused. It learns that it has left from a separate removal
+            # notice.
+            if member != caller.member:
                 self._session.refuse(caller, "cannot remove a member that is not in the cluster")
             return True
         if membership.voters == {member}:
             self._session.refuse(caller, "the only voter cannot leave; close it instead")
             return True
-        if member == self._me:  # the next host removes this member when the request is retransmitted
+        # A host cannot remove itself, so it hands over. The request is then retransmitted to the next host, which
+        # performs the removal.
+        if member == self._me:
             self._loop.command(lambda core, now: core.hand_over(None, now))
             return False
         depart = self._record(caller, RemoveMember(member, is_removal=member != caller.member))

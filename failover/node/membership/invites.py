@@ -1,4 +1,4 @@
-"""Opens invites, and builds the ticket for each."""
+"""Opens invites, which are replicated permissions to join, and builds a ticket for each invite."""
 
 from __future__ import annotations
 
@@ -49,16 +49,19 @@ class Invites:
         asked = OpenInviteFor(entropy(INVITE_ID_SIZE), entropy(INVITE_SECRET_SIZE), uses, lifetime_s)
         invite = await self._ask(asked)
         with trio.move_on_after(self._context.settings.request_timeout_s) as in_time:
-            await self._reads.barrier()  # a member that has just resumed may not know all the others yet
+            # Catch up with the log before building the ticket, because a member that has just restarted may not
+            # know all the other members yet.
+            await self._reads.barrier()
         if in_time.cancelled_caught:
             raise OutcomeUnknown("timed out waiting for a host; try again")
         cluster_info = self._context.replica.cluster_info
-        if cluster_info is not None:  # prefer the replicated invite, which has the expiry time that the host set
+        # Prefer the invite from the replicated state, because its expiry time was set by the host's clock.
+        if cluster_info is not None:
             invite = cluster_info.invites.get(invite.invite, invite)
         return self._directory.ticket(invite, self._own_address.info()).text()
 
     async def _ask(self, asked: OpenInviteFor) -> OpenInvite:
-        """Ask the host to open the invite, and return it with an expiry time from this member's clock."""
+        """Ask the host to open the invite, and return the invite with its expiry time on the local clock."""
         invite = asked.from_now(self._context.surroundings.unix_time())
         try:
             await self._requests.act(asked)

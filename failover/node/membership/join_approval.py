@@ -18,18 +18,22 @@ from failover.node.runtime.context import NodeContext
 from failover.state.log_records import MemberInfo
 
 APPROVALS_MAX = 16
-"""The maximum number of pending and recently decided approvals. Further joiners wait for a free slot."""
+"""The maximum number of join requests that are awaiting approval or were decided recently. Further joiners wait
+for a free slot.
+"""
 GIVEN_UP_S = 5.0
-"""A joiner retransmits four times a second, so it is assumed to have given up after this long without a
-request.
+"""A joiner is assumed to have given up if no request from it arrives for this many seconds. While it is waiting, a
+joiner retransmits its request four times a second.
 """
 REMEMBERED_S = 30.0
-"""A refusal is remembered for this long, so that the joiner receives it. Afterward the joiner may try again."""
+"""A refusal is remembered for this many seconds, so that the joiner's retransmitted requests get the same answer.
+Afterward the joiner may try again.
+"""
 REASON_SIZE_MAX = 160
 
 
 class Decision(Enum):
-    """The state of a joiner's approval."""
+    """The application's decision on a join request: undecided, approved or refused."""
 
     OPEN = "open"
     YES = "yes"
@@ -61,12 +65,13 @@ class JoinApproval:
         self._approvals: dict[MemberId, _Approval] = {}
 
     def clear(self) -> None:
-        """Forget all approvals, because this member is no longer the host."""
+        """Forget all pending and decided join requests, because this member is no longer the host."""
         self._approvals.clear()
 
     def on_request(self, info: MemberInfo, *, is_witness: bool = False) -> tuple[Decision, str]:
-        """Return the decision on a join request and the reason for a refusal. A new joiner emits
-        `JoinRequested`.
+        """Return the current decision on a join request, and the reason if the request was refused.
+
+        The first request from each joiner emits a `JoinRequested` event.
         """
         if not self._settings.confirm_identity:
             return Decision.YES, ""

@@ -1,4 +1,4 @@
-"""Forwards join requests to the host, and its decisions to the joiners."""
+"""Forwards join requests to the host, and relays the host's decisions back to the joiners."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class Joiners:
         except Undecided:
             self._send(joiner, JoinPending())
         except FailoverError:
-            pass  # the joiner retries
+            pass  # send no reply; the joiner will retransmit its request
         else:
             cluster_info = self._context.replica.cluster_info
             if cluster_info is not None and joiner in cluster_info.members:
@@ -64,7 +64,8 @@ class Joiners:
             cluster_info.version,
             cluster_info.level,
         )
-        while len(WIRE.encode(answer)) > MESSAGE_SIZE_MAX:  # the joiner learns the omitted members from the log
+        # Omit members until the message fits. The joiner learns about the omitted members from the log later.
+        while len(WIRE.encode(answer)) > MESSAGE_SIZE_MAX:
             answer = replace(answer, members=answer.members[:-1])
         self._send(joiner, answer)
 

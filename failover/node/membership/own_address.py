@@ -1,7 +1,8 @@
-"""Monitors this member's own addresses, and publishes changes in the cluster info.
+"""Monitors this member's own addresses, and publishes any change in the replicated list of members.
 
-Connected peers follow a roaming member by the source address of its datagrams (`net.peer.paths`). The published
-addresses serve members that were offline during the move, joiners, and a restart of the whole cluster.
+Connected peers do not need the published addresses, because they follow a roaming member by the source address of
+its datagrams (`net.peer.paths`). The published addresses are for joiners, for members that were offline when the
+address changed, and for a restart of the whole cluster.
 """
 
 from __future__ import annotations
@@ -24,24 +25,24 @@ from failover.state.log_records import MemberInfo, UpdateAddresses
 
 POLL_INTERVAL_S = 5.0
 RETRY_DELAY_S = 1.0
-"""The pause after an attempt to publish the addresses, before they are checked again."""
+"""How long to wait after an attempt to publish this member's addresses before checking them again, in seconds."""
 UPDATES_PER_S, UPDATES_BURST = 1 / 60, 6.0
-"""The rate limit for address updates: a burst of six, then one per minute. Each update is a replicated log
-entry.
+"""The rate limit for address updates: a burst of six, then one per minute. Updates are limited because each one
+adds an entry to the replicated log.
 """
 ANNOUNCE_S = 5.0
-"""How long an update waits for a host. The addresses are then checked again, since a new one may restore
-contact.
+"""How long an address update waits for a host to apply it, in seconds. After this timeout the member checks its
+addresses again, because a new address may restore contact with the host.
 """
 PUBLIC_ADDRESS_STABLE_S = 10.0
-"""The public address that peers observe is published only after being stable for this long, since some NATs vary
-it.
+"""This member's public address, as its peers observe it, is published only after it has been stable for this many
+seconds, because some NATs change the address frequently.
 """
 
 
 @ki_protected
 class OwnAddress:
-    """Tracks this member's local and public addresses, and keeps its entry in the cluster info up to date."""
+    """Tracks this member's local and public addresses, and keeps the replicated member list up to date."""
 
     def __init__(
         self, context: NodeContext, opened: StartupState, transport: Transport, requests: RequestClient
@@ -65,7 +66,7 @@ class OwnAddress:
         return replace(self._opened.info, addresses=tuple(addresses)[:ADDRESSES_MAX])
 
     async def keep_published(self) -> NoReturn:
-        """Poll the addresses, and publish them whenever they differ from the cluster info."""
+        """Poll this member's addresses, and publish them whenever they differ from the replicated member list."""
         while True:
             cluster_info = self._context.replica.cluster_info
             if cluster_info is None or self._context.me not in cluster_info.members:
@@ -93,8 +94,9 @@ class OwnAddress:
 
 
 async def _own_addresses(transport: Transport) -> tuple[Address, ...]:
-    """Return the addresses of the local interfaces. This uses a thread, because the query is slow on some
-    systems.
+    """Return the addresses of the local network interfaces.
+
+    The query runs in a worker thread, because it is slow on some systems.
     """
     if isinstance(transport, UdpTransport):
         return await trio.to_thread.run_sync(lambda: tuple(transport.local_addresses))

@@ -1,4 +1,4 @@
-"""Tracks the other members and their addresses, configures the network to accept them, and builds tickets."""
+"""Tracks the other members and their addresses, configures the network layer, and builds tickets."""
 
 from __future__ import annotations
 
@@ -47,16 +47,19 @@ PEER_LIST_INTERVAL_S = 0.5
 """The interval at which a member without a leader asks its peers for their member lists."""
 UNKNOWN_PEERS_MAX = 8
 UNKNOWN_PEERS_S = 3.0
-"""Previously unknown members from a peer's list are tried for this long, and at most `UNKNOWN_PEERS_MAX` of them.
-The limits matter because the listed addresses may belong to uninvolved third parties.
+"""How long this member tries to reach unknown members that appear in a peer's member list, in seconds. At most
+`UNKNOWN_PEERS_MAX` unknown members are tried. The limits matter because the listed addresses may belong to
+uninvolved third parties.
 """
 NO_RESPONSE_S = 10.0
-"""A member that has received nothing from any peer for this long after starting logs a possible cause."""
+"""If no peer has responded within this many seconds after startup, the member logs a message that suggests a
+possible cause.
+"""
 
 
 @ki_protected
 class PeerDirectory:
-    """Keeps the network layer and the stored member list in sync with the cluster info and the Raft membership."""
+    """Keeps the network layer and the stored member list in sync with the cluster's replicated membership."""
 
     def __init__(
         self, context: NodeContext, opened: StartupState, stored: Iterable[Entry], names: DnsCache
@@ -69,8 +72,9 @@ class PeerDirectory:
         self._replica = context.replica
         self._set_note = context.storage.set_note
         self._stored_records = StoredRecords.from_entries(stored, self._replica.kinds)
-        """Facts from the log as stored at startup, including unapplied entries. `NOTE_CLUSTER` may be older,
-        because it follows applied entries and a crash can prevent its update.
+        """The members and secrets found in the stored log at startup, including those in unapplied entries. The
+        `NOTE_CLUSTER` metadata record may be older than these, because it reflects only applied entries and a
+        crash can prevent its update.
         """
         self._cluster_info_seen: ClusterInfo | None = None
         self._active_seen: dict[MemberId, MemberInfo] = {}
@@ -79,27 +83,30 @@ class PeerDirectory:
         self._departures = Departures(loop.clock)
         founded = [each for each, founder in self._stored_records.founders.items() if founder == self._id]
         self.started_generation = founded[-1] if founded and founded[-1] != opened.known.generation else None
-        """The generation that this member started, if it crashed before recording that in `NOTE_CLUSTER`; else
-        None.
+        """The generation (branch of the cluster's history) that this member started just before a crash, if the
+        log contains the generation but the `NOTE_CLUSTER` metadata record does not. Otherwise None.
         """
         if self.started_generation is not None:
             loop.with_peers(lambda peers, _: peers.set_generation(founded[-1]))
         status = loop.engine.with_core(Core.status)
         self._stored = status.last_index, status.last_term
-        """The index and term of the last entry at startup. Until the log is replayed this far, the cluster info is
-        stale.
+        """The index and term of the last log entry at startup. Until the log has been replayed up to that entry,
+        the applied member list and secrets are out of date.
         """
         self._was_behind = False
         self.names = names
         self.lan_addresses: Callable[[MemberId], Addresses] = lambda member: ()
-        """Returns the addresses that a member has announced on the LAN."""
+        """A callback that returns the addresses that a given member has announced on the LAN."""
         self._introduced: dict[MemberId, MemberInfo] = {}
-        """Members that peers listed while this member had no leader. One of them may be the host."""
+        """Members from a peer's member list, which this member requested while it had no leader. One of these
+        members may be the host.
+        """
         self._introduced_at = -math.inf
 
     def sync(self) -> None:
-        """Update the network's members, secrets and invites, and store the members and secrets for the next
-        start.
+        """Update the network layer with the current members, secrets and invites.
+
+        The members and secrets are also saved to the storage, for use on the next start.
         """
         cluster_info = self._replica.cluster_info
         is_replaying = cluster_info is None or self._id not in cluster_info.members
@@ -117,7 +124,9 @@ class PeerDirectory:
                 self.notify_removed(member)
         self._sync_secrets(cluster_info)
         if cluster_info is None or is_replaying or is_behind:
-            return  # during replay, invites may have been closed since, and the stored record is newer
+            # The log is still being replayed, so the applied state is out of date. Its invites may have been
+            # closed since, and the member list in the storage is newer.
+            return
         active = self._context.active_members()
         if cluster_info is self._cluster_info_seen and active == self._active_seen:
             return
@@ -125,7 +134,9 @@ class PeerDirectory:
         invites = {invite.invite: invite.secret for invite in cluster_info.invites.values()}
         self._loop.with_peers(lambda peers, _: peers.set_invites(invites))
         if cluster_info.generation != self._engine.generation:
-            return  # this cluster info was replayed from an earlier generation
+            # The applied state still belongs to an earlier generation (branch of the cluster's history), so do not
+            # store it.
+            return
         known = JoinAccepted(
             self._secrets_seen,
             cluster_info.generation,
@@ -139,25 +150,33 @@ class PeerDirectory:
     def _current_members(
         self, cluster_info: ClusterInfo | None, *, is_replaying: bool
     ) -> dict[MemberId, Addresses]:
-        """Merge all sources of members. The applied state alone may be out of date, and omit the current host."""
+        """Return the other members and their addresses, merged from all available sources.
+
+        The applied state alone is not enough, because it may be out of date and omit the current host.
+        """
         infos = dict(cluster_info.members) if cluster_info else {}
-        if self._was_behind:  # the stored log already knows of later departures
+        if self._was_behind:  # skip members whose removal is in the stored log but has not been replayed yet
             infos = {member: info for member, info in infos.items() if member not in self._stored_records.departed}
-        if is_replaying:  # a joiner must keep its initial contacts, or it would not receive the rest of the log
+        # A joiner must keep the members that it learned about at admission, or it would not receive the rest of
+        # the log.
+        if is_replaying:
             infos |= {info.member: info for info in self._opened.known.members}
         infos = self._introduced_to(infos.keys()) | infos
         members = {member: self._candidate_addresses(info) for member, info in infos.items()}
-        if self._was_behind:  # the stored list of members is newer than a snapshot's
+        # During log replay, prefer the addresses in the stored member list, which are newer than those in a
+        # snapshot.
+        if self._was_behind:
             for noted in self._opened.known.members:
                 members[noted.member] = (*noted.parsed_addresses(), *members.get(noted.member, ()))[:ADDRESSES_MAX]
-        for member in self._engine.view.members:  # a membership is in force before its entry is applied
+        # Include all Raft members, because a membership change takes effect before its entry is applied.
+        for member in self._engine.view.members:
             info = self._stored_records.infos.get(member)
             members[member] = members.get(member) or (info.parsed_addresses() if info is not None else ())
         members.pop(self._id, None)
         return members
 
     def connect(self, members: Iterable[MemberId]) -> None:
-        """Start a handshake with each of these members that has no channel."""
+        """Start a handshake with each of the given members that is not already connected."""
 
         def connect_all(peers: Peers, now: float) -> None:
             for member in members:
@@ -171,10 +190,10 @@ class PeerDirectory:
         self._loop.with_peers(lambda peers, now: peers.hurry(member, now))
 
     def _sync_secrets(self, cluster_info: ClusterInfo | None) -> None:
-        """Give the network the newest secrets from any source.
+        """Pass the newest cluster secrets from any source to the network layer.
 
-        During log replay the cluster info holds old secrets. With only those, this member could not talk to peers
-        that are several rotations ahead, and would never receive the rest of the log.
+        During log replay, the applied state holds old secrets. With only those, this member could not communicate
+        with peers that are several secret rotations ahead, and would never receive the rest of the log.
         """
         known = {each.version: each for each in (self._stored_records.secrets if self._was_behind else ())}
         known |= {each.version: each for each in self._opened.known.secrets}
@@ -185,7 +204,7 @@ class PeerDirectory:
             self._loop.with_peers(lambda peers, _: peers.set_secrets(newest))
 
     def _candidate_addresses(self, info: MemberInfo) -> Addresses:
-        """Return a member's candidate addresses, freshest first: from mDNS, from DNS, then from the log."""
+        """Return the addresses to try for a member, freshest first: from mDNS, from DNS, then from the log."""
         named = self.names.addresses_of(info.parsed_names())
         newest_first = (*self.lan_addresses(info.member), *named, *info.parsed_addresses())
         return tuple(dict.fromkeys(newest_first))[:ADDRESSES_MAX]
@@ -197,8 +216,9 @@ class PeerDirectory:
         return {info.member: info.parsed_names() for info in missing if info.member != self._id}
 
     def _is_behind(self) -> bool:
-        """Return whether the log from startup is still being replayed, unless a leader has overwritten its last
-        entry.
+        """Return whether this member is still replaying the log that it had stored at startup.
+
+        Returns False if a leader has since overwritten the last of those entries.
         """
         index, term = self._stored
         is_unapplied = self._replica.applied_index < index
@@ -206,11 +226,11 @@ class PeerDirectory:
 
     @property
     def parents(self) -> dict[Generation, Ancestor]:
-        """The parent of each generation that starts in the stored log."""
+        """Maps each generation (branch of the history) that starts in the stored log to its parent generation."""
         return self._stored_records.parents
 
     def info(self, member: MemberId) -> MemberInfo:
-        """Return the locally known info about a member, with its current address first."""
+        """Return what this member knows about `member`, with the address that is currently in use listed first."""
         cluster_info = self._replica.cluster_info
         address = self._engine.with_peers(lambda peers, _: peers.address_of(member))
         known = {info.member: info for info in self._opened.known.members} | self._stored_records.infos
@@ -221,27 +241,31 @@ class PeerDirectory:
 
     @property
     def members(self) -> list[MemberId]:
-        """The ids of all peers that the network accepts as members, sorted."""
+        """The sorted ids of all peers that the network layer accepts as members."""
         return sorted(self._members_seen)
 
     @property
     def active(self) -> list[MemberId]:
-        """The peers that this member tries to connect to. Inactive members are omitted, since they must reconnect
-        first.
+        """The peers that this member tries to connect to.
+
+        Members that were evicted while offline are omitted, because it is up to them to reconnect.
         """
         return sorted(self._members_seen.keys() - set(self._context.inactive_members()))
 
     def notify_removed(self, member: MemberId) -> None:
-        """Send a removal notice to a former member if it is connected. A queued notice could arrive too late."""
+        """Notify a former member that it has been removed, if that member is currently connected.
+
+        The notice is not queued for a disconnected member, because it could be out of date by the time it is
+        delivered.
+        """
         if self._engine.is_connected(member):
             self._loop.send(member, Farewell(self._engine.with_core(Core.status).commit_index))
 
     def peer_list(self) -> Introduction:
-        """Return the member list for a peer that has no leader: the leader first, then connected members and
-        voters.
+        """Return the member list to send to a peer that has no leader.
 
-        The list includes unapplied membership changes, because after a restart nothing is applied until there is a
-        leader.
+        The leader is listed first, followed by connected members and then by voters. The list includes unapplied
+        membership changes, because after a restart nothing is applied until there is a leader.
         """
         view, is_here = self._engine.view, self._engine.is_connected
         voters = view.membership.all_voters if view.membership else frozenset()
@@ -264,8 +288,9 @@ class PeerDirectory:
         self.connect(self._introduced)
 
     async def search_for_host(self) -> NoReturn:
-        """While there is no leader, ask peers for their member lists: the host may be a member that is unknown
-        here.
+        """Periodically ask peers for their member lists while this member has no leader.
+
+        The current host may be a member that this member does not know about yet.
         """
         warns_at = self._loop.clock() + NO_RESPONSE_S
         while True:
@@ -274,7 +299,9 @@ class PeerDirectory:
                 warns_at = math.inf
                 self._log_if_no_response()
             if self._departures.recent or self._was_behind:
-                self.sync()  # a removal notice may have expired, or the log replay may have finished
+                # Sync again, because a departed member may no longer need to be notified, or the log replay may
+                # have finished.
+                self.sync()
             if self._engine.view.leader is None:
                 self._forget_silent_introduced()
                 for member in self.members:
@@ -288,8 +315,10 @@ class PeerDirectory:
             self.sync()
 
     def _log_if_no_response(self) -> None:
-        """Log a hint if no peer has responded. Peers ignore a member with outdated secrets, and cannot report
-        why.
+        """Log a possible cause if no peer has responded since startup.
+
+        Peers silently ignore a member whose secrets are outdated, so that member has no other way to learn of the
+        problem.
         """
         if self.members and all(self._engine.last_heard(member) is None for member in self.members):
             log.info(
@@ -300,11 +329,14 @@ class PeerDirectory:
 
     def _introduced_to(self, known: Collection[MemberId]) -> dict[MemberId, MemberInfo]:
         if self._engine.view.leader in known:
-            self._introduced.clear()  # the leader is known, so the log will supply the other members
+            # This member knows the leader, so it will learn about the other members from the log.
+            self._introduced.clear()
         return dict(self._introduced)
 
     def ticket(self, invite: OpenInvite, me: MemberInfo) -> Ticket:
-        """Build the ticket for an invite. Its contacts are this member and up to three others as fallbacks."""
+        """Build the ticket for an invite. It lists this member's addresses, and up to three members as
+        fallbacks.
+        """
         cluster_info = self._replica.cluster_info
         assert cluster_info is not None
         others = [
@@ -323,27 +355,37 @@ class PeerDirectory:
 
 
 def contact_of(info: MemberInfo) -> Contact:
-    """Return a member's contact entry for a ticket. DNS names take priority, because they outlive IP addresses."""
+    """Return the addresses under which a member is listed in a ticket.
+
+    If space is short, DNS names take priority, because they stay valid longer than IP addresses.
+    """
     names = info.parsed_names()
     return Contact(info.member, info.parsed_addresses()[: ADDRESSES_PER_CONTACT_MAX - len(names)], names)
 
 
 @mutable
 class StoredRecords:
-    """The members, secrets and generations that appear in the stored log, whether or not it has been applied."""
+    """The members, secrets and generations found in the stored log, including in unapplied entries."""
 
     infos: dict[MemberId, MemberInfo] = field(default_factory=dict)
-    """Each member's info from the entry that admitted it."""
+    """Each member's name, addresses and versions, taken from the log entry that admitted the member."""
     departed: set[MemberId] = field(default_factory=set)
     secrets: list[Secrets] = field(default_factory=list)
     parents: dict[Generation, Ancestor] = field(default_factory=dict)
-    """The parent of each generation that starts in the log, in log order."""
+    """Maps each generation (branch of the cluster's history) that starts in the log to the generation that it
+    forked from, in log order.
+    """
     founders: dict[Generation, MemberId] = field(default_factory=dict)
-    """The member that started each generation with `continue_alone`."""
+    """Maps each generation (branch of the cluster's history) to the member that started it by calling
+    `continue_alone`.
+    """
 
     @classmethod
     def from_entries(cls, entries: Iterable[Entry], kinds: Kinds) -> StoredRecords:
-        """Scan the entries. Raises WrongVersion for a record that only a newer version supports."""
+        """Build the records by scanning log entries.
+
+        Raises WrongVersion if an entry can be read only by a newer version of the library.
+        """
         records = cls()
         told = (entry.command for entry in entries if entry.command and not is_app_command(entry.command))
         for record in map(kinds.record, told):
@@ -369,23 +411,28 @@ class StoredRecords:
 
 Addresses = tuple[Address, ...]
 REMOVAL_NOTICE_S = 600.0
-"""How long a departed member can still get a removal notice, for example after its laptop wakes from sleep."""
+"""How long after its removal a former member can still be notified of the removal, in seconds. For example, its
+laptop may have been asleep at the time.
+"""
 DEPARTED_MAX = 16
 
 
 class Departures:
-    """Tracks recently departed members, so that they can still get a removal notice despite packet loss.
+    """Tracks recently departed members, so that they can be notified of their removal despite packet loss.
 
-    A departure is taken from the cluster info, which reflects only committed entries. It is never inferred from a
-    member being unknown, because a lagging member could then send a removal notice to a current member. No notice
-    is sent while the Raft membership may still need the departing member's vote. The only message accepted from a
-    departed member is a request for the member list, which is answered with the notice.
+    Departures are taken from the applied state, which reflects only committed entries. A departure is never
+    inferred from a member being unknown, because a lagging member could then send a removal notice to a current
+    member. No notice is sent while the Raft membership may still need the departing member's vote. The only
+    message accepted from a departed member is a request for the member list, and the reply to that request is the
+    removal notice.
     """
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
         self._recent: dict[MemberId, tuple[float, Addresses]] = {}
-        """The expiry time and last addresses of each departed member, in order of departure."""
+        """For each departed member, the time until which it can be notified of its removal, and its last known
+        addresses. The members are in order of departure.
+        """
 
     def update(
         self, cluster_info: ClusterInfo, before: Mapping[MemberId, Addresses], members: Collection[MemberId]
@@ -406,5 +453,5 @@ class Departures:
 
     @property
     def recent(self) -> dict[MemberId, Addresses]:
-        """The departed members that can still get a removal notice, and their last addresses."""
+        """The departed members that can still be notified of their removal, and their last known addresses."""
         return {member: addresses for member, (_, addresses) in self._recent.items()}
