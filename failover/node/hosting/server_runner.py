@@ -159,7 +159,11 @@ class ServerRunner:
 
     def _on_failure(self, error: Exception) -> None:
         self._failure = error
-        log.error("the server function failed; giving up the host role until the backoff ends", exc_info=error)
+        log.error(
+            "the server function failed; this member is giving up the host role and will avoid it for a "
+            "backoff period",
+            exc_info=error,
+        )
         self._backoff_s = min(2 * self._backoff_s or self._context.settings.serve_back_off_s, BACKOFF_MAX_S)
         self._abdicate()
 
@@ -196,7 +200,8 @@ class ServerRunner:
             self._abdicate()
         elif now - session.taken_at > settings.serve_hang_s:
             problem = (
-                f"the server function took no waiting request from host.requests() for {settings.serve_hang_s:g} s"
+                "requests are waiting, but the server function has not taken any from host.requests() for "
+                f"{settings.serve_hang_s:g} s"
             )
             self._on_failure(ServeHung(problem))
         elif session.alive_at is not None and now - session.alive_at > settings.alive_s:

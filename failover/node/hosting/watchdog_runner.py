@@ -56,7 +56,10 @@ async def run_watchdog(context: NodeContext, transport: Transport) -> None:
         await trio.sleep(POLL_INTERVAL_S)
     command = watchdog_command()
     if command is None:
-        log.info("no exit notice: Python is embedded, or the game is frozen and did not call freeze_support()")
+        log.info(
+            "fast crash detection (the exit notice) is off, because Python is embedded in another program, or "
+            "because the game is packaged as an executable and did not call failover.freeze_support()"
+        )
         return
     delay_s = RESTART_DELAY_MIN_S
     # Stop in a forked child, because the child's exit would not prove that the member has ended.
@@ -68,11 +71,16 @@ async def run_watchdog(context: NodeContext, transport: Transport) -> None:
             # Do not retry. If the watchdog command is the game's own executable, every attempt might open another
             # game window.
             log.log(
-                level, "cannot start the watchdog (%s); failover after a crash will wait for the timeout", error
+                level,
+                "cannot start the watchdog process that detects crashes (%s); if this member crashes, the "
+                "others will notice only after a timeout",
+                error,
             )
             return
         if not context.exit_notice.is_on:
-            log.info("no exit notice: the server function relies on Host.lease_s")
+            log.info(
+                "fast crash detection (the exit notice) is off, because the server function read Host.lease_s"
+            )
             return
         log.log(level, "the watchdog process ended unexpectedly; restarting it")
         await trio.sleep(delay_s)
@@ -165,7 +173,7 @@ async def _receive_commitment(stream: trio.abc.ReceiveStream) -> bytes:
     with suppress(ValueError):
         if len(commitment := bytes.fromhex(text)) == hashlib.sha256().digest_size:
             return commitment
-    raise ChildProcessError(f"it replied {text!r}" if text else "it did not reply")
+    raise ChildProcessError(f"the watchdog replied {text!r}" if text else "the watchdog did not reply")
 
 
 def _destinations(context: NodeContext) -> bytes:

@@ -339,7 +339,7 @@ class MembershipChanges:
                 self._session.refuse(caller, "cannot remove a member that is not in the cluster")
             return True
         if membership.voters == {member}:
-            self._session.refuse(caller, "the only voter cannot leave; close it instead")
+            self._session.refuse(caller, "the cluster's only voter cannot leave; close the member instead")
             return True
         # A host cannot remove itself, so it hands over. The request is then retransmitted to the next host, which
         # performs the removal.
@@ -393,5 +393,5 @@ def _refusal_reason(action: SystemAction, caller: Caller) -> str | None:
         case OpenInvite() if not (
             len(action.invite) == INVITE_ID_SIZE and len(action.secret) == 32 and 1 <= action.uses <= USES_MAX
         ):
-            return f"an invite must have a well-formed id and secret, and 1 to {USES_MAX} uses"
+            return f"an invite must have a well-formed id and secret, and must allow 1 to {USES_MAX} uses"
     return None

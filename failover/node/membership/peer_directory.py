@@ -322,8 +322,9 @@ class PeerDirectory:
         """
         if self.members and all(self._engine.last_heard(member) is None for member in self.members):
             log.info(
-                "no other member has responded since startup; if they are running, more than %d members "
-                "may have left while this one was offline, so open its storage with a new ticket",
+                "no other member has responded since startup; if they are running, this member's secrets "
+                "may be outdated (this happens when more than %d members leave while it is offline); in "
+                "that case, restart this member with the same storage and a new ticket",
                 SECRETS_MAX - 1,
             )
 
