@@ -1,4 +1,4 @@
-"""Runs a member's tasks around the application's block, and shuts them down in order."""
+"""Runs a member's background tasks during the application's `async with` block, then shuts them down."""
 
 from __future__ import annotations
 
@@ -33,25 +33,31 @@ if TYPE_CHECKING:
 
 CLOSE_S = 1.5
 CLOSE_ROUND_TRIPS = 8
-"""Closing waits this long, plus this many round trips, for a hand-over and for the member's vote to be removed."""
+"""While closing, a member waits up to `CLOSE_S` seconds plus this many round trips to hand over the host role and
+to be demoted from voter to learner.
+"""
 CLOSE_MAX_S = 6.0
 VOTE_TAKEN_S = 0.5
-"""The shorter limit, plus the same round trips, for when the host may never respond: with `voters_kept` above 1
-the host may keep this member as a voter, and a host of an older version does not dismiss learners.
+"""A shorter timeout for closing, in seconds, which is also extended by `CLOSE_ROUND_TRIPS` round trips. It applies
+when the host may never confirm that this member can go. If `voters_kept` is above 1, the host may keep this member
+as a voter, and a host with an older library version sends no confirmation to learners.
 """
 RETRY_S = 0.02
 SLEEP_EXPECTED_S = 30.0
-"""If no wake-up is reported after this much running time, the announced sleep is assumed to be cancelled."""
+"""If the system announces sleep but reports no wake-up within this many seconds of running time, the member
+assumes that the sleep was cancelled.
+"""
 FIRST_STATE_S = 30.0
-"""A joiner gives up if it makes no progress in receiving the state for this long."""
+"""A joiner gives up if its download of the replicated state makes no progress for this many seconds."""
 FIRST_STATE_POLL_S = 1.0
 
 
 @ki_protected
 async def _warm_up() -> None:
-    """Do the work that startup skipped, so that a failover never waits for an import or for the compiler.
+    """Import modules and compile message codecs in the background, so that a failover never waits for them.
 
-    The import takes a few milliseconds and each message class about one. Other tasks run in between.
+    Startup skips this work. The import takes a few milliseconds, and compiling each message class takes about one
+    millisecond. Other tasks run between these steps.
     """
     importlib.import_module("failover.node.status")
     for codec in (WIRE, RECORDS, ACTIONS, REQUESTED_ACTIONS):
@@ -82,7 +88,10 @@ class Node:
 
     @asynccontextmanager
     async def around_block(self) -> AsyncIterator[None]:
-        """Run the member's own tasks around the block. They outlive its cancellation, for the hand-over."""
+        """Run the member's background tasks for the duration of the application's `async with` block.
+
+        The tasks keep running if that block is cancelled, because they are needed to hand over the host role.
+        """
         loop = self.parts.loop
         tasks = (
             lambda: self._guarded(loop.read),
@@ -100,7 +109,8 @@ class Node:
                 heartbeats = self._start_heartbeat_thread()
                 if self.parts.opened.has_joined:
                     await self._wait_for_state()
-                if loop.clock is system_clock:  # a simulation has no latency to save
+                # Skip the warm-up in a simulation, where imports take no virtual time.
+                if loop.clock is system_clock:
                     self._nursery.start_soon(_warm_up)
                 yield
             finally:
@@ -116,7 +126,11 @@ class Node:
                     self._nursery.cancel_scope.cancel()
 
     def _start_heartbeat_thread(self) -> HeartbeatThread | None:
-        """Start the heartbeat thread, except on a witness or if the transport or clock may not be thread-safe."""
+        """Start the thread that sends heartbeats while the application blocks the main loop.
+
+        Returns None instead if this member is a witness, which never hosts, or if the transport or clock may not
+        be thread-safe.
+        """
         loop, transport, settings = self.parts.loop, self.parts.transport.real, self.parts.context.settings
         is_own = loop.clock is not system_clock or settings.net.faults.is_on
         if self.parts.replica.is_witness or is_own or not isinstance(transport, UdpTransport):
@@ -164,7 +178,7 @@ class Node:
     # --- startup ---
 
     def _begin(self) -> None:
-        """Connect to all known members, and run the first iteration."""
+        """Connect to all known members, and run the first iteration of the main loop."""
         parts = self.parts
         if parts.opened.rejoined is not None:
             parts.context.events.put(parts.opened.rejoined)
@@ -174,7 +188,10 @@ class Node:
         parts.loop.iterate()
 
     async def _wait_for_state(self) -> None:
-        """Wait until the entry that admitted this member is applied, as long as the transfer makes progress."""
+        """Wait until this member has received and applied the log up to the entry that admitted it.
+
+        Raises Unreachable if replication makes no progress for `FIRST_STATE_S` seconds.
+        """
         replica, lifecycle, me = self.parts.replica, self.parts.lifecycle, self.parts.context.me
         until, applied = trio.current_time() + FIRST_STATE_S, replica.applied_index
         while replica.cluster_info is None or me not in replica.cluster_info.members:
@@ -196,13 +213,13 @@ class Node:
     # --- sleep ---
 
     async def before_sleep(self) -> None:
-        """Give up the host role and the vote until `after_wake`, as if this member were closing."""
+        """Hand over the host role and stop being a voter until `after_wake`, as if this member were closing."""
         self.after_wake()
         self._count_leaving(1)
         self._asleep = trio.CancelScope(relative_deadline=SLEEP_EXPECTED_S)
         self._nursery.start_soon(self._remain_leaving, self._asleep)
-        # The network may be gone within a millisecond, so release the others now if they can elect a host
-        # without this member, rather than wait for one of them to catch up.
+        # The network may go down within a millisecond, so there is no time to wait for a successor to catch up. If
+        # the other members can elect a host without this member, resign now so that they can start the election.
         self.parts.engine.with_core(Core.resign_if_replaceable)
         self.parts.loop.flush()
         await self._give_up_role_and_vote()
@@ -219,14 +236,16 @@ class Node:
     # --- shutdown ---
 
     async def leave(self) -> None:
-        """End this member's membership, and wait until the others no longer need it."""
+        """Remove this member from the cluster, and wait until the remaining members no longer need its vote."""
         parts, lifecycle = self.parts, self.parts.lifecycle
         deadline = trio.current_time() + parts.context.settings.request_timeout_s
-        self._count_leaving(1)  # give up the vote first, and stop being a target for hand-overs
+        self._count_leaving(1)  # stop being a voter first, so that this member is not chosen as the next host
         try:
             await parts.requests.act(RemoveMember(parts.context.me))
         except BaseException as error:
-            if not (lifecycle.was_removed and isinstance(error, OutcomeUnknown)):  # the removal notice came first
+            # The request has succeeded if this member was notified of its removal before the reply arrived. Any
+            # other error is a real failure.
+            if not (lifecycle.was_removed and isinstance(error, OutcomeUnknown)):
                 self._count_leaving(-1)
                 raise
         with trio.CancelScope(deadline=deadline):
@@ -234,14 +253,19 @@ class Node:
         lifecycle.stop(None)
 
     def _count_leaving(self, by: int) -> None:
-        """Count a call that begins (1) or ends (-1) leaving. The member gives up its vote while any is active."""
+        """Adjust the number of operations (leave, close or sleep) that need this member to stop voting.
+
+        `by` is 1 when such an operation begins and -1 when it ends. The member gives up its vote while the count
+        is positive.
+        """
         self._leave_count += by
         self.parts.engine.with_core(lambda core, _: core.set_leaving(self._leave_count > 0))
 
     async def _close(self) -> None:
-        """Hand over if this member leads, give up its vote, and stop. This cannot be cancelled.
+        """Hand over the host role if this member has it, stop being a voter, and shut down.
 
-        It remains a learner, so the others do not need it for a majority, and it gets its vote back on its return.
+        This method cannot be cancelled. The member remains in the cluster as a learner, so the others do not need
+        it for a majority, and it can become a voter again when it returns.
         """
         parts = self.parts
         parts.own_short_code.close()
@@ -256,7 +280,11 @@ class Node:
             parts.lifecycle.stop(None)
 
     async def _give_up_role_and_vote(self) -> None:
-        """Hand over if this member leads, then wait until the others neither need its vote nor may give it one."""
+        """Hand over the host role if this member has it, and wait until this member is no longer a voter.
+
+        The wait ends when the other members neither need this member's vote nor can promote it to voter, or when a
+        timeout expires.
+        """
         lifecycle, loop = self.parts.lifecycle, self.parts.loop
         began = trio.current_time()
         latency_s = CLOSE_ROUND_TRIPS * max(self.parts.round_trips_s(), default=0.0)

@@ -26,24 +26,25 @@ class MemberStatus:
     kind: str
     """`voter`, `learner` (receives the log but does not vote) or `witness` (may vote, but never hosts)."""
     votes: bool
-    """Whether the member currently votes. A witness votes only when needed. False during a promotion or
-    demotion.
+    """Whether the member currently counts as a voter. A witness (tie-breaking member) votes only when the cluster
+    needs it. The value is False while the member is being promoted or demoted.
     """
     is_host: bool
     """Whether the member is the host, as far as the local member knows."""
     is_connected: bool
-    """Whether a valid datagram from the member arrived in the last two seconds. Always True for the local
+    """Whether a valid datagram from the member arrived in the last two seconds. This is always True for the local
     member.
     """
     round_trip_ms: float | None
     """The round-trip time to the member in milliseconds, or None until it has been measured."""
     hint: int
-    """The member's fitness to host, from 1 to 255 (higher is better), or 0 if unknown. For other members, this is
-    the value that the host uses.
+    """The member's fitness score, which rates its suitability as host from 1 to 255 (higher is better), or 0 if
+    unknown. For a remote member, this is the score that the host last announced and uses to rank its possible
+    successors.
     """
     versions: Versions
-    """The newest and oldest application versions that the member supports, and its library's feature level. For a
-    disconnected member, these are the last values that it reported.
+    """The newest and oldest application versions that the member supports, and its library's feature level
+    (protocol version). For a disconnected member, these are the last values that it reported.
     """
     link: LinkStatus | None
     """Network statistics for the link to the member. None for the local member, and for a member that the network
@@ -53,8 +54,9 @@ class MemberStatus:
 
 @dataclass(frozen=True, slots=True)
 class Status:
-    """A point-in-time report on a member and its cluster. Each call to `Member.status` cheaply creates a new
-    one.
+    """A point-in-time report on a member and its cluster.
+
+    Each call to `Member.status` creates a new report, which is cheap.
     """
 
     member: MemberId
@@ -62,15 +64,15 @@ class Status:
     name: str
     """This member's display name."""
     generation: Generation
-    """The generation (branch of the cluster's history) that this member is in. `continue_alone` starts a new
-    one.
+    """The generation (branch of the cluster's history) that this member is in. Calling `continue_alone` starts a
+    new generation.
     """
     role: str
     """This member's Raft role: `follower`, `pre-candidate`, `candidate` or `leader`."""
     term: Term
     """This member's Raft term, which increases with every election."""
     epoch: Epoch | None
-    """The epoch in which this member is the host, or None if it is not the host."""
+    """The epoch that identifies this member's current period as host, or None if it is not the host."""
     host: MemberId | None
     """The current host as far as this member knows, or None if it knows of none."""
     last_log_index: LogIndex
@@ -84,15 +86,18 @@ class Status:
     snapshot_index: LogIndex
     """The index of the last entry that the stored snapshot includes."""
     digest: bytes
-    """The digest of the application's state at `applied_index`."""
+    """The digest (hash) of the application's state at `applied_index`."""
     members: tuple[MemberStatus, ...]
-    """The status of all active members, including this one."""
+    """The status of every member, including this one. Evicted members are listed in `inactive` instead."""
     left_behind: tuple[MemberId, ...]
-    """Members of earlier generations that have not joined this generation. Each may rejoin."""
+    """Members that stayed in an earlier generation (branch of the cluster's history) when this generation was
+    started with `continue_alone`. Each of them may rejoin.
+    """
     failures_survived: int | None
     """How many reachable voters can fail at once without the cluster losing its quorum. A negative value means
     that the quorum is already lost. The value may dip for a few milliseconds during joint consensus, when both the
-    old and the new voters count. None except on the leader, which is the only member in contact with all others.
+    old and the new voters count. It is None on every member except the leader, because only the leader is in
+    contact with all the others.
     """
     next_hosts: tuple[MemberId, ...]
     """The voters in the order in which they would campaign if the host failed now, as ranked by the host.
@@ -100,7 +105,9 @@ class Status:
     has failed, come last.
     """
     promise_ms: float
-    """The longest promise that the leader currently requests from a voter, in milliseconds; 0 on other members."""
+    """The longest period for which the leader currently asks a voter not to vote for another host (a promise), in
+    milliseconds. It is 0 if this member is not the leader.
+    """
     timeline: tuple[Change, ...]
     """The most recent host migrations, oldest first."""
     dropped: Mapping[str, int]
@@ -108,18 +115,21 @@ class Status:
     version: int
     """The application version that the cluster runs, or 0 until this member knows it."""
     level: int
-    """The cluster's protocol feature level, which all of its members support, or 0 until this member knows it."""
+    """The cluster's feature level, which is the version of the library's protocol that all members support. It is
+    0 until this member has learned the level.
+    """
     trouble: str
-    """The same as `storage_error`. The status has this name in JSON."""
+    """An alias of `storage_error`. The JSON form of the status uses `trouble` as the key."""
     slow_snapshot_ms: float
-    """The longest time that the state machine took to produce one snapshot chunk, in milliseconds, or 0 if it was
-    fast enough. Slow chunks delay heartbeats. The threshold is five chunks in a row over 5 ms, or one over 50 ms.
+    """The longest time that the state machine took to produce one snapshot chunk, in milliseconds. Slow chunks
+    delay heartbeats. The value stays 0 until five consecutive chunks each take more than 5 ms, or a single chunk
+    takes more than 50 ms.
     """
     is_compiled: bool = False
-    """Always false: the library is pure Python. Kept for programs that read it."""
+    """Always False, because the library is pure Python. The field is kept for backward compatibility."""
     inactive: tuple[MemberId, ...] = ()
-    """Members that were evicted while disconnected to make room for others. Each can return with its storage
-    unless it is removed.
+    """Members that were evicted while disconnected, to make room for new members. Each can return by opening its
+    storage again, unless it has been removed permanently.
     """
 
     @property
@@ -133,10 +143,11 @@ CONNECTED_S = 2.0
 
 
 def status_of(parts: Components, epoch: Epoch | None) -> Status:
-    """Return this member's status. `epoch` is set if it is the host."""
+    """Return this member's status. `epoch` identifies its current period as host, or is None if it is not host."""
     view, core = parts.engine.with_core(lambda core, now: (core.view(), core.status(now)))
     cluster_info = parts.replica.cluster_info
-    # The previous membership counts too: if this leader failed now, the others might still use it.
+    # `failures_survived` also takes the previous Raft membership into account, because the other members might
+    # still be using it if this leader failed now.
     reachable = _reachable(parts, view.members) if view.role is Role.LEADER else None
     return Status(
         member=parts.context.me,

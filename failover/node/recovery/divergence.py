@@ -1,6 +1,8 @@
-"""Detects diverged replicas: the host periodically sends a digest of its state, and each member compares its own.
+"""Detects replicas whose states have diverged.
 
-The host applies entries first and reports immediately, so a report may arrive before the entry that it refers to.
+The host periodically sends a digest (hash) of its state, and each member compares that digest with its own. The
+host applies entries before the other members and reports its digest immediately, so a report may arrive before the
+log entry that it refers to.
 """
 
 from __future__ import annotations
@@ -20,24 +22,26 @@ log = logging.getLogger("failover")
 
 DIGESTS_KEPT = 8
 EARLY_INDEXES = frozenset((16, 64))
-"""Log indexes that are always checked, so that a state machine that diverges from the start is noticed early."""
+"""Log indexes at which state digests are always compared, in addition to the periodic checks. They reveal early on
+if a state machine diverges from the start.
+"""
 
 
 @ki_protected
 class DivergenceCheck:
-    """Keeps this member's recent state digests, and compares them with the host's."""
+    """Keeps hashes (digests) of this member's recent states, and compares them with the host's digests."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
         self._digests: dict[LogIndex, bytes] = {}
         self._reported: dict[LogIndex, tuple[MemberId, DigestReport]] = {}
-        """The host's digests at indices that are not applied here yet."""
+        """State digests that the host reported for log indexes that this member has not applied yet."""
         self._has_warned = False
         self.next_index = 0
-        """`on_applied` need not be called for earlier entries."""
+        """The next log index at which a state digest is due. Callers can skip `on_applied` for earlier entries."""
 
     def on_applied(self, index: LogIndex, *, is_host: bool) -> None:
-        """Compute and compare the digest, if one is due at `index`."""
+        """If a check is due at `index`, compute the state's digest and compare it with the host's digest."""
         replica, every = self._context.replica, self._context.settings.digest_every
         self.next_index = min(
             [index - index % every + every, *(early for early in EARLY_INDEXES if early > index)]
@@ -60,7 +64,10 @@ class DivergenceCheck:
                 loop.send(member, report)
 
     def compare(self, sender: MemberId, report: DigestReport) -> None:
-        """Compare a peer's digest with the local one, or keep it until its index has been applied."""
+        """Compare a peer's state digest with this member's digest for the same log index.
+
+        If this member has not applied that index yet, the host's report is kept for later.
+        """
         index, loop = LogIndex(report.index), self._context.loop
         ours = self._digests.get(index)
         may_host = loop.engine.view.leader in (sender, None)  # just after startup, the leader may not be known yet
@@ -81,7 +88,7 @@ class DivergenceCheck:
             loop.send(sender, DigestReport(report.index, ours))
 
     def clear(self) -> None:
-        """Forget all digests, because they belong to the previous generation."""
+        """Forget all state digests, because this member has started a new branch of the cluster's history."""
         self._reported.clear()
         self._digests.clear()
 

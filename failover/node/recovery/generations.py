@@ -70,20 +70,27 @@ ANNOUNCE_INTERVAL_S = 1.0
 
 @dataclass(frozen=True, slots=True)
 class Loss:
-    """What `Member.continue_alone` gives up, as far as this member knows. The missing members may have committed
-    more.
+    """The data and members that `Member.continue_alone` would give up, as far as this member knows.
+
+    The unreachable members may have committed further entries that this member does not know about.
     """
 
     held: LogIndex
-    """The last index in this member's log. All entries up to it are kept, whether or not they were committed."""
+    """The index of the last entry in this member's log. All entries up to this index are kept, whether or not they
+    were committed.
+    """
     accepted: LogIndex
-    """The highest commit index that a host has reported, or `held` if that is higher."""
+    """The highest commit index that any host has reported to this member. If `held` is higher, this field equals
+    `held`.
+    """
     own_requests: int
-    """The number of this member's requests that a host confirmed, but whose entries are missing from the local
-    log.
+    """The number of this member's own requests that a host confirmed as applied, but whose entries are missing
+    from this member's log.
     """
     left_behind: tuple[MemberId, ...]
-    """The members that remain in the old generation. Each may rejoin later."""
+    """The members that stay in the old generation (branch of the cluster's history). Each of them may rejoin
+    later.
+    """
 
     @property
     def entries(self) -> int:
@@ -101,12 +108,12 @@ class _PeerGeneration:
     generation: Generation
     has_host: bool
     shared: Ancestor
-    """An upper bound on the log prefix that this member shares with the other generation."""
+    """An upper bound on the log prefix that this member has in common with the peer."""
 
 
 @ki_protected
 class Generations:
-    """Handles forced recovery after quorum loss, and rejoining after a fork."""
+    """Handles forced recovery after quorum loss, and rejoining after the cluster's history has forked."""
 
     def __init__(
         self, context: NodeContext, requests: RequestClient, directory: PeerDirectory, divergence: DivergenceCheck
@@ -122,21 +129,21 @@ class Generations:
         self._past_generations = {
             Generation(been[at : at + GENERATION_SIZE]) for at in range(0, len(been), GENERATION_SIZE)
         }
-        """The generations that this storage has left."""
+        """The generations (branches of the cluster's history) that this member has left."""
         self._begun: Generation | None = directory.started_generation
-        """The generation that this member has started but not applied yet, possibly in a previous run that
-        crashed.
+        """The new generation (branch of the cluster's history) that this member has started, until the log entry
+        that starts it has been applied. It may have been started before a crash and restart.
         """
         self._peer_generations: dict[MemberId, _PeerGeneration] = {}
-        """The latest known generation of each peer that is in another one. Only current and former members are
-        included.
+        """The latest known generation (branch of the cluster's history) of each peer whose generation differs from
+        this member's. Only current and former members are included.
         """
         self._is_leaving = False
 
     # --- forced recovery ---
 
     def loss(self) -> Loss:
-        """Return what `begin` would give up."""
+        """Return the entries and members that would be lost if this member continued alone by calling `begin`."""
         return self._engine.with_core(self._loss)
 
     def _loss(self, core: Core, now: float) -> Loss:
@@ -149,7 +156,10 @@ class Generations:
         return Loss(log.last_index, committed, unseen, tuple(sorted(others)))
 
     def begin(self, *, accept_loss: bool) -> Loss:
-        """Start a generation with this member as the only voter. It becomes the host once the entry is durable."""
+        """Start a new generation (branch of the cluster's history) with this member as the only voter.
+
+        This member becomes the host once the log entry that starts the generation is durable.
+        """
         loss = self._loop.command(partial(self._begin, accept_loss=accept_loss))
         self._divergence.clear()
         self._directory.sync()
@@ -159,7 +169,10 @@ class Generations:
         return loss
 
     def _begin(self, core: Core, now: float, *, accept_loss: bool) -> Loss:
-        """Switch the core and the network in one step, so that no message crosses between the generations."""
+        """Switch the Raft core and the network layer to a new generation (branch of the cluster's history).
+
+        Both are switched in one step, so that no message from one generation reaches the other.
+        """
         reason = core.recovery_blocker(now)
         if self._begun is not None or self._is_leaving:
             reason = "it is already starting or joining another generation"
@@ -177,7 +190,7 @@ class Generations:
         return loss
 
     def on_applied(self) -> None:
-        """Emit `GenerationBegan` once the entry from `begin` has been applied."""
+        """Emit `GenerationBegan` once the log entry that `begin` appended has been applied."""
         cluster_info = self._replica.cluster_info
         if cluster_info is not None and cluster_info.generation == self._begun:
             parent = cluster_info.ancestors[0]
@@ -187,10 +200,15 @@ class Generations:
     # --- members of other generations ---
 
     async def announce_lineage(self) -> NoReturn:
-        """Periodically contact the members that were left behind, and send the lineage to other generations."""
+        """Periodically contact members that are in other generations (branches of the cluster's history).
+
+        This member tries to connect to the members that it left behind, and sends its lineage, the list of its
+        generation's ancestors, to every connected member of another generation.
+        """
         while True:
             await trio.sleep(ANNOUNCE_INTERVAL_S)
-            if not self._is_leaving and self._begun is None:  # a new generation must be durable first
+            # Do not announce a newly started generation until its first log entry is durable.
+            if not self._is_leaving and self._begun is None:
                 self._loop.with_peers(self._announce)
 
     def _announce(self, peers: Peers, now: float) -> None:
@@ -203,19 +221,27 @@ class Generations:
             )
 
     def is_relative(self, sender: MemberId) -> bool:
-        """Return whether `sender` is a current or former member, which may belong to a related generation."""
+        """Return whether `sender` is a current or former member, and so may share part of this member's
+        history.
+        """
         cluster_info = self._replica.cluster_info
         former = cluster_info.former if cluster_info is not None else {}
         return sender in former or sender in self._directory.members
 
     def on_lineage(self, sender: MemberId, lineage: Lineage) -> None:
-        """Handle the lineage of a peer in another generation: emit `GenerationMet`, and rejoin if that is safe."""
+        """Handle a `Lineage` message, which lists the ancestors of a peer's generation (branch of the history).
+
+        Emits `GenerationMet`. If this member can move to the peer's generation without losing anything, it does so
+        automatically.
+        """
         own = self._engine.generation
         if not lineage.line or lineage.line[0].generation == own:
             return
         shared = common_ancestor(self._lineage(), lineage.line)
         if shared is None or self._is_leaving:
-            return  # without a common ancestor, the only way to join is a new storage and a ticket
+            # The two histories have no common ancestor, so this member could join the peer only with a new storage
+            # file and a ticket.
+            return
         met = _PeerGeneration(lineage.line[0].generation, lineage.has_host, shared)
         before = self._peer_generations.get(sender)
         self._peer_generations[sender] = met
@@ -224,14 +250,18 @@ class Generations:
         came_from_ours = any(each.generation == own for each in lineage.line)
         view, core = self._engine.view, self._engine.with_core(Core.status)
         is_alone = view.leader is None and view.quorum_loss is not None
-        # If there has been a new leader or a commit since the fork, only the application may discard that history.
+        # Rejoin automatically only if this member has seen no new leader and no commit since the fork. Otherwise
+        # rejoining would discard history, which only the application may decide to do.
         had_no_other = core.last_term <= shared.terms[0].term if shared.terms else False
         is_behind = had_no_other and core.commit_index <= shared.index
         if self._context.settings.rejoins and came_from_ours and met.has_host and is_alone and is_behind:
             self.rejoin(met.generation)
 
     def rejoin(self, generation: Generation) -> None:
-        """Store a plan to abandon this generation for `generation`, then stop the member with `Superseded`."""
+        """Prepare to move this member to `generation`, another branch of the cluster's history.
+
+        This method stores a plan that the next start executes, and then stops the member with `Superseded`.
+        """
         met = {member: each for member, each in self._peer_generations.items() if each.generation == generation}
         if not met:
             raise UsageError("no member of that generation has been seen; wait for GenerationMet")
@@ -251,13 +281,16 @@ class Generations:
         self._engine.writer.run(note, lambda _: self._context.lifecycle.stop(error))
 
     def _own_ancestor(self) -> Ancestor:
-        """Return the lineage entry for the current generation, up to the end of the local log."""
+        """Describe the current generation (branch of the history) as an `Ancestor` that ends with the local
+        log.
+        """
         ends = self._engine.with_core(lambda core, _: core.log.last_terms(TERMS_MAX))
         return Ancestor(self._engine.generation, ends[0][0], tuple(TermEnd(term, index) for index, term in ends))
 
     def _lineage(self) -> tuple[Ancestor, ...]:
-        """Return the current generation and its ancestors, newest first. Unapplied forks come from the stored
-        log.
+        """Return the current generation (branch of the cluster's history) and its ancestors, newest first.
+
+        Generations whose first entry has not been applied yet are looked up in the stored log.
         """
         at, cluster_info = self._engine.generation, self._replica.cluster_info
         line = [self._own_ancestor()]
@@ -275,9 +308,10 @@ def _key(caller: Caller) -> tuple[MemberId, int, int]:
 
 
 def common_ancestor(mine: Sequence[Ancestor], theirs: Sequence[Ancestor]) -> Ancestor | None:
-    """Return the newest generation in both lineages, or None if there is none.
+    """Return the newest generation (branch of the history) that is in both lists, or None if there is none.
 
-    The result has an upper bound on the shared log prefix, and the terms of the peer's log.
+    The result's `index` is an upper bound on the log prefix that the two members share, and its `terms` come from
+    the peer's log.
     """
     own = {each.generation: each for each in mine}
     for each in theirs:

@@ -37,26 +37,39 @@ log = logging.getLogger("failover")
 IN_MEMORY_MAX = 4 * 1024 * 1024
 """Snapshots larger than this many bytes are spooled to a temporary file."""
 CHUNK_SIZE = 256 * 1024
-"""The bytes that one disk job stores or reads, which bounds how long a log write waits behind a snapshot."""
+"""The number of snapshot bytes that one job on the disk thread stores or reads. It bounds how long a log write has
+to wait behind a snapshot.
+"""
 BACKLOG_MAX = 4 * 1024 * 1024
-"""The maximum bytes of an incoming snapshot that are buffered for a slow disk. Further chunks are dropped and
-retransmitted.
+"""The maximum number of bytes of an incoming snapshot that may be waiting for a slow disk. Further chunks are
+dropped, and the sender retransmits them.
 """
 HASH_BATCH_SIZE = 4 * 1024 * 1024
-"""The bytes that one disk job hashes, which takes a few milliseconds."""
+"""The number of snapshot bytes that one job on the disk thread hashes. Hashing this much takes a few
+milliseconds.
+"""
 SERIALIZE_SLICE_S = 0.001
 SERIALIZE_SLICE_CHUNKS = 32
-"""Serialization yields to the main loop after this many chunks or after `SERIALIZE_SLICE_S`. Yielding after every
-small chunk would be too costly, and the count is needed because no time passes in a simulation.
+"""Snapshot serialization yields to the main loop after this many chunks, or after `SERIALIZE_SLICE_S` seconds if
+that comes first. Yielding after every small chunk would be too costly. The time limit alone is not enough, because
+no virtual time passes during serialization in a simulation.
 """
 COPY_BATCH_SIZE = 1024 * 1024
-"""The bytes that one disk job copies for sending. This can exceed `CHUNK_SIZE` because it needs no fsync."""
+"""The number of bytes that one job on the disk thread copies when a snapshot is prepared for sending. It can
+exceed `CHUNK_SIZE` because the copy needs no fsync.
+"""
 RESTORE_BATCH_SIZE = 64 * 1024
-"""The bytes that are restored per main loop iteration, which takes a Python state machine a few milliseconds."""
+"""The number of snapshot bytes that are restored per main loop iteration. Restoring this much takes a Python state
+machine a few milliseconds.
+"""
 COPY_TRIES = 3
-"""The number of attempts to copy the stored snapshot, which a newer one may replace during the copy."""
+"""The maximum number of attempts to copy the stored snapshot for sending. An attempt fails if a newer snapshot
+replaces the stored one during the copy.
+"""
 COPY_KEPT_S = 60.0
-"""The copy of a sent snapshot is kept for this long, so that an interrupted transfer can resume."""
+"""The temporary copy of an outgoing snapshot is kept for this many seconds, so that an interrupted snapshot
+transfer can resume.
+"""
 
 _T = TypeVar("_T")
 _Step = Callable[[SnapshotWriter], None]
@@ -80,7 +93,7 @@ class Spool(tempfile.SpooledTemporaryFile[bytes]):
         self.close()
 
     def close(self) -> None:
-        """Close the file. A full disk may fail the final flush, which is ignored because the data is no longer
+        """Close the file, ignoring errors. The final flush fails on a full disk, but the data is no longer
         needed.
         """
         with suppress(OSError):
@@ -113,11 +126,11 @@ class FileSink:
         self._chunks: list[tuple[int, bytes]] = []
         self._chunks_size = 0
         self._waiting_size = 0
-        """The bytes that have been submitted to the disk writer but not written yet."""
+        """The number of bytes that have been submitted to the disk writer but not written yet."""
         self._hasher = hashlib.sha256()
         self._hashed = 0
-        """The length of the prefix that has been hashed. Chunks that arrive in order are hashed as they are
-        written.
+        """The number of bytes at the start of the file that have been hashed so far. Chunks that arrive in order
+        are hashed as they are written.
         """
         self._error: OSError | None = None
         self._outcome: object = None
@@ -125,7 +138,7 @@ class FileSink:
 
     @property
     def is_busy(self) -> bool:
-        """Whether the write backlog has reached `BACKLOG_MAX`."""
+        """Whether the data that is waiting to be written to disk has reached `BACKLOG_MAX` bytes."""
         return self._waiting_size >= BACKLOG_MAX
 
     def write(self, offset: int, data: bytes) -> None:
@@ -150,7 +163,7 @@ class FileSink:
             self._hash(data)
             if not data and self._hashed < self._size:
                 raise OSError("the temporary file is truncated")
-            self._file.flush()  # a full disk may not report buffered writes as failed until now
+            self._file.flush()  # on a full disk, buffered writes may not fail until they are flushed
 
         def done(_: object) -> None:
             if self._error is not None or self._is_aborted:
@@ -167,8 +180,9 @@ class FileSink:
         self._hashed += len(data)
 
     def outcome(self) -> object:
-        """Return the file once it is verified, False if its digest is wrong, or None while verification is
-        pending.
+        """Return the snapshot file once its digest has been verified.
+
+        Returns False if the digest is wrong, and None while verification is still pending.
         """
         if self._error is not None:
             raise self._error
@@ -198,7 +212,7 @@ class FileSink:
         self._submit(write, written)
 
     def _submit(self, job: Callable[[], None], done: Callable[[object], None]) -> None:
-        """Run a job on the disk writer. An OSError, such as a full disk, fails only this transfer."""
+        """Run a job on the disk writer. An OSError, such as a full disk, fails only this snapshot transfer."""
 
         def guarded() -> None:
             if self._error is None and not self._is_aborted:
@@ -212,7 +226,7 @@ class FileSink:
 
 @immutable
 class _Copy:
-    """A temporary copy of the stored snapshot, so that a newer snapshot can be stored during a transfer."""
+    """A temporary copy of the stored snapshot, so that a newer snapshot can be stored while this one is sent."""
 
     meta: SnapshotMeta
     source: FileSource
@@ -220,7 +234,7 @@ class _Copy:
 
 @ki_protected
 class Snapshots:
-    """Executes the core's snapshot effects for one member."""
+    """Takes, sends and installs one member's snapshots when the Raft core asks for it."""
 
     def __init__(self, context: NodeContext) -> None:
         self._loop = context.loop
@@ -229,19 +243,19 @@ class Snapshots:
         self._nursery = context.nursery
         self._failed = context.lifecycle.stop
         self._storing = trio.Lock()
-        """Held while storing a snapshot, because the storage abandons an unfinished snapshot when another
-        begins.
+        """A lock that is held while a snapshot is being stored. It is needed because the storage abandons an
+        unfinished snapshot when another one begins.
         """
         self._received_count = 0
-        """The number of snapshots received from a leader. An increase aborts any local snapshot that is being
-        stored.
+        """The number of snapshots received from a leader. If it increases while one of this member's own snapshots
+        is being stored, that snapshot is aborted.
         """
         self.watch = ChunkTimer(self._loop.clock)
         self._copying = trio.Lock()
         self._copy: _Copy | None = None
         self._loop.with_peers(lambda peers, _: peers.set_open_sink(self.open_sink))
 
-    # --- taking ---
+    # --- taking snapshots ---
 
     def take(self) -> None:
         """Start a snapshot at the applied index. The state is captured now, and serialized in the background."""
@@ -269,15 +283,20 @@ class Snapshots:
                 replaces_log=False,
                 should_abort=lambda: self._received_count > received_before,
             )
-        except Exception as error:  # the state machine failed, and without snapshots the log would grow forever
+        # The state machine failed to produce a snapshot. Stop the member, because without snapshots the log would
+        # grow forever.
+        except Exception as error:
             self._failed(error)
             return
         self._loop.command(lambda core, now: core.on_snapshot_stored(meta if stored else None, now))
 
-    # --- sending ---
+    # --- sending snapshots ---
 
     def send(self, member: MemberId, term: Term) -> None:
-        """Send the stored snapshot as the leader of `term`, which may be over by the time it has been read."""
+        """Start sending the stored snapshot to `member`, on behalf of the leader of `term`.
+
+        The snapshot is read in the background, so that term may have ended by the time it is sent.
+        """
         log.debug("sending a snapshot to %s", short(member))
         self._nursery.start_soon(self._send, member, term)
 
@@ -297,8 +316,9 @@ class Snapshots:
         self._loop.command(lambda core, now: core.on_snapshot_sent(member, now, arrived=False))
 
     async def _get_copy(self) -> _Copy | None:
-        """Return a temporary copy of the stored snapshot, or None on failure. Concurrent transfers share one
-        copy.
+        """Return a temporary copy of the stored snapshot for sending, or None on failure.
+
+        Concurrent snapshot transfers share one copy.
         """
         for _ in range(COPY_TRIES):
             meta = await self._on_disk(self._storage.snapshot_meta)
@@ -311,7 +331,8 @@ class Snapshots:
             copy_more = partial(_copy_some, pieces, file, digest)
             while (size := await self._on_disk(copy_more)) == COPY_BATCH_SIZE:
                 pass
-            # Check the metadata again: a snapshot that was replaced before the first read raises no error.
+            # Check that the stored snapshot is still the same one. If it was replaced just before the first read,
+            # the copy succeeds but contains the wrong snapshot.
             if size is not None and await self._on_disk(self._storage.snapshot_meta) == meta:
                 self._copy = _Copy(meta, FileSource(file, file.tell(), digest.digest()))
                 self._nursery.start_soon(self._forget, self._copy)
@@ -323,10 +344,10 @@ class Snapshots:
         if self._copy is copy:
             self._copy = None
 
-    # --- receiving ---
+    # --- receiving snapshots ---
 
     def open_sink(self, member: MemberId, header: object, size: int) -> FileSink | None:
-        """Return a sink for an incoming transfer, or None if its header is not an `InstallSnapshot`."""
+        """Return a sink for an incoming snapshot transfer, or None if `header` is not an `InstallSnapshot`."""
         return (
             FileSink(self._loop.engine.run_on_disk, self._storage) if isinstance(header, InstallSnapshot) else None
         )
@@ -338,8 +359,10 @@ class Snapshots:
         self._nursery.start_soon(self._install, meta, cast(IO[bytes], received), restored)
 
     async def _install(self, meta: SnapshotMeta, file: IO[bytes], restored: Callable[[], None]) -> None:
-        """Replace the log with the snapshot only after a successful restore, so that a bad snapshot destroys
-        nothing.
+        """Store the snapshot and restore the state machine from it.
+
+        The snapshot replaces the log only after the restore has succeeded, so that a bad snapshot destroys no
+        data.
         """
 
         def restore() -> None:
@@ -354,7 +377,9 @@ class Snapshots:
             self._loop.engine.counters["message: snapshot that cannot be read"] += 1
             self._loop.command(partial(Core.on_snapshot_installed, succeeded=False))
             return
-        except Exception as error:  # the state may be half restored, or the snapshot may need a newer version
+        # Stop the member. Either its state is only partly restored, or the snapshot requires a newer version of
+        # the program.
+        except Exception as error:
             self._failed(error)
             return
         file.close()
@@ -362,7 +387,7 @@ class Snapshots:
         self._loop.command(Core.on_snapshot_installed)
 
     def keep(self, meta: SnapshotMeta, received: object) -> None:
-        """Store a snapshot from the leader without restoring it, and keep the log entries that follow it."""
+        """Store a snapshot from the leader without restoring the state machine, keeping the later log entries."""
         self._received_count += 1
         self._nursery.start_soon(self._keep, meta, cast(IO[bytes], received))
 
@@ -382,9 +407,9 @@ class Snapshots:
         should_abort: Callable[[], bool] = lambda: False,
         before_commit: Callable[[], None] = lambda: None,
     ) -> bool:
-        """Store a snapshot one step at a time, and return False if it was aborted for a newer snapshot.
+        """Store a snapshot one step at a time, and return False if it was aborted in favor of a newer snapshot.
 
-        A step of None yields to the main loop. If `before_commit` raises, the exception propagates and the
+        A None in `steps` lets the main loop run. If `before_commit` raises, the exception propagates and the
         previously stored snapshot is kept.
         """
         async with self._storing:
@@ -419,8 +444,9 @@ class Snapshots:
 
 
 def _blocks(pieces: Iterator[bytes], clock: Callable[[], float]) -> Iterator[_Step | None]:
-    """Yield a write step for every `CHUNK_SIZE` bytes of a snapshot, and None whenever the main loop should
-    run.
+    """Split a snapshot into write steps of `CHUNK_SIZE` bytes each.
+
+    Between the steps, this generator yields None whenever the caller should let the main loop run.
     """
     held, count, began = bytearray(), 0, clock()
     for piece in pieces:
@@ -441,8 +467,9 @@ def _add(block: bytes, writer: SnapshotWriter) -> None:
 
 
 def _steps(file: IO[bytes]) -> Iterator[_Step]:
-    """Yield the steps that store a file. Each seeks to its own offset, since a full disk makes the writer retry
-    it.
+    """Yield the write steps that copy a snapshot file into the storage, one chunk per step.
+
+    Each step seeks to its own offset, so that the disk writer can safely retry the step when the disk is full.
     """
     for offset in range(0, file.seek(0, io.SEEK_END), CHUNK_SIZE):
         yield partial(_add_from, file, offset)
@@ -457,8 +484,8 @@ def _copy_some(pieces: Iterator[bytes], file: IO[bytes], digest: hashlib._Hash) 
     """Copy and hash the next batch of the stored snapshot.
 
     Returns:
-        `COPY_BATCH_SIZE` if more data may follow, or a smaller number at the end. None if a newer snapshot has
-        replaced this one, or if the copy cannot be written.
+        The number of bytes copied: `COPY_BATCH_SIZE` if more data may follow, or a smaller number at the end.
+            Returns None if a newer snapshot has replaced the stored one, or if the copy cannot be written.
     """
     copied = 0
     try:

@@ -1,7 +1,7 @@
-"""Sends this member's requests to the current host, so that each is applied at most once.
+"""Sends this member's requests to the current host, and ensures that each is applied at most once.
 
-A request is retransmitted with the same number until the host answers it, or until this member applies its entry
-and so learns the reply by itself. The host may change any number of times meanwhile.
+A request is retransmitted with the same request number until the host answers it, or until this member applies the
+request's log entry and so computes the reply itself. The host may change any number of times meanwhile.
 """
 
 from __future__ import annotations
@@ -35,7 +35,10 @@ RETRY_MAX_S = 1.0
 
 
 class Undecided(FailoverError):
-    """The host has not decided on a system action yet. Nothing happened, and it may be requested again."""
+    """The host has not yet decided on a system action, such as admitting a joiner.
+
+    The request had no effect, and may be sent again.
+    """
 
 
 @mutable
@@ -61,7 +64,11 @@ class _Pending:
 
 
 class RequestClient:
-    """Sends this member's requests and matches the replies. `session` distinguishes this run from earlier ones."""
+    """Sends this member's requests to the host, and matches replies to requests.
+
+    `session` is a number that increases every time the member starts. It distinguishes new requests from those
+    sent before a restart.
+    """
 
     def __init__(self, context: NodeContext, session: int) -> None:
         self._me = context.me
@@ -74,14 +81,14 @@ class RequestClient:
         self._term = Term(0)
         self._slots = trio.Semaphore(OUTSTANDING_MAX)
         self._request_ended = trio.Event()
-        """Set and replaced whenever a request ends."""
+        """An event that wakes waiting tasks whenever a request finishes. It is then replaced with a new event."""
         self._confirmed: deque[int] = deque(maxlen=WINDOW)
-        """The numbers of the latest requests that a host reported as applied."""
+        """The request numbers of the most recent requests that a host reported as applied."""
         self._closed = False
         self._keys = itertools.count(1)
 
     def new_key(self) -> bytes:
-        """Return an idempotency key that sorts after all earlier keys of this member. Any thread may call this."""
+        """Return a new idempotency key that sorts after all of this member's earlier keys. This is thread-safe."""
         return self._session.to_bytes(8, "big") + next(self._keys).to_bytes(8, "big")
 
     async def request(
@@ -94,19 +101,20 @@ class RequestClient:
         pending: _Pending | None = None
         with trio.move_on_after(timeout_s):
             async with self._slots:
+                # Wait for old requests to finish, because the host can deduplicate only requests whose numbers are
+                # within WINDOW of this member's oldest unanswered request.
                 while self._next_number >= self._answered_below() + WINDOW:
-                    await (
-                        self._request_ended.wait()
-                    )  # the host keeps only this many replies behind the oldest request
+                    await self._request_ended.wait()
                 if self._closed:
                     raise Closed("this member is closed; the request was not sent")
                 pending = _Pending(self._next_number, body, is_system, key)
                 self._next_number += 1
                 await self._until_answered(pending)
-        if pending is not None and pending.done.is_set():  # it may have completed just as the timeout expired
+        # The request may have completed just as the timeout expired.
+        if pending is not None and pending.done.is_set():
             return pending.outcome()
-        # System actions are safe to repeat, so their callers need not distinguish "not sent" from "outcome
-        # unknown".
+        # System actions, such as membership changes, are safe to repeat, so their callers need not distinguish
+        # "not sent" from "outcome unknown".
         if is_system or (pending is not None and pending.asked_term):
             raise OutcomeUnknown(
                 f"no response within {timeout_s:g} s; the request may have been applied, so check the state"
@@ -118,7 +126,9 @@ class RequestClient:
         raise NotHost(f"request not sent: there was no host within {timeout_s:g} s")
 
     async def act(self, action: SystemAction | OpenInviteFor) -> bytes:
-        """Have the current host apply a system action once.
+        """Ask the host to apply a system action, such as a membership change, and return the reply.
+
+        The action is applied at most once.
 
         Raises:
             OutcomeUnknown: there was no answer within `Settings.request_timeout_s`.
@@ -140,16 +150,17 @@ class RequestClient:
             self._request_ended = trio.Event()
 
     def set_host(self, host: MemberId | None, term: Term) -> None:
-        """Record the current host, and send all pending requests to it if it has changed."""
+        """Record the current host. If the host or its term has changed, send all pending requests again."""
         if (host, term) == (self._host, self._term):
             return
         self._host, self._term = host, term
         for pending in list(self._pending.values()):
-            if not pending.done.is_set():  # a request that was just refused must not be applied by the new host
+            # Skip finished requests. If the old host has just refused a request, the new host must not apply it.
+            if not pending.done.is_set():
                 self._ask(pending)
 
     def on_answer(self, sender: MemberId, answer: Answer) -> None:
-        """Handle a host's answer."""
+        """Handle a host's answer to one of this member's requests."""
         pending = self._pending.get(answer.number)
         if pending is None or answer.session != self._session or sender not in pending.asked:
             return
@@ -157,7 +168,9 @@ class RequestClient:
             self._confirmed.append(answer.number)
             self._resolve(pending, answer.body)
         elif answer.term < pending.asked_term:
-            return  # a later host may have applied it, so only that host's refusal counts
+            # Ignore a refusal from an old host. The request has since been sent to a newer host, which may have
+            # applied it.
+            return
         elif answer.verdict == Verdict.REFUSED:
             self._resolve(pending, None, Refused(displayed_reason(answer.body.decode("utf-8", "replace"))))
         elif answer.verdict == Verdict.WAITING and pending.is_system:
@@ -176,13 +189,16 @@ class RequestClient:
             )
 
     def on_applied(self, caller: Caller, reply: bytes) -> None:
-        """Complete a request whose entry this member has applied."""
+        """Complete a pending request with its reply, because this member has applied the request's log entry."""
         pending = self._pending.get(caller.number)
         if caller.session == self._session and pending is not None:
             self._resolve(pending, reply)
 
     def unseen(self, is_new: Callable[[Caller], bool]) -> int:
-        """Count the requests that a host reported as applied, and for which `is_new` is still true here."""
+        """Count the requests that a host reported as applied, but that are missing on this member.
+
+        `is_new` returns True for a request that this member has no record of.
+        """
         return sum(is_new(Caller(self._me, self._session, number, 0)) for number in self._confirmed)
 
     def close(self) -> None:
@@ -210,4 +226,5 @@ class RequestClient:
             self._send(self._host, KeyedAsk(*which, pending.key, pending.body))
 
     def _answered_below(self) -> int:
-        return next(iter(self._pending), self._next_number)  # the dictionary is in numerical order
+        # The first key is the lowest, since requests are added in order.
+        return next(iter(self._pending), self._next_number)

@@ -1,8 +1,9 @@
-"""One period as host: the lease, the requests of members, and the commands that are proposed for them.
+"""Holds the state of one period as host: the lease, the members' requests, and the proposed commands.
 
-Each request is applied at most once and gets one answer. The replicated state records the requests that were
-applied, and is checked before a request reaches the server function. The requests that are pending, refused or
-abandoned by their sender are known only to the session, and members send them to the next host again.
+Each request is applied at most once and gets one answer. The replicated state records which requests were applied,
+and the host checks that record before it passes a request to the server function. Requests that are pending,
+refused or abandoned by their sender are known only to the current host. After a host migration, members send their
+unanswered requests to the new host.
 """
 
 from __future__ import annotations
@@ -34,17 +35,19 @@ from failover.state.log_records import (
 from failover.state.versions import feature_gate_error
 
 PENDING_MAX = 1024
-"""Requests beyond this many are dropped, and their senders retry."""
+"""The maximum number of pending requests on the host. Further requests are dropped, and their senders retry."""
 UNAPPLIED_MAX = 4096
-"""`Request.propose` waits while this many proposed entries have not been applied."""
+"""The maximum number of proposed log entries that have not been applied yet. At this limit, `Request.propose`
+waits.
+"""
 
 PendingId = tuple[MemberId, int, int]
-"""The sender, its session and the request's number."""
+"""Identifies a pending request by the sender's id, the sender's session number and the request number."""
 
 
 @ki_protected
 class Request:
-    """A member's request to this host. It results in at most one command."""
+    """A request that a member has sent to this host. Each request results in at most one command."""
 
     __slots__ = ("_session", "body", "caller", "is_answered", "mark")
 
@@ -68,14 +71,16 @@ class Request:
         """Append a command for this request. The sender gets the reply once the command is applied.
 
         Args:
-            command: 1 to 65,536 bytes; by default the request's own body.
+            command: the command, 1 to 65,536 bytes long. The default is the request's own body.
 
         Raises:
-            NotHost: this member is no longer the host. Nothing was appended, and the sender asks the next host.
+            NotHost: this member is no longer the host. Nothing was appended, and the sender retries with the next
+                host.
             UsageError: the request has already been proposed or refused.
 
-        This returns as soon as the command is appended, so that many can be replicated together. It waits only
-        while the backlog of unapplied commands is large. If it is cancelled, nothing was appended.
+        This method returns as soon as the command is appended, so that many commands can be replicated together.
+        It waits only while the backlog of unapplied commands is large. If the call is cancelled, nothing was
+        appended.
         """
         await trio.lowlevel.checkpoint_if_cancelled()
         session, command = self._session, self.body if command is None else command
@@ -86,7 +91,9 @@ class Request:
             await session.progressed.park()
 
     def refuse(self, reason: str) -> None:
-        """Answer that the request will not be applied. Without a refusal or a proposal, the sender retries.
+        """Reject the request, and notify its sender that it will not be applied.
+
+        If you neither refuse nor propose a request, its sender keeps retrying.
 
         Raises:
             NotHost: this member is no longer the host.
@@ -109,7 +116,10 @@ class Request:
 
 @ki_protected
 class HostSession:
-    """One period as host. `is_running`, `check` and `time_us` may be called from any thread."""
+    """Holds the lease and the pending requests from when this member becomes the host until it stops.
+
+    `is_running`, `check` and `time_us` may be called from any thread.
+    """
 
     def __init__(
         self, context: NodeContext, epoch: Epoch, clock: LeaseClock, unreliable: UnreliableMessages
@@ -123,42 +133,56 @@ class HostSession:
         """The requests that the server function has not taken yet."""
         self.arrived = trio.lowlevel.ParkingLot()
         self.progressed = trio.lowlevel.ParkingLot()
-        """Tasks park here to be woken after each batch of applied entries."""
+        """Tasks wait here to be woken after each batch of log entries is applied."""
         self.commits: dict[LogIndex, Callable[[bytes | None], None]] = {}
-        """Callbacks for the replies to entries. They get None if the session ends first."""
+        """Callbacks that receive the reply when a log entry is applied, by log index. They receive None instead if
+        this member stops being the host first.
+        """
         self.taken_at = self._began_at
-        """When the server function last took a request, or had none to take."""
+        """When the server function last took a request from the queue, or when the queue was last empty. It is
+        used to detect a hung server function.
+        """
         self.held: tuple[Request, float] | None = None
-        """The oldest request that the server function took and has not answered, and when it took it."""
+        """The oldest request that the server function has taken but not answered, and the time at which it was
+        taken.
+        """
         self.alive_at: float | None = None
         """When the server function last called `Host.alive`."""
         self._last_proposed = LogIndex(0)
         self._pending: dict[PendingId, IdempotencyKey | None] = {}
         self._pending_keys: set[tuple[MemberId, bytes]] = set()
         self._oldest_awaited: dict[MemberId, tuple[int, int]] = {}
-        """Each member's current session, and the lowest request number that it still waits for."""
+        """For each member, its current session number and the lowest request number for which it still awaits a
+        reply.
+        """
         self._refused: dict[MemberId, dict[int, tuple[str, bytes | None]]] = {}
-        """The reason and key of each refusal, kept until the sender acknowledges the refusal."""
+        """The refusal reason and idempotency key of each refused request, by sender and request number. An item is
+        kept until the sender acknowledges the refusal.
+        """
 
     # --- the lease ---
 
     @property
     def lease_until(self) -> float:
-        """The end of the lease on this member's clock, or -inf once the session is over."""
+        """When the host's lease expires on this member's clock, or -inf once this member has stopped hosting."""
         term, until = self._engine.lease
         return until if term == self.epoch.term and not self._is_over else -math.inf
 
     def is_running(self) -> bool:
-        """Return whether the lease holds now. This reads the clock, so it is correct right after a pause."""
+        """Return whether the host's lease is still valid.
+
+        This method reads the clock on every call, so its result is correct even right after the process was
+        paused.
+        """
         return self.clock() < self.lease_until
 
     def check(self) -> None:
-        """Raise `NotHost` unless the lease holds."""
+        """Raise `NotHost` unless the host's lease is still valid."""
         if not self.is_running():
             raise NotHost("this member is no longer the host; the call had no effect")
 
     def end(self) -> None:
-        """End the session for good, and wake everything that waits for it."""
+        """End this period as host permanently, and wake all tasks that are waiting on this session."""
         self._is_over = True
         self.ended.set()
         self.queue.clear()
@@ -167,7 +191,7 @@ class HostSession:
             self.commits.popitem()[1](None)
 
     def time_us(self, now: float) -> int:
-        """Return the cluster time, which continues from the last entry of the previous host."""
+        """Return the cluster time in microseconds. It continues from the previous host's last log entry."""
         time_us = 0 if self._is_over else self._began_us + int((now - self._began_at) * 1_000_000)
         return max(time_us, self._replica.time_us)
 
@@ -175,13 +199,16 @@ class HostSession:
 
     @property
     def is_backlogged(self) -> bool:
-        """Whether `Request.propose` should wait."""
+        """Whether so many proposed entries are still unapplied that `Request.propose` should wait."""
         return self._last_proposed - self._replica.applied_index >= UNAPPLIED_MAX
 
     def propose(
         self, command: bytes, request: Request | None, on_reply: Callable[[bytes | None], None] | None = None
     ) -> LogIndex | None:
-        """Append an application command. Returns None, without appending, if too much is uncommitted."""
+        """Append an application command to the log, and return its index.
+
+        Returns None, without appending, if too many entries are still uncommitted.
+        """
         check_bytes("a command", command, COMMAND_SIZE_MAX)
         if request is not None:
             request.check_unanswered()
@@ -207,9 +234,14 @@ class HostSession:
     # --- incoming requests ---
 
     def accept(self, sender: MemberId, ask: Ask | KeyedAsk) -> Request | None:
-        """Register a new request. Duplicates and requests that are already decided are answered or dropped."""
+        """Register and return a new request.
+
+        Returns None for a duplicate or a request that has already been decided. Such a request is answered
+        directly or dropped.
+        """
         assert self._replica.cluster_info is not None
-        # A removed member's applied requests have been forgotten, so they would be applied again.
+        # Drop requests from removed members. Their deduplication records have been deleted, so a retransmitted
+        # request would be applied a second time.
         if sender not in self._replica.cluster_info.members or not self._is_awaited(sender, ask):
             return None
         caller = Caller(sender, ask.session, ask.number, ask.answered_below)
@@ -221,7 +253,9 @@ class HostSession:
             return None
         if mark is not None:
             if (sender, mark.key) in self._pending_keys:
-                return None  # otherwise one request with this key could be applied and the other refused
+                # Another request with the same idempotency key is pending. Drop this one, or else one of the two
+                # could be applied while the other is refused.
+                return None
             self._pending_keys.add((sender, mark.key))
         self._pending[_id(caller)] = mark
         return Request(self, caller, ask.body, mark)
@@ -234,8 +268,10 @@ class HostSession:
         self.arrived.unpark_all()
 
     def _is_awaited(self, sender: MemberId, ask: Ask | KeyedAsk) -> bool:
-        """Return whether the sender still awaits this request. If not, it may have got a refusal that is forgotten
-        here.
+        """Return whether the sender is still waiting for a reply to this request.
+
+        If not, the request must be ignored: the sender may already have received a refusal that this host has
+        since forgotten.
         """
         oldest = self._oldest_awaited.get(sender, (0, 0))
         if (ask.session, ask.number) < oldest:
@@ -248,7 +284,11 @@ class HostSession:
         return True
 
     def _decision(self, caller: Caller, mark: IdempotencyKey | None) -> tuple[Verdict, bytes] | None:
-        """Return the answer to a request that was applied, was refused or is outside the deduplication window."""
+        """Return the answer to a request that needs no new decision, or None if the request is new.
+
+        A request needs no new decision if it was already applied or refused, or if it is too old to be
+        deduplicated.
+        """
         requests, keys = self._replica.answered_requests, self._replica.answered_keys
         if (reply := requests.reply(caller)) is not None:
             return Verdict.APPLIED, reply
@@ -262,7 +302,11 @@ class HostSession:
         return None if reason is None else (Verdict.REFUSED, reason.encode())
 
     def _refusal(self, caller: Caller, mark: IdempotencyKey | None) -> str | None:
-        """Return why this request, or a later one with its key, was refused, or why keys are not supported yet."""
+        """Return the reason for refusing this request, or None if there is none.
+
+        A request is refused if it has been refused before, or if a later request with the same idempotency key was
+        refused. A request with a key is also refused while the cluster does not support idempotency keys.
+        """
         refused = self._refused.get(caller.member, {})
         if caller.number in refused:
             return refused[caller.number][0]
@@ -275,9 +319,10 @@ class HostSession:
         return next(later, None)
 
     def _make_room(self) -> bool:
-        """Drop abandoned requests if the table is full, and return whether another one fits.
+        """Return whether there is room for another pending request, dropping abandoned requests if necessary.
 
-        Requests with a key stay, because their sender may repeat them and must not get a different answer.
+        Requests with an idempotency key are never dropped, because the sender may repeat such a request and must
+        not get a different answer.
         """
         if len(self._pending) >= PENDING_MAX:
             self._pending = {
@@ -291,7 +336,9 @@ class HostSession:
     # --- answers ---
 
     def answer(self, caller: Caller, reply: bytes | None, verdict: Verdict = Verdict.APPLIED) -> None:
-        """Finish a pending request. With a `reply` of None nothing is sent, so the sender will retry."""
+        """Finish a pending request, and send the reply. If `reply` is None, nothing is sent and the sender
+        retries.
+        """
         mark = self._pending.pop(_id(caller), None)
         if mark is not None:
             self._pending_keys.discard((caller.member, mark.key))
@@ -299,7 +346,7 @@ class HostSession:
             self._send_answer(caller, verdict, reply)
 
     def refuse(self, caller: Caller, reason: str) -> None:
-        """Refuse a pending request. A delayed duplicate of it gets the same answer."""
+        """Refuse a pending request, and remember the refusal so that a delayed duplicate is refused too."""
         mark = self._pending.get(_id(caller))
         if (caller.session, caller.number) >= self._oldest_awaited.get(caller.member, (0, 0)):
             self._refused.setdefault(caller.member, {})[caller.number] = reason, mark.key if mark else None

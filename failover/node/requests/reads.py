@@ -1,4 +1,4 @@
-"""Linearizable reads: asks the leader for its commit index, and waits until that entry is applied here."""
+"""Linearizable reads: asks the leader for its commit index, then waits to apply the log that far."""
 
 from __future__ import annotations
 
@@ -26,7 +26,11 @@ class _Read:
 
 @ki_protected
 class ReadBarriers:
-    """Performs this member's read barriers, and answers the others' while it is the leader."""
+    """Implements linearizable reads with Raft's read index protocol.
+
+    It performs this member's own read barriers. While this member is the leader, it also answers the other
+    members' read index requests.
+    """
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
@@ -34,8 +38,8 @@ class ReadBarriers:
         self._reads: dict[int, _Read] = {}
         self._last_number = 0
         self._asked_core: dict[int, Callable[[LogIndex], None]] = {}
-        """Callbacks for pending reads, by the number from `Core.read`. The core bounds and completes all pending
-        reads.
+        """Callbacks for pending reads, keyed by the number that `Core.read` returned. The dictionary cannot grow
+        without bound, because the Raft core limits the number of pending reads and eventually completes each one.
         """
 
     async def barrier(self) -> None:
@@ -60,13 +64,16 @@ class ReadBarriers:
             await lifecycle.changed.park()
 
     def on_response(self, sender: MemberId, message: AnswerReadIndex) -> None:
-        """Handle a response, if it comes from a member that was asked as the leader."""
+        """Handle a read index response. It is ignored unless this member sent the request to that sender."""
         if (read := self._reads.get(message.number)) is not None and sender in read.asked:
             read.index = LogIndex(message.index)
             read.answered.set()
 
     def on_request(self, sender: MemberId, number: int) -> None:
-        """Handle a request for the read index. If the core has none, the sender gets no response and retries."""
+        """Handle a member's request for the read index.
+
+        If the Raft core cannot provide an index, no response is sent, and the sender retries.
+        """
 
         def answer(index: LogIndex) -> None:
             self._loop.send(sender, AnswerReadIndex(number, index))
@@ -78,7 +85,7 @@ class ReadBarriers:
             self._asked_core[asked] = answer
 
     def on_confirmed(self, answers: tuple[ReadAnswer, ...]) -> None:
-        """Send the indexes that a quorum has confirmed, and forget the refused ones."""
+        """Send each read index that a quorum has confirmed to its requester, and drop the reads that failed."""
         for each in answers:
             answer = self._asked_core.pop(each.number)
             if each.index is not None:

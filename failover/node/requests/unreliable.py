@@ -1,13 +1,15 @@
-"""Unreliable messages: data that does not need a commit, such as positions at 60 Hz, fenced by epoch.
+"""Sends and receives unreliable messages: data that needs no commit, such as positions at 60 Hz.
 
-A member's current epoch is that of the newest term in which it has seen a leader, and never decreases. Every
-message carries the sender's epoch, and is delivered only if that equals the receiver's epoch. Once a member knows
-of a new host, no message from the old epoch reaches its application, however long the message was delayed. Queued
-messages are also discarded when the epoch changes. Messages from the server function carry a flag, which is
-accepted only from the leader of that term.
+These messages are fenced by epoch, which identifies one member's period as host. A member's current epoch
+corresponds to the newest Raft term in which it has seen a leader, and never decreases. Every message carries the
+sender's epoch, and is delivered only if that equals the receiver's epoch. Once a member knows of a new host, no
+message from the old epoch reaches its application, however long the message was delayed. Queued messages are also
+discarded when the epoch changes. Messages from the server function carry a flag, which is accepted only from the
+leader of that term.
 
-A message can be lost in the network, to the rate limit (`net/peer/unreliable_rate.py`), to an epoch mismatch, or
-to a full receive queue, which keeps the newest messages. Every local drop is counted.
+A message can be lost in the network. It can also be dropped by the rate limit (`net/peer/unreliable_rate.py`),
+because of an epoch mismatch, or because the receive queue is full, in which case the oldest message is dropped.
+Every local drop is counted.
 """
 
 from __future__ import annotations
@@ -27,12 +29,12 @@ from failover.node.runtime.context import Lifecycle, NodeContext
 from failover.node.runtime.trio_tools import ki_protected
 
 RECEIVE_QUEUE_MAX = 1024
-"""The capacity of each receive queue. The application and the server function have one queue each."""
+"""The capacity of each receive queue, in messages. The application and the server function have one queue each."""
 
 To = MemberId | Literal["host", "all"]
-"""The recipient of an unreliable message from a member."""
+"""The type of the `to` argument when a member sends an unreliable message."""
 HostTo = MemberId | Literal["all"]
-"""The recipient of an unreliable message from the server function."""
+"""The type of the `to` argument when the server function sends an unreliable message."""
 
 
 class Unreliable(NamedTuple):
@@ -41,7 +43,7 @@ class Unreliable(NamedTuple):
     sender: MemberId
     """The authenticated member that sent the message."""
     epoch: Epoch
-    """The epoch that both the sender and the receiver were in."""
+    """The epoch (one member's period as host) in which the message was both sent and received."""
     is_from_host: bool
     """Whether the host's server function sent the message, rather than an ordinary member."""
     body: bytes
@@ -68,7 +70,7 @@ class ReceiveQueue:
             self.wake()
 
     def discard_all(self) -> None:
-        """Discard all queued messages, because their epoch has ended."""
+        """Discard all queued messages, because they were sent while the previous host was in charge."""
         if self._items:
             self._counters["lane: older epoch"] += len(self._items)
             self._items.clear()
@@ -84,7 +86,7 @@ class ReceiveQueue:
         try:
             while items:
                 taken.append(items.popleft())
-        except IndexError:  # the member's thread discarded the messages concurrently
+        except IndexError:  # the member's thread emptied the queue at the same time
             pass
         return taken
 
@@ -100,7 +102,7 @@ class ReceiveQueue:
 
 
 class UnreliableMessages:
-    """Sends and receives one member's unreliable messages, and drops those from other epochs."""
+    """Sends and receives one member's unreliable messages, dropping those sent under a different host."""
 
     def __init__(self, context: NodeContext) -> None:
         self._me = context.me
@@ -110,10 +112,10 @@ class UnreliableMessages:
         self._lifecycle = context.lifecycle
         self._counters = context.loop.engine.counters
         self.hosting: Epoch | None = None
-        """The epoch in which this member is the host, or None if it is not the host."""
+        """The epoch that identifies this member's current period as host, or None if it is not the host."""
         self._term = Term(0)
         self._leader: MemberId | None = None
-        """The leader of the current epoch, which may have failed since."""
+        """The most recent leader that this member has seen. That leader may have failed since."""
         self.for_member = ReceiveQueue(self._counters)
         self.for_host = ReceiveQueue(self._counters)
         defer = partial(self._loop.engine.defer, "lane: not taken in time", self.on_received)
@@ -121,12 +123,14 @@ class UnreliableMessages:
 
     @property
     def epoch(self) -> Epoch | None:
-        """This member's current epoch, or None until it has seen a leader."""
+        """The epoch (period as host) of the latest leader that this member has seen, or None if it has seen
+        none.
+        """
         cluster_info = self._replica.cluster_info
         return Epoch(cluster_info.generation, self._term) if cluster_info is not None and self._term else None
 
     def set_leader(self, leader: MemberId | None, term: Term) -> None:
-        """Advance the epoch and discard the queued messages, if there is a leader in a newer term."""
+        """Record a leader with a newer term, and discard the messages that were queued under the old leader."""
         if leader is None or term <= self._term:
             return
         self._leader, self._term = leader, term
@@ -174,7 +178,7 @@ class UnreliableMessages:
     # --- receiving ---
 
     def on_received(self, sender: MemberId, item: frames.Unreliable) -> None:
-        """Deliver a message from a peer, or drop and count it."""
+        """Deliver an unreliable message from a peer. If it is stale or not allowed, drop it and count the drop."""
         epoch = self.epoch
         if epoch is None or item.generation != epoch.generation:
             self._counters["lane: no such epoch"] += 1

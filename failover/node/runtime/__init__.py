@@ -1,1 +1,1 @@
-"""The engine that owns the Raft core and the network, the main loop, and the threads beside it."""
+"""The runtime of a member: the engine that drives Raft and the network, the main loop, and helper threads."""

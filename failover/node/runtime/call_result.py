@@ -1,4 +1,4 @@
-"""The future that a call from another thread returns. It can also be awaited in asyncio."""
+"""Defines the future that is returned when a member is called from another thread or from asyncio."""
 
 from __future__ import annotations
 
@@ -11,8 +11,9 @@ _T = TypeVar("_T")
 
 
 class CallResult(Future[_T]):
-    """The pending result of a call. Use `future.result(timeout)` in a plain thread, or `await future` in
-    asyncio.
+    """The pending result of a call to a member that runs in another thread.
+
+    Use `future.result(timeout)` in a plain thread, or `await future` in asyncio.
     """
 
     def __await__(self) -> Generator[Any, None, _T]:

@@ -33,16 +33,16 @@ class Lifecycle:
         self.error: BaseException | None = None
         """The error that stopped the member, or None while it is running and after a normal shutdown."""
         self.was_removed = False
-        """Whether this member's own membership has ended."""
+        """Whether this member has left the cluster or been removed from it."""
         self.storage_error = ""
         """The storage's current write error, or "" if there is none."""
         self.shutdown_callbacks: tuple[Callable[[], None], ...] = ()
         """Shutdown callbacks. They run in this order, before `Stopped` is emitted."""
         self.changed = trio.lowlevel.ParkingLot()
-        """Tasks park here to be woken when entries are applied, the host changes or the member stops."""
+        """Tasks wait here to be woken when log entries are applied, the host changes or the member stops."""
 
     def set_storage_error(self, trouble: str) -> None:
-        """Record the storage's current write error, or "" once it has recovered."""
+        """Record the storage's current write error. Pass "" once the storage has recovered."""
         if trouble != self.storage_error:
             log.info("storage: %s", trouble or "recovered")
         self.storage_error = trouble
@@ -65,17 +65,21 @@ class Lifecycle:
 
 
 class ExitNoticeSwitch:
-    """Turns off this member's exit notice for good, from any thread."""
+    """Lets any thread permanently turn off fast crash detection (the exit notice) for this member."""
 
     def __init__(self) -> None:
         self.is_on = True
         self.watchdog: trio.Process | None = None
-        """The watchdog process. To avoid a race with `turn_off`, set this field, then check `is_on`, and only then
-        publish the watchdog's commitment.
+        """The watchdog process, which notifies the other members if this member crashes. To avoid a race with
+        `turn_off`, first set this field, then check `is_on`, and only then publish the hash that makes the
+        watchdog's notice valid.
         """
 
     def turn_off(self) -> None:
-        """Kill the watchdog. Its secret dies with it, so no notice can be sent once this has returned."""
+        """Kill the watchdog process, so that it can no longer report this member's exit.
+
+        A valid report needs a secret that only the watchdog knows, so none can be sent after this method returns.
+        """
         self.is_on = False
         if (watchdog := self.watchdog) is not None:
             watchdog.kill()
@@ -84,7 +88,7 @@ class ExitNoticeSwitch:
 
 @immutable
 class NodeContext:
-    """The shared dependencies that are passed to each component above the main loop."""
+    """The shared dependencies, such as the main loop and the storage, that a member's components receive."""
 
     me: MemberId
     loop: MainLoop
@@ -100,14 +104,15 @@ class NodeContext:
     exit_notice: ExitNoticeSwitch = field(default_factory=ExitNoticeSwitch)
 
     def active_members(self) -> dict[MemberId, MemberInfo]:
-        """Return the members that receive the log, always including this member, in the order in which they
-        joined.
+        """Return the members that receive the log, in the order in which they joined.
+
+        This member is always included.
         """
         cluster_info, active = self.replica.cluster_info, self.loop.engine.view.members
         infos = cluster_info.members.items() if cluster_info is not None else ()
         return {member: info for member, info in infos if member in active or member == self.me}
 
     def inactive_members(self) -> tuple[MemberId, ...]:
-        """Return the members that were evicted from the Raft membership while disconnected, and may return."""
+        """Return the members that were evicted from the Raft membership while offline, but that may return."""
         cluster_info, active = self.replica.cluster_info, self.active_members()
         return tuple(each for each in cluster_info.members if each not in active) if cluster_info else ()

@@ -1,7 +1,7 @@
 """Writes to the storage from a separate thread, so that a slow disk never delays a heartbeat.
 
-The thread works in order, and combines all waiting writes into one transaction. In-memory storage needs no
-thread and is written synchronously.
+The thread handles jobs in the order of submission, and combines all waiting writes into one transaction. In-memory
+storage needs no thread and is written synchronously.
 """
 
 from __future__ import annotations
@@ -35,13 +35,15 @@ class Writer(Protocol):
     """Executes writes and other jobs on the storage, in the order in which they were submitted."""
 
     stored_number: int
-    """The number of the last durable write. Any thread may read it, and it is set before `stored` is called."""
+    """The sequence number of the last durable write. Any thread may read it, and it is updated before the `stored`
+    callback is called.
+    """
 
     def write(self, write: Write) -> None:
-        """Submit a write. `stored(number)` follows, possibly before this returns."""
+        """Submit a write. The `stored` callback is called once it is durable, possibly before this returns."""
 
     def run(self, job: Job, done: Done) -> None:
-        """Submit another job on the storage. `done(result)` or `failed(error)` follows."""
+        """Submit a job that uses the storage. Its result goes to `done`, and an error to the `failed` callback."""
 
     async def close(self) -> None:
         """Finish the submitted work, then stop. This must not be cancelled."""
@@ -58,7 +60,7 @@ class InlineWriter:
         self.stored_number = 0
 
     def write(self, write: Write) -> None:
-        """Store the write, and call `stored` before returning."""
+        """Store the write, and call the `stored` callback before returning."""
         self._storage.write((write,))
         self.stored_number = write.number
         self._stored(write.number)
@@ -75,13 +77,14 @@ class ThreadWriter:
     """A `Writer` for storage on disk."""
 
     def __init__(self, storage: Storage, stored: Stored, failed: Failed, troubled: OnStorageError) -> None:
-        """Start the thread. Call this from the trio loop in which the callbacks should run.
+        """Start the writer thread. Call this from the trio loop in which the callbacks should run.
 
         Args:
             storage: the storage to write to.
-            stored: called with the number of the last durable write.
+            stored: called with the sequence number of the last durable write.
             failed: called when the storage is corrupt or a callback has raised. The member must then stop.
-            troubled: called with a message when a write fails and will be retried, and with "" after recovery.
+            on_storage_error: called with a message when a write fails and will be retried, and with "" after
+                recovery.
         """
         self._storage = storage
         self.stored_number = 0
@@ -102,7 +105,7 @@ class ThreadWriter:
         self._queue.put((job, done))
 
     async def close(self) -> None:
-        """Wait for the pending work, unless the disk is full."""
+        """Wait for the pending work to finish, and stop the thread. If the disk is full, the work is abandoned."""
         self._closing.set()
         self._queue.put(None)
         await trio.to_thread.run_sync(self._thread.join)
@@ -122,7 +125,7 @@ class ThreadWriter:
             self._call_soon(self._failed, error)
 
     def _write(self, first: Write) -> Write | tuple[Job, Done] | None:
-        """Store all waiting writes in one transaction, and return the item that came after them."""
+        """Store all consecutive queued writes in one transaction, and return the next item in the queue."""
         batch, after = [first], None
         while not self._queue.empty():
             after = self._queue.get()
@@ -161,7 +164,10 @@ class ThreadWriter:
             self._token.run_sync_soon(self._call_back, callback, *arguments)
 
     def _call_back(self, callback: Callable[..., None], *arguments: object) -> None:
-        """Run a callback in the trio loop. An uncaught exception would end the loop, not only this member."""
+        """Run a callback in the trio loop, and report any exception to the `failed` callback.
+
+        An uncaught exception would end the whole trio loop, rather than stop only this member.
+        """
         try:
             callback(*arguments)
         except Exception as error:
@@ -169,11 +175,17 @@ class ThreadWriter:
 
 
 class _ClosedWhileFull(FailoverError):
-    """The member is closing while its disk is full. The unwritten entries were never acknowledged."""
+    """Raised to stop the writer thread when the member closes while its disk is full.
+
+    Dropping the unwritten log entries is safe, because they were never acknowledged.
+    """
 
 
 def writer_for(storage: Storage, stored: Stored, failed: Failed, troubled: OnStorageError) -> Writer:
-    """Return the writer that suits the storage. The arguments are those of `ThreadWriter`."""
+    """Return an `InlineWriter` for in-memory storage, and a `ThreadWriter` for any other storage.
+
+    The arguments are the same as for `ThreadWriter`.
+    """
     if isinstance(storage, MemoryStorage):
         return InlineWriter(storage, stored)
     return ThreadWriter(storage, stored, failed, troubled)

@@ -1,11 +1,13 @@
-"""The engine: the only owner of a member's Raft core and its network.
+"""Defines `Engine`, the only owner of a member's Raft core and network layer.
 
-The engine is a monitor. Its methods take its private lock, and nothing runs under that lock that could take long
-or call the application. One `step` reads the socket, runs the timers, feeds the core, sends, and starts writes.
-Everything else that results, such as applying entries, is queued in `calls` for the main loop to run afterwards.
-Normally the main loop steps the engine. While the application blocks that thread, the heartbeat thread calls the
-same step, and the queue simply waits. Other code reads the immutable `view`, or passes a function to `with_core`
-or `with_peers`.
+The engine's methods all take one private lock, and nothing that could take long or call the application runs under
+that lock. One `step` reads the socket, runs the timers, feeds the Raft core, sends messages and starts disk
+writes. Any other resulting work, such as applying entries, is queued in `calls` for the main loop to run
+afterward.
+
+Normally the main loop steps the engine. While the application blocks the main loop's thread, the heartbeat thread
+steps the engine instead, and the queued calls wait. Other code reads the immutable `view` of the Raft status, or
+passes a function to `with_core` or `with_peers`.
 """
 
 from __future__ import annotations
@@ -35,45 +37,53 @@ _T = TypeVar("_T")
 Messages = tuple[tuple[MemberId, Message], ...]
 
 RECEIVE_BATCH_SIZE = 64
-"""Datagrams per step, so that a flood cannot delay the timers."""
+"""The maximum number of datagrams that one engine step reads, so that a flood cannot delay the timers."""
 HANDSHAKES_MAX = 256
 HANDSHAKES_S = 0.003
-"""Handshake initiations are expensive, so they are queued and handled after the heartbeats, for this long per
-step. Those that do not fit into the queue are dropped."""
+"""The time that one engine step may spend on incoming handshakes, in seconds. Handshakes are expensive, so they
+are queued and handled after the heartbeats. A handshake is dropped if the queue is full.
+"""
 TERMS_AHEAD_MAX = 2**32
-"""Messages more than this many terms ahead are dropped. No member misses that many elections, and a message with
-the largest possible term would prevent all later elections.
+"""A message is dropped if its Raft term exceeds this member's term by more than this value. No real member misses
+that many elections, and accepting the largest possible term would prevent all later elections.
 """
 AWAITING_WRITE_MAX = 4096
 CALLS_MAX = 4096
-"""While this many calls wait for the main loop, incoming messages that are not for the core are dropped."""
+"""The maximum number of calls that may be queued for the main loop. At this limit, incoming non-Raft messages are
+dropped.
+"""
 DEPRIORITIZED_S = 0.5
-"""A member whose application is busy campaigns after all others, and continues to do so for this long."""
+"""A member whose application blocks the main loop lets all other voters campaign first. It keeps doing so for this
+many seconds after the loop was last blocked.
+"""
 _CORE_KINDS = frozenset(CORE_KINDS.values())
 _INITIATION = bytes([TYPE_INITIATION])
 
 
 class Listener(Protocol):
-    """Receives the engine's output. These methods run in the main loop, in order and without the lock."""
+    """Receives the engine's output. The main loop calls these methods in order, without the engine's lock."""
 
     def on_view(self, view: CoreView, previous_contact: tuple[float, float]) -> None:
-        """Handle a change of the view. `previous_contact` is `Core.leader_contact` from before it."""
+        """Handle a change of this member's Raft role, term, leader or membership.
+
+        `previous_contact` is the value that `Core.leader_contact` had before the change.
+        """
 
     def on_effects(self, effects: Effects, received_snapshot: object) -> None:
-        """Execute the effects other than messages and writes."""
+        """Act on the Raft core's output, except for messages and writes, which the engine handles itself."""
 
     def on_message(self, sender: MemberId, message: object) -> None:
-        """Handle a message that is not for the core, or that comes from a departed member."""
+        """Handle a non-Raft message, or any message from a member that has left the cluster."""
 
     def on_joiner_message(self, sender: MemberId, message: object) -> None:
-        """Handle a message from a peer that is not a member of this generation."""
+        """Handle a message from a joiner, or from a member on another branch of the cluster's history."""
 
     def after_iteration(self) -> None:
-        """Continue any work that was waiting for the core."""
+        """Continue any work that was waiting for the Raft core. Called after each batch of queued calls."""
 
 
 class Engine:
-    """Drives the core and the network. All methods are thread-safe."""
+    """Drives the Raft core and the network layer. All methods are thread-safe."""
 
     def __init__(self, core: Core, peers: Peers, transport: Transport, clock: Clock) -> None:
         self._lock = threading.RLock()
@@ -84,17 +94,19 @@ class Engine:
         first step.
         """
         self.calls: deque[Callable[[], None]] = deque()
-        """The queue of calls for the main loop. Other threads may append to it, but only the main loop removes
-        calls.
+        """The queue of calls for the main loop to run. Other threads may append to it, but only the main loop
+        takes calls from it.
         """
         self.view = core.view()
         self.lease: tuple[Term | None, float] = (None, -math.inf)
-        """The term in which this member is the host, and the end of its lease."""
+        """The Raft term in which this member is the host, and the time at which its lease expires. The term is
+        None if this member is not the host.
+        """
         self.deadline = -math.inf
-        """When the next step is due if no datagram arrives."""
+        """The time at which the engine must next be stepped, unless a datagram arrives earlier."""
         self.counters = peers.counters
         self.departed: frozenset[MemberId] = frozenset()
-        """Former members that still have a channel. Their messages never reach the core."""
+        """Former members that can still connect to this member. Their messages never reach the Raft core."""
         self.is_stopped = False
         self._core_deadline = -math.inf
         self._leader_contact = (clock(), 0.0)
@@ -102,14 +114,16 @@ class Engine:
         self._written = self._stored = 0
         self._is_writing = False
         self._awaiting_write: deque[tuple[int, Messages]] = deque(maxlen=AWAITING_WRITE_MAX)
-        """Messages by the number of the write that they wait for. If the disk hangs, the oldest are dropped."""
+        """Outgoing messages that must wait for a disk write, each batch with the number of that write. If the disk
+        hangs and this queue fills up, the oldest messages are dropped.
+        """
         self._stepped_at = clock()
         self._busy_since: float | None = None
 
     # --- access for other code ---
 
     def with_core(self, function: Callable[[Core, float], _T]) -> _T:
-        """Call `function(core, now)` under the lock. It must not block or call the application."""
+        """Call `function(core, now)` under the lock. The function must not block or call the application."""
         with self._lock:
             now = self._clock()
             result = function(self._core, now)
@@ -117,7 +131,7 @@ class Engine:
             return result
 
     def with_peers(self, function: Callable[[Peers, float], _T]) -> _T:
-        """Call `function(peers, now)` under the lock. It must not block or call the application."""
+        """Call `function(peers, now)` under the lock. The function must not block or call the application."""
         with self._lock:
             result = function(self._peers, self._clock())
             self.deadline = min(self.deadline, self._peers.deadline)
@@ -133,38 +147,46 @@ class Engine:
 
     @property
     def generation(self) -> Generation:
-        """The generation whose members the network accepts."""
+        """The generation (branch of the cluster's history) whose members the network layer accepts."""
         return self.with_peers(lambda peers, _: peers.generation)
 
     def run_on_disk(self, job: Job, done: Done) -> None:
-        """Like `Writer.run`, but call `done` under the lock, for objects that the network also uses."""
+        """Run a job on the disk writer, and then call `done` under the engine's lock.
+
+        Use this method instead of `Writer.run` if `done` touches objects that the network layer also uses.
+        """
         self.writer.run(job, lambda result: self.with_peers(lambda *_: done(result)))
 
     def defer(self, counter: str, function: Callable[..., None], *arguments: object) -> None:
-        """Queue a call for the main loop. If too many are waiting, drop it and increment `counter`."""
+        """Queue a call for the main loop. If the queue is full, drop the call and increment `counter`."""
         if len(self.calls) < CALLS_MAX:
             self.calls.append(partial(function, *arguments))
         else:
             self.counters[counter] += 1
 
     def propose(self, command: bytes, now: float) -> tuple[LogIndex | None, bool]:
-        """Call `Core.propose`. Returns the entry's index, and whether it is the only uncommitted entry."""
+        """Propose a command to the Raft core.
+
+        Returns the new entry's index (None if the core refused), and whether that entry is the only uncommitted
+        one.
+        """
         with self._lock:
             entry = self._core.propose(command, now)
             if entry is None:
-                self._publish(now)  # the lease may just have expired
+                self._publish(now)  # publish the core's status, since the lease may just have expired
                 return None, False
             return entry.index, entry.index == self._core.commit_index + 1
 
     def on_applied(self, index: LogIndex) -> bool:
-        """Report applied entries to the core, and return whether it has new effects."""
+        """Report applied entries to the Raft core, and return whether the core has new output as a result."""
         with self._lock:
             return self._core.on_applied(index, self._clock())
 
     def on_stored(self, number: int) -> bool:
         """Record that the writes up to `number` are durable, and return whether the main loop has work to do."""
         with self._lock:
-            if self._is_writing:  # a synchronous writer, called from `_write`
+            # A synchronous writer is calling back from inside `_write`, which handles the rest itself.
+            if self._is_writing:
                 self._stored = number
             elif number > self._stored and not self.is_stopped:
                 self._stored, now = number, self._clock()
@@ -175,7 +197,11 @@ class Engine:
             return False
 
     def discard_messages(self) -> None:
-        """Drop the messages that wait for the disk or the main loop, because their generation has ended."""
+        """Drop all messages that are waiting for the disk or the main loop.
+
+        This is called when the member starts a new generation (branch of the cluster's history), which messages
+        from the old generation must not reach.
+        """
         with self._lock:
             self._awaiting_write.clear()
             for call in list(self.calls):
@@ -190,7 +216,10 @@ class Engine:
     # --- stepping ---
 
     def step(self) -> None:
-        """Take one step on behalf of the main loop. This also marks the application as no longer busy."""
+        """Step the engine from the main loop: read the socket, run the timers and send messages.
+
+        A call also shows that the application is no longer blocking the main loop.
+        """
         with self._lock:
             now = self._stepped_at = self._clock()
             if self._busy_since is not None:
@@ -200,10 +229,11 @@ class Engine:
             self._step(now)
 
     def step_if_blocked(self, blocked_s: float, blocked_max_s: float) -> bool:
-        """Take one step if there is work and the main loop has not stepped for `blocked_s`. Returns True if it
-        did.
+        """Step the engine from the heartbeat thread if the main loop is blocked, and return whether it stepped.
 
-        This stops after `blocked_max_s`, so that the other members replace a host whose application hangs.
+        A step is taken only if there is work to do and the main loop has not stepped for `blocked_s` seconds. No
+        more steps are taken once the main loop has been blocked for `blocked_max_s` seconds, so that the other
+        members replace a host whose application hangs.
         """
         if self._clock() - self._stepped_at < blocked_s:
             return False
@@ -212,12 +242,14 @@ class Engine:
             busy_since = now if self._busy_since is None else self._busy_since
             if self.is_stopped or now - self._stepped_at < blocked_s or now - busy_since > blocked_max_s:
                 return False
-            stored = self.writer.stored_number  # the writer's callback is waiting for the main loop
+            # Poll the writer directly, because its callback cannot run while the main loop is blocked.
+            stored = self.writer.stored_number
             if not self._receive(now) and now < self.deadline and stored <= self._stored:
                 return False
             self._busy_since = busy_since
             self._core.set_application_busy(True, now)
-            # A single late step does not show that the application is slow.
+            # Lower this member's election priority only from the second consecutive blocked step on, because one
+            # late step does not show that the application is slow.
             if now > busy_since and self._core.leader != self._core.me:
                 self._core.deprioritize(now + DEPRIORITIZED_S)
             self.on_stored(stored)
@@ -225,7 +257,7 @@ class Engine:
             return True
 
     def flush(self) -> None:
-        """Execute the effects of earlier commands, without reading the socket or running timers."""
+        """Execute the Raft core's pending output, without reading the socket or running timers."""
         with self._lock:
             if not self.is_stopped:
                 self._flush(self._clock())
@@ -245,7 +277,11 @@ class Engine:
         return RECEIVE_BATCH_SIZE
 
     def _step(self, now: float) -> None:
-        """Deliver the messages before running the timers, since after a pause they have waited in the socket."""
+        """Deliver received messages to the Raft core, run its timers, and execute its output.
+
+        Messages are delivered first. After a pause, heartbeats may be waiting in the socket, and the timers must
+        not expire before those are seen.
+        """
         peers = self._peers
         if self.is_stopped:
             return
@@ -257,7 +293,9 @@ class Engine:
             if is_due:
                 self._core.tick(now)
             self._flush(now)
-        else:  # only acknowledgements of chunks, or unreliable messages
+        # There is nothing for the Raft core to do. At most, chunk acknowledgments or unreliable messages have
+        # arrived.
+        else:
             self.deadline = min(self._core_deadline, peers.deadline)
         if self._handshakes:
             until = self._clock() + HANDSHAKES_S
@@ -295,7 +333,9 @@ class Engine:
                 self._flush(now, received)
         for member, arrived in _drain(peers.snapshots_done):
             core.on_snapshot_sent(member, now, arrived=arrived)
-        for secret in _drain(peers.exit_notices):  # after the messages, which may include the commitment
+        # Handle crash reports (exit notices) after the Raft messages, because a message may carry the hash that is
+        # needed to verify a report.
+        for secret in _drain(peers.exit_notices):
             if not core.receive_exit_notice(secret, now):
                 self.counters["exit: not from the current host"] += 1
         for member in _drain(peers.restarted):
@@ -308,7 +348,8 @@ class Engine:
         while deadline is None:
             effects = self._core.take_effects(now)
             if effects.stop_host is not None:
-                self.lease = (None, -math.inf)  # other threads must see this before any message leaves
+                # Revoke the lease first, so that other threads stop acting as host before any message is sent.
+                self.lease = (None, -math.inf)
             self._send(effects.messages_now, now)
             has_more = self._write(effects.write, effects.messages_after_store, now)
             self._publish(now)
@@ -329,7 +370,10 @@ class Engine:
             self._leader_contact = core.leader_contact(now)
 
     def _write(self, write: Write | None, messages_after: Messages, now: float) -> bool:
-        """Start a write and queue the messages behind it. Returns whether it has already caused new effects."""
+        """Start a disk write, and hold back `messages_after` until the write is durable.
+
+        Returns True if the write completed immediately and gave the Raft core new output to execute.
+        """
         stored_before = self._stored
         if write is not None:
             self._written, self._is_writing = write.number, True

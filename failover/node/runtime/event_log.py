@@ -21,14 +21,14 @@ from failover.events import (
 )
 
 log = logging.getLogger("failover.events")
-"""Events are logged at INFO, because the application receives them anyway, and warnings would appear on the
-terminal of a game that does not configure logging. An unexpected error that stops the member is logged at ERROR,
-so that the developer sees it.
+"""The logger for a member's events. Events are logged at INFO rather than WARNING, because the application
+receives them anyway, and warnings would appear on the terminal of a game that does not configure logging. An
+unexpected error that stops the member is logged at ERROR, so that the developer sees it.
 """
 
 
 def log_event(event: Event) -> None:
-    """Log an event: as a readable line if it matters to operators, and otherwise at DEBUG."""
+    """Log an event. Events that matter to operators get a readable line, and the rest are logged at DEBUG."""
     match event:
         case BecomeHost(epoch):
             log.info("this member is now the host (epoch %d)", epoch.term)
@@ -61,5 +61,7 @@ def log_event(event: Event) -> None:
 
 def _describe_migration(change: HostChanged) -> str:
     if change.reason == "founded":
-        return ""  # this is the first host that this member sees, which may have been hosting for days
+        # No migration was observed: this is the first host that this member has seen, and it may have been the
+        # host for days.
+        return ""
     return f" ({change.cause}); {change.silence_ms + change.election_ms:.0f} ms without a host"

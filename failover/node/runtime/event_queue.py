@@ -20,7 +20,11 @@ log = logging.getLogger("failover")
 
 @ki_protected
 class EventQueue:
-    """Buffers events. A new role event replaces any unread one, so a slow reader sees only the current role."""
+    """Buffers a member's events until the application reads them.
+
+    A new `BecomeHost` or `StopHost` event replaces any unread event of those two types, so a slow reader sees only
+    the member's current role.
+    """
 
     def __init__(self, wake: Callable[[], None] | None = None) -> None:
         self._wakes = [wake] if wake is not None else []
@@ -30,14 +34,14 @@ class EventQueue:
         self._has_ended = False
 
     def put(self, event: Event) -> None:
-        """Queue an event, then call the wake callbacks. Events after `Stopped` are discarded."""
+        """Queue an event, then call the callbacks that wake the reader. Events after `Stopped` are discarded."""
         event_log.log_event(event)
         with self._lock:
             if self._has_ended:
                 return
             self._has_ended = isinstance(event, Stopped)
             if isinstance(event, BecomeHost | StopHost):
-                # The new role event supersedes any unread ones.
+                # Discard unread `BecomeHost` and `StopHost` events, because the new event supersedes them.
                 self._events = deque(e for e in self._events if not isinstance(e, BecomeHost | StopHost))
             elif len(self._events) >= EVENTS_MAX:
                 self._drop_oldest()
@@ -45,7 +49,8 @@ class EventQueue:
         for wake in self._wakes:
             try:
                 wake()
-            except Exception:  # a failing callback, such as one for a closed window, must not stop the member
+            # A callback may fail, for example because the game's window has closed. That must not stop the member.
+            except Exception:
                 log.exception("the application's wake callback raised an exception")
 
     def add_wake_callback(self, wake: Callable[[], None]) -> None:
@@ -88,7 +93,10 @@ class EventQueue:
 
 @ki_protected
 class EventReader:
-    """Yields events until `Stopped`. It takes one at a time, so breaking out of the loop loses no events."""
+    """An async iterator that yields a member's events up to and including `Stopped`.
+
+    It takes one event from the queue at a time, so breaking out of the loop loses no events.
+    """
 
     def __init__(self, events: EventQueue) -> None:
         self._events = events

@@ -22,14 +22,16 @@ from failover.raft.messages import HINT_MAX, UNKNOWN_HINT
 log = logging.getLogger("failover")
 
 SAMPLE_INTERVAL_S = 3.0
-"""The interval between updates of the fitness score."""
+"""The interval between updates of the score that rates this computer as a host, in seconds."""
 FIRST_SAMPLE_S = 0.5
-"""The delay between the first two samples. It is short because measuring the CPU load takes two samples."""
+"""The delay between the first two CPU samples, in seconds. It is short so that the first fitness score is
+available early, since computing the CPU load takes two samples.
+"""
 SMOOTHING = 0.3
 """The weight of the latest sample in the moving average of the CPU load."""
 Fitness = Callable[[], int]
-"""A custom fitness function. It returns 1 to 255, where higher is better, or 0 for unknown. It is called
-periodically and must not block.
+"""A custom function that rates how suitable this computer is as the host. It returns a score from 1 to 255, where
+higher is better, or 0 for unknown. It is called periodically and must not block.
 """
 
 
@@ -47,7 +49,7 @@ class Computer:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Measures:
-    """The inputs of the fitness score."""
+    """The measurements from which this computer's suitability as a host (its fitness score) is computed."""
 
     round_trips_s: tuple[float, ...] = ()
     """The round-trip time to each connected member, in seconds."""
@@ -60,14 +62,18 @@ SampleSystem = Callable[[], Awaitable[Computer]]
 
 
 def score(measures: Measures) -> int:
-    """Return the fitness score: the maximum, minus penalties for latency, CPU load and running on battery.
+    """Return this computer's fitness to host: the maximum score minus penalties for latency, load and battery.
 
-    Latency costs 32 points per doubling above about 10 ms, a busy CPU up to 60, and running on battery 30 to 120.
-    The load alone cannot reach the default `Timing.fitter_margin`, because hosting itself raises it. The low
-    median keeps one distant member from counting against the other two in a cluster of three.
+    Latency costs 32 points per doubling above about 10 ms, a busy CPU costs up to 60 points, and running on
+    battery costs 30 to 120 points. The load penalty alone cannot reach the default `Timing.fitter_margin` and
+    cause a handover, because hosting itself raises the load.
+
+    The latency is the low median of the round-trip times. In a cluster of three, one distant member therefore does
+    not lower the scores of the other two.
     """
     trips_s = sorted(measures.round_trips_s) or [0.0]
-    trip_s = trips_s[(len(trips_s) - 1) // 2]  # the low median; `statistics` is slow to import
+    # The low median, computed by hand since `statistics` is slow to import.
+    trip_s = trips_s[(len(trips_s) - 1) // 2]
     against = 32.0 * math.log2(1.0 + trip_s / 0.010)
     against += 60.0 * min(1.0, max(0.0, measures.load))
     if measures.charge is not None:
@@ -88,7 +94,8 @@ def sample_system() -> Computer:
     except (OSError, psutil.Error):  # a sandbox may hide the CPU times
         return Computer(0.0, 0.0, _charge())
     idle = times.idle + getattr(times, "iowait", 0.0)
-    # Linux also includes guest time in `user` and `nice`, so subtract it to avoid counting it twice.
+    # Linux counts the CPU time of virtual machines both in the `guest` fields and in `user` and `nice`, so
+    # subtract it once.
     total = sum(times) - getattr(times, "guest", 0.0) - getattr(times, "guest_nice", 0.0)
     return Computer(total - idle, total, _charge())
 
@@ -104,13 +111,13 @@ def _charge() -> float | None:
 
 
 async def sample_in_thread() -> Computer:
-    """Sample the system in a worker thread, so that the main loop is not blocked."""
+    """Sample the CPU times and the battery in a worker thread, so that the main loop is not blocked."""
     return await trio.to_thread.run_sync(sample_system, abandon_on_cancel=True)
 
 
 @ki_protected
 class FitnessWatch:
-    """Periodically passes this member's fitness score to the Raft core."""
+    """Periodically rates how suitable this computer is as the host, and passes the score to the Raft core."""
 
     def __init__(
         self,
@@ -127,7 +134,7 @@ class FitnessWatch:
         self._has_logged_error = False
 
     async def run(self) -> NoReturn:
-        """Update the score until cancelled, using the application's fitness function if there is one."""
+        """Update the fitness score until cancelled, using the application's fitness function if there is one."""
         if self._own is not None:
             while True:
                 self._set_hint(self._call_custom(self._own))
@@ -146,14 +153,15 @@ class FitnessWatch:
         return Measures(round_trips_s=tuple(self._round_trips_s()), load=load, charge=computer.charge)
 
     def _call_custom(self, own: Fitness) -> int:
-        """Call the application's fitness function. If it fails, report the fitness as unknown and log the first
-        error.
+        """Call the application's fitness function, and return its score.
+
+        If the function fails, the score is reported as unknown. Only the first failure is logged.
         """
         try:
             hint = own()
             if not isinstance(hint, int) or not UNKNOWN_HINT <= hint <= HINT_MAX:
                 raise ValueError(f"fitness() must return an integer from 0 to {HINT_MAX}, got {hint!r}")
-        except Exception as error:  # fitness is only advisory, so the member keeps running
+        except Exception as error:  # the score only influences the choice of host, so the member keeps running
             if not self._has_logged_error:
                 log.error("the application's fitness function failed: %r", error, exc_info=error)
             self._has_logged_error = True

@@ -1,7 +1,7 @@
-"""A thread that steps the engine while the application blocks the main loop.
+"""A thread that keeps sending and answering heartbeats while the application blocks the main loop.
 
-The main loop shares its thread with the game. Without this thread, a game that spends a second generating a level
-would miss its heartbeats and lose the host role.
+The main loop shares its thread with the game. Without the heartbeat thread, a game that spends a second generating
+a level would miss its heartbeats and lose the host role.
 """
 
 from __future__ import annotations
@@ -24,26 +24,32 @@ from failover.node.runtime.process_timing import switch_threads_quickly
 log = logging.getLogger("failover")
 
 POLLS_PER_HEARTBEAT = 5
-"""A blocked host and a blocked follower together delay a heartbeat's round trip by at most five polls."""
+"""How many times per heartbeat interval the thread checks the main loop. If the main loops of both the host and a
+follower are blocked, a heartbeat's round trip is delayed by at most five of these polling intervals.
+"""
 POLL_INTERVAL_MAX_S = 0.025
 PING_INTERVAL_S = 1.0
 PACKAGE = str(Path(__file__).parents[2])
 
 
 def poll_interval_s(heartbeat_s: float) -> float:
-    """Return how often to check the main loop, which is also how late it must be to count as blocked."""
+    """Return the interval at which the heartbeat thread checks the main loop, in seconds.
+
+    The main loop counts as blocked if it has not run for one such interval.
+    """
     return min(heartbeat_s / POLLS_PER_HEARTBEAT, POLL_INTERVAL_MAX_S)
 
 
 class HeartbeatThread:
-    """Keeps heartbeats flowing while the main loop is blocked. Create it in the main loop's thread; it starts at
-    once.
+    """Keeps heartbeats flowing while the main loop is blocked.
+
+    Create this object in the main loop's thread. The heartbeat thread starts immediately.
 
     Args:
         loop: the main loop. Its transport and clock must be usable from any thread.
-        interval_s: see `poll_interval_s`.
+        interval_s: the polling interval, as returned by `poll_interval_s`.
         blocked_max_s: how long the main loop may be blocked before this thread gives up and logs a warning.
-        on_error: called in the main loop's thread if a step raises.
+        on_error: called in the main loop's thread if stepping the engine raises an exception.
     """
 
     def __init__(
@@ -60,7 +66,7 @@ class HeartbeatThread:
         self._thread.start()
 
     def stop(self) -> None:
-        """Stop the thread and wait for it. The socket may be closed afterwards."""
+        """Stop the thread and wait for it to exit. After that, it is safe to close the socket."""
         self._is_stopped.set()
         self._thread.join()
 

@@ -51,15 +51,21 @@ from failover.raft.core import Core
 _T = TypeVar("_T")
 
 PASSES_MAX = 4
-"""The engine's calls may give it new work. After this many passes, other tasks get to run first."""
+"""The maximum number of times that one iteration runs the engine's queued calls. Running those calls can queue
+further calls, so this limit ensures that other tasks get to run.
+"""
 UNRELIABLE_WAITING_MAX = 256
 TIMER_SLACK_S = 0.004
-"""The timer is moved later only if it is this much too early. Moving it for every message would cost more than the
-occasional empty iteration."""
+"""The loop's timer is postponed only if it would fire more than this many seconds before the engine's deadline.
+Rescheduling the timer for every message would cost more than an occasional iteration with nothing to do.
+"""
 
 
 class MainLoop:
-    """Drives one member: steps its engine and runs the resulting calls. Use it only from the trio thread."""
+    """Drives one member by stepping its `Engine` and running the calls that the engine queues.
+
+    Use this class only from the trio thread.
+    """
 
     def __init__(self, me: MemberId, engine: Engine, transport: Transport, clock: Clock) -> None:
         self._me = me
@@ -70,18 +76,18 @@ class MainLoop:
         self._timer_at = math.inf
         self._is_woken = self._is_iterating = self._has_commands = False
         self._unreliable: deque[tuple[tuple[MemberId, ...], bytes]] = deque(maxlen=UNRELIABLE_WAITING_MAX)
-        """Unreliable messages that wait for the core's messages to leave first."""
+        """Outgoing unreliable messages, which are held back until the pending Raft messages have been sent."""
 
     # --- tasks ---
 
     async def read(self) -> NoReturn:
-        """Run an iteration whenever datagrams have arrived."""
+        """Run a main loop iteration whenever datagrams have arrived."""
         while True:
             await self._transport.wait_readable()
             self.iterate()
 
     async def keep_time(self) -> NoReturn:
-        """Run an iteration at each of the engine's deadlines, and after `wake`."""
+        """Run a main loop iteration whenever the engine's next timer is due, and after each call to `wake`."""
         while True:
             with trio.CancelScope() as self._timer:
                 self._timer.deadline = trio.current_time() + max(0.0, self._timer_at - self.clock())
@@ -96,34 +102,41 @@ class MainLoop:
         self._iterate(self.engine.step)
 
     def interleave(self, chunks: Iterable[bytes]) -> Iterator[bytes]:
-        """Yield each chunk after one iteration, so that heartbeats continue during a restore."""
+        """Run one main loop iteration before yielding each chunk, so that a snapshot restore delays no
+        heartbeats.
+        """
         for chunk in chunks:
             self.iterate()
             yield chunk
 
     def wake(self) -> None:
-        """Have the engine execute the effects of a command soon, together with any that follow."""
+        """Schedule an iteration that executes the Raft core's pending output.
+
+        Any further calls to the core before that iteration are handled in the same batch.
+        """
         self._has_commands = True
         if not self._is_woken and not self._is_iterating:
             self._is_woken = True
             self._timer.cancel()
 
     def flush(self) -> None:
-        """Have the engine execute the effects of a command now, or at the end of the current iteration."""
+        """Execute the Raft core's pending output now, or at the end of the current iteration if one is running."""
         self._has_commands = True
         if not self._is_iterating:
             self._iterate(self._flush_commands)
 
-    # --- commands ---
+    # --- calls into the engine ---
 
     def command(self, function: Callable[[Core, float], _T]) -> _T:
-        """Call `Engine.with_core`, and have the effects executed soon."""
+        """Call `function(core, now)` under the engine's lock, and schedule the resulting output for execution."""
         result = self.engine.with_core(function)
         self.wake()
         return result
 
     def with_peers(self, function: Callable[[Peers, float], _T]) -> _T:
-        """Call `Engine.with_peers`, and set the timer for anything that it started."""
+        """Call `function(peers, now)` under the engine's lock, then update the timer for any new network
+        deadline.
+        """
         result = self.engine.with_peers(function)
         self._set_timer()
         return result
@@ -131,25 +144,29 @@ class MainLoop:
     def propose(
         self, command: bytes, now: float, appended: Callable[[LogIndex], None] | None = None
     ) -> LogIndex | None:
-        """Call `Core.propose`. `appended` gets the index first, as the entry may be applied immediately."""
+        """Propose a command, and return its log index, or None if the Raft core refused it.
+
+        The `appended` callback receives the index before the entry can be applied, which may happen before this
+        method returns.
+        """
         index, is_alone = self.engine.propose(command, now)
         if index is not None and appended is not None:
             appended(index)
         if is_alone:
-            self.flush()  # there is no batch to wait for
+            self.flush()  # no other entries are in flight, so waiting to form a batch would only add latency
         elif not self._has_commands:
             self.wake()
         return index
 
     def send(self, to: MemberId, message: object) -> None:
-        """Send a message that is not the core's. A message to this member itself is handled immediately."""
+        """Send a non-Raft message. If this member is the recipient, the message is handled immediately."""
         if to == self._me:
             self.engine.listener.on_message(to, message)
         else:
             self.with_peers(lambda peers, now: peers.send(to, message, now))
 
     def send_unreliable(self, to: tuple[MemberId, ...], frame: bytes) -> None:
-        """Send an UNRELIABLE frame, but only after the messages that the core is about to send."""
+        """Send an unreliable message frame, but only after any pending Raft messages have been sent."""
         if len(self._unreliable) == UNRELIABLE_WAITING_MAX:
             self.engine.counters["lane: not sent in time"] += 1
         self._unreliable.append((to, frame))
@@ -159,11 +176,11 @@ class MainLoop:
             self.with_peers(self._send_unreliable)
 
     def on_applied(self, index: LogIndex) -> None:
-        """Report that the entries up to `index` are applied."""
+        """Report to the Raft core that the log entries up to `index` have been applied."""
         self._has_commands |= self.engine.on_applied(index)
 
     def on_stored(self, number: int) -> None:
-        """Report that the writes up to `number` are durable. This is the writer's callback."""
+        """Report that the writes up to sequence number `number` are durable. The disk writer calls this."""
         if self.engine.on_stored(number):
             self._iterate(lambda: None)
 
@@ -177,8 +194,9 @@ class MainLoop:
         try:
             step()
             for _ in range(PASSES_MAX):
-                # Calls that the heartbeat thread adds meanwhile wait for the next step. Otherwise a slow
-                # application could stay in this loop until it is considered hung.
+                # Run only the calls that are already queued. Calls that the heartbeat thread adds meanwhile are
+                # left for later, because otherwise a slow application could keep this loop running until the
+                # member is considered hung.
                 for _ in range(len(calls)):
                     if calls and not engine.is_stopped:
                         calls.popleft()()

@@ -23,7 +23,7 @@ CAPTURE_VARIABLE = "FAILOVER_CAPTURE"
 
 @immutable
 class OpenedTransport:
-    """A member's transport, together with its diagnostic wrappers."""
+    """A member's transport, together with its wrappers for fault injection and packet capture."""
 
     transport: Transport
     """The transport to send and receive with, including any fault injection and capture."""
@@ -38,11 +38,14 @@ class OpenedTransport:
 
     @property
     def log_key(self) -> Callable[[int, bytes], None] | None:
-        """The callback that writes channel keys to the key log, or None if nothing is being recorded."""
+        """The callback that writes encryption keys to the key log file, for decrypting a packet capture.
+
+        None if neither packet capture nor key logging is on.
+        """
         return self.recorder.key if self.recorder else None
 
     def dropped(self) -> dict[str, int]:
-        """Return the counts of records that are missing from the capture, by reason."""
+        """Return the counts of records that could not be written to the packet capture, by reason."""
         return dict(self.recorder.counters) if self.recorder else {}
 
 

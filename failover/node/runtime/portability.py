@@ -1,4 +1,4 @@
-"""Differences between operating systems that affect command-line programs: text files, terminals and signals."""
+"""Hides operating system differences in text files, terminals and signals from command-line programs."""
 
 from __future__ import annotations
 
@@ -19,16 +19,19 @@ def _encoding_of(start: bytes) -> str:
 
 
 def decode_text(raw: bytes, errors: str = "strict") -> str:
-    """Decode a file that a user saved: UTF-8, with or without a byte order mark, or UTF-16 with one.
+    """Decode a text file that a user saved as UTF-8, or as UTF-16 with a byte order mark.
 
-    Windows PowerShell's `>` writes UTF-16, and Notepad can write all three. The locale's code page is never used,
-    so a file means the same on every computer.
+    UTF-8 may have a byte order mark too. Windows PowerShell's `>` writes UTF-16, and Notepad can write all three
+    formats. The locale's code page is never used, so a file decodes identically on every computer.
     """
     return raw.decode(_encoding_of(raw), errors)
 
 
 def read_text(file: BinaryIO, length_max: int) -> str:
-    """Read at most `length_max` characters, decoded like `decode_text`. Non-ASCII text may be cut earlier."""
+    """Read at most `length_max` characters from a file, decoding them like `decode_text`.
+
+    The read is limited in bytes, so text with many non-ASCII characters may be truncated before `length_max`.
+    """
     raw = file.read(2 * length_max + 2)  # UTF-16 needs two bytes for each character and for the byte order mark
     return codecs.getincrementaldecoder(_encoding_of(raw))().decode(raw)[:length_max]
 
@@ -47,9 +50,10 @@ def stdin_is_terminal() -> bool:
 
 
 def shutdown_signals() -> list[signal.Signals]:
-    """Return the signals that request an orderly shutdown, except ignored ones (SIGHUP under `nohup`).
+    """Return the signals that request an orderly shutdown, except those that the process ignores.
 
-    On Windows, Ctrl+Break (SIGBREAK) is the only such request that one process can send to a specific other one.
+    For example, SIGHUP is ignored under `nohup`. On Windows, Ctrl+Break (SIGBREAK) is the only shutdown signal
+    that one process can send to a specific other process.
     """
     names = ("SIGINT", "SIGTERM", "SIGHUP", "SIGBREAK")
     available = [getattr(signal, name) for name in names if hasattr(signal, name)]

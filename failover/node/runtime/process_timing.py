@@ -1,7 +1,7 @@
-"""Reduces scheduling delays from Python and the operating system, which could cost a host its role.
+"""Reduces scheduling delays from Python and the operating system, which could make a host miss heartbeats.
 
-Linux needs only the shorter GIL switch interval. Windows also needs a finer timer resolution, and macOS needs App
-Nap disabled.
+Linux needs only a shorter GIL switch interval. Windows also needs a finer timer resolution, and macOS needs App
+Nap to be disabled.
 """
 
 from __future__ import annotations
@@ -22,9 +22,11 @@ _ALLOWING_SLEEP = 0x00FFFFFF & ~(1 << 20)
 def switch_interval_s() -> float:
     """Return the GIL switch interval to use, in seconds.
 
-    With Python's default of 5 ms, a busy thread can delay the main loop by half a heartbeat. A hand-over waits for
-    the GIL three times, and its median on one computer was 7.3 ms with an interval of 0.5 ms, and 6.2 ms with 0.1
-    ms. On Windows, CPython waits in whole milliseconds (Python/condvar.h), so a shorter interval would cause a
+    With Python's default of 5 ms, a busy thread can delay the main loop by half a heartbeat interval. A handover
+    of the host role waits for the GIL three times. On one computer, the median handover took 7.3 ms with a switch
+    interval of 0.5 ms, and 6.2 ms with an interval of 0.1 ms.
+
+    On Windows, CPython waits in whole milliseconds (Python/condvar.h), so an interval below 1 ms would cause a
     busy loop.
     """
     return 0.001 if sys.platform == "win32" else 0.0001
@@ -38,7 +40,7 @@ def switch_threads_quickly() -> None:
 
 @contextmanager
 def punctual_timers() -> Iterator[None]:
-    """Request precise timers from the operating system during the block. A failed request is ignored."""
+    """Request precise timers from the operating system during the `with` block. A failed request is ignored."""
     with ExitStack() as stack:
         with suppress(OSError, AttributeError):
             if sys.platform == "win32":
@@ -50,12 +52,13 @@ def punctual_timers() -> Iterator[None]:
 
 @contextmanager
 def _fine_timers() -> Iterator[None]:
-    """Request a timer resolution of 1 ms from Windows during the block (Microsoft: "timeBeginPeriod")."""
+    """Request a timer resolution of 1 ms from Windows with `timeBeginPeriod`, during the `with` block."""
     library = getattr(ctypes, "WinDLL")  # noqa: B009 - mypy would report the attribute as missing on Linux
     winmm, kernel32 = library("winmm"), library("kernel32")
-    # Windows 11 ignores the request while the window is hidden, unless the process opts out of that throttling. On
-    # older versions the opt-out fails harmlessly.
-    state = (ctypes.c_uint32 * 3)(1, _IGNORE_TIMER_RESOLUTION, 0)  # Version, ControlMask, StateMask
+    # Windows 11 ignores the timer resolution request while the game's window is hidden, unless the process opts
+    # out of that throttling. On older Windows versions, the opt-out fails harmlessly.
+    # The struct's fields are Version, ControlMask, StateMask.
+    state = (ctypes.c_uint32 * 3)(1, _IGNORE_TIMER_RESOLUTION, 0)
     kernel32.GetCurrentProcess.restype = ctypes.c_void_p
     process = ctypes.c_void_p(kernel32.GetCurrentProcess())
     kernel32.SetProcessInformation(process, _POWER_THROTTLING, ctypes.byref(state), ctypes.sizeof(state))
@@ -86,7 +89,7 @@ def _no_app_nap() -> Iterator[None]:
     system = send(objc.objc_getClass(b"NSProcessInfo"), b"processInfo")
     begin = b"beginActivityWithOptions:reason:"
     activity = send(system, begin, ctypes.c_uint64(_ALLOWING_SLEEP), ctypes.c_void_p(text))
-    send(activity, b"retain")  # otherwise the enclosing autorelease pool would end the activity
+    send(activity, b"retain")  # otherwise the autorelease pool would free the activity and re-enable App Nap
     try:
         yield
     finally:

@@ -24,11 +24,11 @@ from failover.node.runtime.fitness import SampleSystem, sample_in_thread
 from failover.state.log_records import FEATURE_LEVEL
 
 Entropy = Callable[[int], bytes]
-"""Returns the requested number of cryptographically secure random bytes."""
+"""A function that returns the requested number of cryptographically secure random bytes."""
 
 
 Resolve = Callable[[str], Awaitable[Sequence[str]]]
-"""Resolves a DNS name to IP addresses. Raises OSError if the lookup fails."""
+"""A function that resolves a DNS name to IP addresses, and raises OSError if the lookup fails."""
 
 
 async def resolve_by_system(host: str) -> Sequence[str]:
@@ -38,38 +38,43 @@ async def resolve_by_system(host: str) -> Sequence[str]:
 
 
 OpenBoard = Callable[[str, Entropy], Mdns]
-"""Starts mDNS, given a local address to bind (or "0.0.0.0" for all interfaces) and a source of random bytes."""
+"""A function that starts mDNS, given a local address to bind (or "0.0.0.0" for all interfaces) and a source of
+random bytes.
+"""
 
 
 class OpenLanSockets(Protocol):
     """A factory for the LAN sockets that the short code protocol uses."""
 
     def __call__(self, bind: str, *, hears_calls: bool) -> LanSockets:
-        """Open the sockets on a local address, or "0.0.0.0". A server sets the flag to receive discovery
-        queries.
+        """Open the sockets on the local address `bind`, or on all interfaces if it is "0.0.0.0".
+
+        A member that serves a short code sets `hears_calls`, so that it receives the discovery queries of joiners.
         """
 
 
 Clock = Callable[[], float]
-"""Returns monotonic seconds from an arbitrary origin. It must include time spent suspended, because promises and
-leases have to expire while a laptop sleeps.
+"""A function that returns monotonic time, in seconds from an arbitrary origin. The clock must keep counting while
+the computer is suspended, because a host's lease and the voters' timeouts have to expire while a laptop sleeps.
 """
 
 if sys.platform == "linux":
-    # On Linux, `time.monotonic` reads CLOCK_MONOTONIC, which stops during suspend.
+    # On Linux, `time.monotonic` reads CLOCK_MONOTONIC, which stops during suspend. CLOCK_BOOTTIME keeps counting.
     def system_clock() -> float:
         """Return the seconds since boot, including time spent suspended."""
         return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 elif sys.platform == "darwin":
-    # `time.monotonic` uses mach_absolute_time, which stops during sleep. This clock uses mach_continuous_time.
+    # On macOS, `time.monotonic` uses mach_absolute_time, which stops during sleep. CLOCK_MONOTONIC_RAW uses
+    # mach_continuous_time, which keeps counting.
     def system_clock() -> float:
         """Return the seconds since boot, including time spent asleep."""
         return time.clock_gettime(time.CLOCK_MONOTONIC_RAW)
 
 elif sys.platform == "win32":
-    # QueryPerformanceCounter counts sleep and hibernation (Microsoft: "Acquiring high-resolution time stamps");
-    # `time.monotonic` does too, but in steps of 15.6 ms before Python 3.13.
+    # `time.perf_counter` uses QueryPerformanceCounter, which keeps counting during sleep and hibernation
+    # (Microsoft: "Acquiring high-resolution time stamps"). `time.monotonic` also keeps counting, but before Python
+    # 3.13 its resolution is only 15.6 ms.
     def system_clock() -> float:
         """Return the seconds since boot, including time spent asleep."""
         return time.perf_counter()
@@ -83,14 +88,17 @@ else:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Surroundings:
-    """The environment that a member runs in. Tests and simulations replace it with
-    `open_member(surroundings=...)`.
+    """The environment that a member runs in: its clocks, random numbers, disk writer and discovery services.
+
+    Tests and simulations replace the defaults by passing an instance to `open_member(surroundings=...)`.
     """
 
     clock: Clock = system_clock
     """The member's monotonic clock, in seconds. It must keep counting while the computer is suspended."""
     unix_time: Callable[[], float] = time.time
-    """The wall clock, in seconds since 1970. It is used for times that are compared across runs or computers."""
+    """The wall clock, in seconds since 1970. It is used for times that are compared across restarts or between
+    computers.
+    """
     dice: Callable[[], float] = random.random
     """The RNG for randomized timeouts. It returns a float in [0, 1)."""
     entropy: Entropy = os.urandom
@@ -98,12 +106,12 @@ class Surroundings:
     open_writer: OpenWriter = writer_for
     """The factory for the disk writer. The result must implement `failover.node.runtime.disk_writer.Writer`."""
     look_at_computer: SampleSystem = sample_in_thread
-    """Samples the CPU times and the battery charge for the default fitness score."""
+    """Samples the CPU times and the battery charge, which are used by default to rate this computer as a host."""
     resolve: Resolve = resolve_by_system
     """Resolves a DNS name to IP addresses."""
     open_board: OpenBoard | None = None
-    """Starts mDNS, which members use to find each other after their addresses change. None uses zeroconf if the
-    member has a UDP transport.
+    """Starts mDNS, which members use to find each other after their addresses change. If this is None, a member
+    with a UDP transport uses the zeroconf package.
     """
     open_rendezvous: OpenLanSockets = UdpLanSockets
     """Opens the LAN sockets over which a short code is exchanged for a ticket."""
@@ -112,8 +120,8 @@ class Surroundings:
     environ: Mapping[str, str] = field(default_factory=lambda: os.environ)
     """The environment variables."""
     level: int = FEATURE_LEVEL
-    """The protocol feature level that the member supports. A lower value simulates an older version of the
-    library.
+    """The highest feature level (version of the library's protocol) that the member supports. Set a lower value to
+    simulate an older version of the library.
     """
     tends_garbage: bool = True
     """Whether to exclude long-lived objects from garbage collection with `gc.freeze` while the member is open."""

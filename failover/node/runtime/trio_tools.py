@@ -1,9 +1,9 @@
 """Helpers for trio: KeyboardInterrupt protection, and a nursery that unwraps single exceptions.
 
-Python raises KeyboardInterrupt wherever the main thread happens to be, for example after an entry is appended but
-before its write is submitted. In protected code, trio defers the interrupt to a checkpoint in the main task, so
-Ctrl+C ends the block around a member cleanly. Protection extends to callees, so only public entry points and the
-top-level functions of tasks need to be marked.
+Python raises KeyboardInterrupt wherever the main thread happens to be, for example after a log entry is appended
+but before its disk write is submitted. In protected code, trio defers the interrupt to a checkpoint in the main
+task, so Ctrl+C ends the member's `async with` block cleanly. Protection extends to callees, so only public entry
+points and the top-level functions of tasks need to be marked.
 """
 
 from __future__ import annotations
@@ -19,7 +19,10 @@ _T = TypeVar("_T")
 
 
 def ki_protected(marked: _T) -> _T:
-    """Protect a function, or all methods and properties of a class, from KeyboardInterrupt at no cost per call."""
+    """Protect a function, or all methods and properties of a class, from KeyboardInterrupt.
+
+    The protection adds no overhead to calls.
+    """
     members = list(vars(marked).values()) if inspect.isclass(marked) else [marked]
     for member in members:
         for function in _functions_of(member):
@@ -39,7 +42,10 @@ def _functions_of(member: Any) -> list[Any]:
 @ki_protected
 @asynccontextmanager
 async def open_unwrapping_nursery() -> AsyncIterator[trio.Nursery]:
-    """Open a nursery that raises a single exception without an ExceptionGroup, so that a plain `except` works."""
+    """Open a nursery that raises a lone exception directly, instead of wrapping it in an ExceptionGroup.
+
+    Callers can therefore catch the exception with a plain `except`.
+    """
     error: BaseException | None = None
     try:
         async with trio.open_nursery() as nursery:
@@ -47,4 +53,4 @@ async def open_unwrapping_nursery() -> AsyncIterator[trio.Nursery]:
     except BaseExceptionGroup as group:
         error = group.exceptions[0] if len(group.exceptions) == 1 else group
     if error is not None:
-        raise error  # raised outside the `except` block to preserve its cause and context
+        raise error  # raise outside the `except` block, to preserve the error's own cause and context
