@@ -175,7 +175,7 @@ class Generations:
         """
         reason = core.recovery_blocker(now)
         if self._begun is not None or self._is_leaving:
-            reason = "it is already starting or joining another generation"
+            reason = "it is already switching to another generation of the cluster"
         if reason:
             raise Refused(f"this member cannot continue alone: {reason}")
         loss = self._loss(core, now)
@@ -264,7 +264,10 @@ class Generations:
         """
         met = {member: each for member, each in self._peer_generations.items() if each.generation == generation}
         if not met:
-            raise UsageError("no member of that generation has been seen; wait for GenerationMet")
+            raise UsageError(
+                "cannot rejoin that generation, because none of its members has been in contact; wait for a "
+                "GenerationMet event"
+            )
         line = tuple(each.generation for each in self._lineage())
         if generation in {*line, *self._past_generations}:
             raise Refused(
@@ -276,7 +279,10 @@ class Generations:
         been = tuple({*line, *self._past_generations})[:PAST_GENERATIONS_MAX]
         shared = next(iter(met.values())).shared
         noted = REJOIN_CODEC.encode(Rejoin(generation, self._engine.generation, shared, been, contacts))
-        error = Superseded(f"rejoining generation {generation.hex()[:6]}; open this storage again")
+        error = Superseded(
+            f"this member stopped in order to rejoin generation {generation.hex()[:6]}; open this storage "
+            "again to finish rejoining"
+        )
         note = partial(self._context.storage.set_note, NOTE_REJOIN, noted)
         self._engine.writer.run(note, lambda _: self._context.lifecycle.stop(error))
 

@@ -177,7 +177,9 @@ class RequestClient:
             self._resolve(pending, None, Undecided("the host has not decided yet"))
         elif answer.verdict == Verdict.MISUSED:
             self._resolve(
-                pending, None, UsageError("this key was already used for a request with a different body")
+                pending,
+                None,
+                UsageError("this idempotency key was already used for a request with a different body"),
             )
         else:
             self._resolve(

@@ -235,4 +235,4 @@ def check_unreliable(body: object, to: object, keywords: tuple[str, ...] = ("hos
     """Raise UsageError if the body or the recipient of an unreliable message is invalid."""
     check_bytes("an unreliable message", body, UNRELIABLE_SIZE_MAX)
     if to not in keywords and not (isinstance(to, bytes) and len(to) == MEMBER_ID_SIZE):
-        raise UsageError(f"to must be a member id or one of: {', '.join(keywords)}; got {to!r:.60}")
+        raise UsageError(f"the `to` argument must be a member id or one of: {', '.join(keywords)}; got {to!r:.60}")

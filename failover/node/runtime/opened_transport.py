@@ -100,7 +100,8 @@ def _log_faults(faults: FaultSettings) -> None:
     if faults.stall_s:
         link += f"stalls of {faults.stall_s * 1000:g} ms about every {faults.stall_every_s:g} s; "
     log.warning(
-        "NETWORK FAULT INJECTION IS ON (settings.net.faults): %ssent: %s; received: %s; seed %d",
+        "NETWORK FAULT INJECTION IS ON (settings.net.faults): %soutgoing datagrams: %s; incoming "
+        "datagrams: %s; seed %d",
         link,
         _describe(faults.sent),
         _describe(faults.received),
