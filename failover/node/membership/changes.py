@@ -121,9 +121,7 @@ class MembershipChanges:
     # --- requests from members ---
 
     def on_request(self, caller: Caller, body: bytes) -> None:
-        """Validate a member's request for a system action, such as an admission, then refuse, queue or append
-        it.
-        """
+        """Validate a requested system action, such as an admission, then refuse, queue or append it."""
         try:
             action = self._replica.kinds.requested_actions.decode_untrusted(body)
         except MalformedBytes:

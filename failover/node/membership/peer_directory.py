@@ -335,8 +335,9 @@ class PeerDirectory:
         return dict(self._introduced)
 
     def ticket(self, invite: OpenInvite, me: MemberInfo) -> Ticket:
-        """Build the ticket for an invite. It lists this member's addresses, and up to three members as
-        fallbacks.
+        """Build the ticket for an invite.
+
+        The ticket lists this member as the first contact, and up to three other members as fallbacks.
         """
         cluster_info = self._replica.cluster_info
         assert cluster_info is not None

@@ -221,8 +221,9 @@ class Generations:
             )
 
     def is_relative(self, sender: MemberId) -> bool:
-        """Return whether `sender` is a current or former member, and so may share part of this member's
-        history.
+        """Return whether `sender` is a current or former member of this cluster.
+
+        If so, its generation (branch of the cluster's history) may be related to this member's.
         """
         cluster_info = self._replica.cluster_info
         former = cluster_info.former if cluster_info is not None else {}
@@ -287,8 +288,9 @@ class Generations:
         self._engine.writer.run(note, lambda _: self._context.lifecycle.stop(error))
 
     def _own_ancestor(self) -> Ancestor:
-        """Describe the current generation (branch of the history) as an `Ancestor` that ends with the local
-        log.
+        """Return an `Ancestor` that describes the current generation (branch of the cluster's history).
+
+        The description extends to the last entry in the local log.
         """
         ends = self._engine.with_core(lambda core, _: core.log.last_terms(TERMS_MAX))
         return Ancestor(self._engine.generation, ends[0][0], tuple(TermEnd(term, index) for index, term in ends))

@@ -93,8 +93,9 @@ class Spool(tempfile.SpooledTemporaryFile[bytes]):
         self.close()
 
     def close(self) -> None:
-        """Close the file, ignoring errors. The final flush fails on a full disk, but the data is no longer
-        needed.
+        """Close the file, ignoring errors.
+
+        The final flush may fail on a full disk, which is harmless because the data is no longer needed.
         """
         with suppress(OSError):
             super().close()

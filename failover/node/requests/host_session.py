@@ -199,7 +199,7 @@ class HostSession:
 
     @property
     def is_backlogged(self) -> bool:
-        """Whether so many proposed entries are still unapplied that `Request.propose` should wait."""
+        """Whether `Request.propose` should wait because too many proposed entries are still unapplied."""
         return self._last_proposed - self._replica.applied_index >= UNAPPLIED_MAX
 
     def propose(
@@ -336,8 +336,9 @@ class HostSession:
     # --- answers ---
 
     def answer(self, caller: Caller, reply: bytes | None, verdict: Verdict = Verdict.APPLIED) -> None:
-        """Finish a pending request, and send the reply. If `reply` is None, nothing is sent and the sender
-        retries.
+        """Finish a pending request, and send the reply to its sender.
+
+        If `reply` is None, nothing is sent, so the sender will retry.
         """
         mark = self._pending.pop(_id(caller), None)
         if mark is not None:

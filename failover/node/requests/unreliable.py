@@ -123,9 +123,7 @@ class UnreliableMessages:
 
     @property
     def epoch(self) -> Epoch | None:
-        """The epoch (period as host) of the latest leader that this member has seen, or None if it has seen
-        none.
-        """
+        """The epoch (period as host) of the latest leader that this member has seen, or None."""
         cluster_info = self._replica.cluster_info
         return Epoch(cluster_info.generation, self._term) if cluster_info is not None and self._term else None
 

@@ -32,9 +32,7 @@ class _Freezer:
 
     @contextmanager
     def frozen(self) -> Iterator[None]:
-        """Apply `gc.freeze` for the duration of the `with` block, unless the application uses `gc.freeze`
-        itself.
-        """
+        """Apply `gc.freeze` during the `with` block, unless the application uses `gc.freeze` itself."""
         with self._lock:
             self._members += 1
             if not self._has_application_frozen():

@@ -102,9 +102,7 @@ class MainLoop:
         self._iterate(self.engine.step)
 
     def interleave(self, chunks: Iterable[bytes]) -> Iterator[bytes]:
-        """Run one main loop iteration before yielding each chunk, so that a snapshot restore delays no
-        heartbeats.
-        """
+        """Yield each snapshot chunk after one loop iteration, so that heartbeats continue during a restore."""
         for chunk in chunks:
             self.iterate()
             yield chunk
@@ -134,9 +132,7 @@ class MainLoop:
         return result
 
     def with_peers(self, function: Callable[[Peers, float], _T]) -> _T:
-        """Call `function(peers, now)` under the engine's lock, then update the timer for any new network
-        deadline.
-        """
+        """Call `function(peers, now)` under the engine's lock, then reschedule the loop's timer if needed."""
         result = self.engine.with_peers(function)
         self._set_timer()
         return result
