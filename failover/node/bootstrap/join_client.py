@@ -180,7 +180,9 @@ def _check_timeouts(
         raise Unreachable(f"the request to join was not approved within {CONFIRMED_WITHIN_S:g} s; try again")
 
 
-_STALE_TICKET_HINT = "a ticket stops working once a member is removed, or once more than three members have left"
+_STALE_TICKET_HINT = (
+    "a ticket stops working once a member is removed, or once more than three have left the cluster"
+)
 """The part of an error message that explains why a ticket can become stale. Departures rotate the cluster's
 secrets, and members ignore a joiner whose secrets are too old (see `net.secrets.SECRETS_MAX`).
 """

@@ -215,8 +215,9 @@ async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surr
         raise Unreachable("a different short code is open on this network; check the code, or ask for a new one")
     raise Unreachable(
         "no game on this network has this short code; check that both computers are on the same network "
-        "and that no firewall blocks UDP, or ask for a new code; if this computer has a stateful "
-        "firewall, which drops replies to short code queries, ask for a ticket instead"
+        "and that no firewall blocks UDP (a stateful firewall running on this computer drops replies to "
+        "short code queries); otherwise ask for a new code, or for a ticket, which works despite a "
+        "stateful firewall"
     )
 
 

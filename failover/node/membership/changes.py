@@ -337,7 +337,7 @@ class MembershipChanges:
                 self._session.refuse(caller, "cannot remove a member that is not in the cluster")
             return True
         if membership.voters == {member}:
-            self._session.refuse(caller, "the cluster's only voter cannot leave; close the member instead")
+            self._session.refuse(caller, "the only voter in a cluster cannot leave; close the member instead")
             return True
         # A host cannot remove itself, so it hands over. The request is then retransmitted to the next host, which
         # performs the removal.

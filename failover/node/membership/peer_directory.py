@@ -323,8 +323,8 @@ class PeerDirectory:
         if self.members and all(self._engine.last_heard(member) is None for member in self.members):
             log.info(
                 "no other member has responded since startup; if they are running, this member's secrets "
-                "may be outdated (this happens when more than %d members leave while it is offline); in "
-                "that case, restart this member with the same storage and a new ticket",
+                "may be outdated, which happens when more than %d members leave while it is offline; in "
+                "that case, open its storage with a new ticket",
                 SECRETS_MAX - 1,
             )
 

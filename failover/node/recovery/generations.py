@@ -175,7 +175,7 @@ class Generations:
         """
         reason = core.recovery_blocker(now)
         if self._begun is not None or self._is_leaving:
-            reason = "it is already switching to another generation of the cluster"
+            reason = "it is already starting or joining another generation"
         if reason:
             raise Refused(f"this member cannot continue alone: {reason}")
         loss = self._loss(core, now)

@@ -44,7 +44,7 @@ class Lifecycle:
     def set_storage_error(self, trouble: str) -> None:
         """Record the storage's current write error. Pass "" once the storage has recovered."""
         if trouble != self.storage_error:
-            log.info("storage status: %s", trouble or "recovered")
+            log.info("storage: %s", trouble or "recovered")
         self.storage_error = trouble
 
     def check_open(self) -> None:
